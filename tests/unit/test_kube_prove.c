@@ -423,6 +423,18 @@ static void test_a_kubelet_that_missed_the_api_server(void **state)
     mended_by_a_start("the kubelet missed the API server: it is started again");
 }
 
+/* It says the same until its certificate is signed. */
+static void test_a_kubelet_that_has_just_joined_is_left_alone(void **state)
+{
+    ready_message = "failed to initialize CSINode: error updating CSINode annotation: forbidden";
+    put_node(UUID, "False", "192.168.56.12", "192.168.56.12");
+    ready_message = "why";
+    snprintf(cfg.tools[TOOL_SYSTEMCTL], sizeof cfg.tools[0], "%s/systemctl", root);
+    put_program("/systemctl", "#!/bin/sh\n");
+    not_proven("failed to initialize CSINode");
+    assert_null(strstr(told, "started again"));
+}
+
 #define PROVE_TEST(f) cmocka_unit_test_setup_teardown(f, setup, remove_root)
 
 int main(void)
@@ -445,6 +457,7 @@ int main(void)
         PROVE_TEST(test_no_api_server),
         PROVE_TEST(test_a_node_that_was_deleted),
         PROVE_TEST(test_a_kubelet_that_missed_the_api_server),
+        PROVE_TEST(test_a_kubelet_that_has_just_joined_is_left_alone),
     };
     return cmocka_run_group_tests(tests, start_server, stop_server);
 }

@@ -24,6 +24,7 @@
 #define BACKOFF_S     300   /* the longest pause between two starts of a container */
 #define LASTS_MS      60000 /* what no waiting will change */
 #define HURRY_MS      30000 /* between two starts of the kubelet */
+#define MISSED_MS     6000  /* a kubelet tries four times in 2 s, and tells how it is every 3 s */
 #define UNTOLD_MS     15000 /* Flannel that runs has told its address by then */
 
 static const char api_hint[] = "see on the control plane whether its API server runs";
@@ -49,10 +50,10 @@ struct proof {
     time_t began;
     char words[LAST_WORDS_BYTES + 32]; /* the last of whoever should have seen to it */
     char pod_address[STEP_ADDRESS_BYTES];
-    bool revived;        /* the pods were started again */
-    uint64_t hurried_ms; /* when the kubelet was */
-    uint64_t untold_ms;  /* since when the Node lacks Flannel's address */
-    bool told_again;     /* Flannel was started again for that */
+    bool revived;       /* the pods were started again */
+    uint64_t hurry_ms;  /* when the kubelet is, if it still misses the API server; 0: it does not */
+    uint64_t untold_ms; /* since when the Node lacks Flannel's address */
+    bool told_again;    /* Flannel was started again for that */
 };
 
 static void read_word(const struct exec_ctx *ctx, const char *path, char *out, size_t room)
@@ -103,12 +104,14 @@ static bool is_own(const struct self *self, const struct parse_node *node)
 }
 
 /* A kubelet that found no API server as it started tries again after longer and longer pauses, up to two
- * minutes, and its Node is not Ready before (initializeCSINode in Kubernetes' csi_plugin.go). */
+ * minutes, and its Node is not Ready before (initializeCSINode in Kubernetes' csi_plugin.go). One that has
+ * just joined says the same for a moment, until its certificate is signed. */
 static void hurry_kubelet(struct proof *p)
 {
-    if (p->hurried_ms && clock_ms() < p->hurried_ms + HURRY_MS)
+    p->hurry_ms = p->hurry_ms ? p->hurry_ms : clock_ms() + MISSED_MS;
+    if (clock_ms() < p->hurry_ms)
         return;
-    p->hurried_ms = clock_ms();
+    p->hurry_ms = clock_ms() + HURRY_MS;
     exec_say(p->ctx, "prove", -1, "the kubelet missed the API server: it is started again");
     (void)exec_systemctl(p->ctx, "restart", "kubelet", NULL);
 }
@@ -119,6 +122,8 @@ static bool explain_not_ready(struct proof *p, const struct parse_node *node)
 {
     if (strstr(node->ready_reason, "failed to initialize CSINode"))
         hurry_kubelet(p);
+    else if (clock_ms() >= p->hurry_ms)
+        p->hurry_ms = 0;
     if (strstr(node->ready_reason, "NetworkPluginNotReady"))
         return set_missing(p, kubelet_hint, "the Node is not Ready: Flannel does not run here yet");
     return set_missing(p, kubelet_hint, "the Node is not Ready: %.160s",
