@@ -73,12 +73,45 @@ static void test_container(void **state)
     assert_int_equal(remove_tree(root), 0);
 }
 
+static void keep_line(void *arg, const struct step_progress *p)
+{
+    char *told = arg;
+    snprintf(told + strlen(told), 1024 - strlen(told), "%s\n", p->line);
+}
+
+static void look_now(struct kubelet_watch *w)
+{
+    w->look_ms = 1;
+    assert_int_equal(kubelet_watch_look(w, NULL), 0);
+}
+
+static void test_a_container_that_ends_is_told_while_kubeadm_waits(void **state)
+{
+    struct executor_config cfg = {.tools[TOOL_SYSTEMCTL] = "/bin/true"};
+    char told[1024] = "";
+    struct exec_ctx ctx = {.cfg = &cfg, .step_id = 1, .progress = keep_line, .progress_arg = told};
+    struct kubelet_watch w;
+    open_root();
+    snprintf(cfg.root, sizeof cfg.root, "%s", root);
+    kubelet_watch_begin(&w, &ctx);
+    w.since = 0;
+    look_now(&w);
+    assert_string_equal(told, "");
+    put_program("/var/log/pods/kube-system_etcd-node1_0/etcd/2.log",
+                "2026-01-01T00:00:00Z stderr F panic: no\n");
+    look_now(&w);
+    look_now(&w);
+    assert_string_equal(told, "waiting: etcd ended 2 times: panic: no\n");
+    assert_int_equal(remove_tree(root), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_forms),
         cmocka_unit_test(test_long_and_odd),
         cmocka_unit_test(test_container),
+        cmocka_unit_test(test_a_container_that_ends_is_told_while_kubeadm_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

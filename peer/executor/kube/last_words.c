@@ -212,12 +212,23 @@ static int count_starts(struct exec_ctx *ctx)
                : -1;
 }
 
+/* kubeadm says nothing for minutes while it waits for an API server that never comes. */
+static void tell_container(struct kubelet_watch *w)
+{
+    char said[LAST_WORDS_BYTES];
+    last_words_container(w->ctx, w->since, said);
+    if (said[0] && strcmp(said, w->container) != 0)
+        exec_say(w->ctx, "kubelet", -1, "waiting: %s", said);
+    memcpy(w->container, said, sizeof w->container);
+}
+
 int kubelet_watch_look(void *watch, struct err *err)
 {
     struct kubelet_watch *w = watch;
     char said[LAST_WORDS_BYTES];
     if (w->look_ms == 0 || clock_ms() < w->look_ms)
         return 0;
+    tell_container(w);
     int starts = count_starts(w->ctx);
     w->look_ms = clock_ms() + LOOK_MS;
     if (starts < 0)

@@ -31,6 +31,7 @@ struct kubelet_watch {
     uint64_t look_ms; /* no look before; 0: kubeadm has not started it yet */
     int starts;       /* by systemd, at the first look; -1: none was made */
     char said[LAST_WORDS_BYTES];
+    char container[LAST_WORDS_BYTES]; /* what was last told of one that ends again and again */
 };
 
 /* kubeadm is about to begin, or has started the kubelet. */
@@ -38,7 +39,7 @@ void kubelet_watch_begin(struct kubelet_watch *w, struct exec_ctx *ctx);
 void kubelet_watch_started(struct kubelet_watch *w);
 
 /* As struct patience_run wants it. KPEER_EIO with its words: the kubelet has ended three times, each time
- * with the same ones, so it will not start. */
+ * with the same ones, so it will not start. A container that ends again and again is told as progress. */
 int kubelet_watch_look(void *watch, struct err *err);
 
 #endif
