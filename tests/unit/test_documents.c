@@ -252,6 +252,15 @@ static void test_join_by_a_known_authority(void **state)
     ca_fini(&other);
 }
 
+static void test_a_token_that_is_signed(void **state)
+{
+    static const char answer[] = "{\"data\": {\"jws-kubeconfig-abcdef\": \"a..b\", \"kubeconfig\": \"\"}}";
+    assert_true(discovery_is_signed(answer, strlen(answer), "abcdef.0123456789abcdef"));
+    assert_false(discovery_is_signed(answer, strlen(answer), "abcdeg.0123456789abcdef"));
+    assert_false(discovery_is_signed(answer, 20, "abcdef.0123456789abcdef"));
+    assert_false(discovery_is_signed(NULL, 0, "abcdef.0123456789abcdef"));
+}
+
 /* A configuration that an older kubeadm kept: the one at hand makes neither that version, nor has it its
  * images. */
 static void test_restore(void **state)
@@ -360,11 +369,17 @@ static void test_trial(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_api),     cmocka_unit_test(test_init),
-        cmocka_unit_test(test_join),    cmocka_unit_test(test_quoting),
-        cmocka_unit_test(test_token),   cmocka_unit_test(test_probe),
-        cmocka_unit_test(test_trial),   cmocka_unit_test(test_join_by_a_known_authority),
-        cmocka_unit_test(test_restore), cmocka_unit_test(test_patches_lie_in_a_folder_that_is_named),
+        cmocka_unit_test(test_api),
+        cmocka_unit_test(test_init),
+        cmocka_unit_test(test_join),
+        cmocka_unit_test(test_quoting),
+        cmocka_unit_test(test_token),
+        cmocka_unit_test(test_probe),
+        cmocka_unit_test(test_trial),
+        cmocka_unit_test(test_join_by_a_known_authority),
+        cmocka_unit_test(test_a_token_that_is_signed),
+        cmocka_unit_test(test_restore),
+        cmocka_unit_test(test_patches_lie_in_a_folder_that_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -54,7 +54,15 @@ int discovery_text(const char *answer, size_t n, const char *endpoint, const cha
     return rc;
 }
 
-int discovery_write(const struct exec_ctx *ctx, const char *endpoint, const char *expected,
+bool discovery_is_signed(const char *answer, size_t n, const char *token)
+{
+    char key[32];
+    json_auto_t *root = json_loadb(answer, n, 0, NULL);
+    snprintf(key, sizeof key, "jws-kubeconfig-%.6s", token);
+    return json_is_string(json_object_get(json_object_get(root, "data"), key));
+}
+
+int discovery_write(const struct exec_ctx *ctx, const char *endpoint, const char *expected, const char *token,
                     struct files_private *out, struct err *err)
 {
     struct address at;
@@ -67,9 +75,10 @@ int discovery_write(const struct exec_ctx *ctx, const char *endpoint, const char
         return rc;
     address_text(&at, address);
     rc = web_get(address, port, CLUSTER_INFO, &(struct web_client){0}, &answer, err);
-    if (rc == 0)
+    if (rc == 0 && !discovery_is_signed(answer.body, answer.n, token))
         rc = discovery_text(answer.body, answer.n, endpoint, expected, &text, err);
     free(answer.body);
-    return rc == 0 ? files_private_write(ctx, "discovery", text, strlen(text), out, err)
-                   : err_wrap(err, "the API server at %s", endpoint);
+    if (rc != 0)
+        return err_wrap(err, "the API server at %s", endpoint);
+    return text ? files_private_write(ctx, "discovery", text, strlen(text), out, err) : 0;
 }

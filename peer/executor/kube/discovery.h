@@ -17,8 +17,12 @@
 int discovery_text(const char *answer, size_t n, const char *endpoint, const char *expected, char **out,
                    struct err *err);
 
-/* Asks the API server at ADDRESS:PORT for it, and writes it where kubeadm may read it. */
-int discovery_write(const struct exec_ctx *ctx, const char *endpoint, const char *expected,
+/* Whether that answer has the controller manager's signature for this token. Pure. */
+bool discovery_is_signed(const char *answer, size_t n, const char *token);
+
+/* Asks the API server at ADDRESS:PORT for it, and writes it where kubeadm may read it. Nothing is written
+ * where the token is signed already: with a file, the kubeadm of 1.20 sleeps for 5 s before it asks. */
+int discovery_write(const struct exec_ctx *ctx, const char *endpoint, const char *expected, const char *token,
                     struct files_private *out, struct err *err);
 
 #endif
