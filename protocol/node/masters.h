@@ -125,6 +125,8 @@ struct masters_errand {
 struct masters_task {
     struct masters_order order;
     struct peer_id asker;
+    uint64_t ordered_ms; /* when the order came last */
+    bool copies;         /* it waits for its copy of the backup that the order names */
     uint32_t step;
     uint32_t list; /* number of the newest list that it was begun by; a later one may end it */
     uint32_t demote_step;

@@ -185,6 +185,7 @@ static bool has_plane(const struct node *n)
 static void begin_promotion(struct node *n, struct masters_task *t)
 {
     t->news = (struct masters_news){0};
+    t->copies = false;
     if (n->work.phase != PHASE_READY || !n->address[0] || !n->cfg.upkeep) {
         t->news = (struct masters_news){.done = true, .code = KPEER_ESTATE};
         mem_copy_text(t->news.text, sizeof t->news.text,
@@ -195,6 +196,7 @@ static void begin_promotion(struct node *n, struct masters_task *t)
         mem_copy_text(t->news.text, sizeof t->news.text, "takes its former control plane away");
     } else if (memcmp(&n->backup.last, &t->order.backup, sizeof n->backup.last) != 0) {
         n->backup.offered = t->order.backup;
+        t->copies = true;
         mem_copy_text(t->news.text, sizeof t->news.text, "copies the cluster's backup");
     } else if (!n->work.main_step && !n->master.step) {
         n->masters.plane = PLANE_MADE; /* from here on there may be a part of one */
@@ -215,11 +217,23 @@ static void on_promote(struct node *n, const struct member *m, const struct mast
             return; /* what another master began ends first */
         *t = (struct masters_task){.order = *o, .asker = m->id};
     }
+    t->ordered_ms = n->now_ms;
     if (masters_has(n, &n->me->id) && !t->step)
         t->news = (struct masters_news){.done = true};
     else if (!t->step && !t->news.done)
         begin_promotion(n, t);
     post_news(n, m, o->number, &t->news);
+}
+
+/* The copy of the backup has come: no need to wait until the order is repeated. */
+static void promote_when_copied(struct node *n)
+{
+    struct masters_task *t = &n->masters_task;
+    if (!t->copies || memcmp(&n->backup.last, &t->order.backup, sizeof n->backup.last) != 0)
+        return;
+    t->copies = false;
+    if (n->now_ms < t->ordered_ms + AGAIN_MS && peer_id_equal(&t->asker, &n->acting.id) && !n->work.leaving)
+        begin_promotion(n, t);
 }
 
 static void masters_task_progress(struct node *n, uint32_t step, const char *text)
@@ -356,6 +370,7 @@ static void masters_order_tick(struct node *n)
     if (n->stopped || !n->committed)
         return;
     wish_tick(n);
+    promote_when_copied(n);
     cancel_vain_promotion(n);
     take_away_stray(n);
     masters_word_tick(n);

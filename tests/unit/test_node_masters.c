@@ -624,6 +624,28 @@ static void test_a_promotion_that_nobody_wants_any_more_ends(void **state)
     world_free(w);
 }
 
+/* Its order comes while it still copies the backup. */
+static void test_a_promotion_begins_when_the_copy_is_there(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 0);
+    size_t who = HOSTS;
+    w->slow = STEP_BACKUP_COPY;
+    want(w, 0, 3, 0);
+    world_run(w, 5000);
+    for (size_t i = 0; i < HOSTS; i++)
+        who = w->peer[i].node->masters_task.order.number ? i : who;
+    assert_true(who < HOSTS);
+    assert_int_equal(s.runs[STEP_PROMOTE][who], 0);
+    const struct node *n = w->peer[who].node;
+    const struct step_result copied = {
+        .id = n->backup.step, .kind = STEP_BACKUP_COPY, .backup = n->masters_task.order.backup};
+    world_feed(w, who, &(struct node_event){.kind = EV_STEP_DONE, .result = &copied});
+    assert_int_equal(s.runs[STEP_PROMOTE][who], 1);
+    free(w->holders);
+    world_free(w);
+}
+
 /* Two masters are worse than one: neither may be lost. */
 static void test_one_more_alone_is_none(void **state)
 {
@@ -754,6 +776,7 @@ int main(void)
         cmocka_unit_test(test_a_promotion_that_fails_is_tried_elsewhere),
         cmocka_unit_test(test_a_promotion_that_never_ends_is_given_up),
         cmocka_unit_test(test_a_promotion_that_nobody_wants_any_more_ends),
+        cmocka_unit_test(test_a_promotion_begins_when_the_copy_is_there),
         cmocka_unit_test(test_one_more_alone_is_none),
         cmocka_unit_test(test_a_backup_that_fails_is_not_repeated_each_second),
         cmocka_unit_test(test_the_only_master_gets_its_etcd_back),
