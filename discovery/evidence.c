@@ -104,6 +104,12 @@ void evidence_left(struct evidence *ev, const struct peer_id *id)
     evidence_gone(ev, id);
 }
 
+/* Asked of every claim for each beacon: on one subnet the fourth byte tells nearly all of them apart. */
+static bool is_at(const struct claim *c, const struct address *a)
+{
+    return c->address.b[3] == a->b[3] && address_equal(&c->address, a);
+}
+
 /* Fresh claims of different peers on one address, at most one a peer: that heard last. */
 static size_t find_claimants(const struct evidence *ev, const struct address *a, uint64_t now_ms,
                              const struct claim *out[static CLAIMANTS_MAX])
@@ -113,8 +119,7 @@ static size_t find_claimants(const struct evidence *ev, const struct address *a,
         const struct claim *last = NULL;
         for (size_t k = 0; k < CLAIMS_MAX; k++) {
             const struct claim *c = &ev->peer[i].claim[k];
-            if (heard_lately(ev, c, now_ms) && address_equal(&c->address, a) &&
-                (!last || c->last_ms > last->last_ms))
+            if (is_at(c, a) && heard_lately(ev, c, now_ms) && (!last || c->last_ms > last->last_ms))
                 last = c;
         }
         if (last)
@@ -231,11 +236,12 @@ int evidence_hear(struct evidence *ev, const struct beacon *beacon, uint32_t ind
     return evidence_peer(ev, &h->id, now_ms, &usable) ? 0 : KPEER_EREFUSED;
 }
 
-/* How many peers prove this place now. */
-static size_t count_proofs(const struct evidence *ev, const struct evidence_place *place, uint64_t now_ms)
+/* How many peers prove this place now; it stops counting at `enough`. */
+static size_t count_proofs(const struct evidence *ev, const struct evidence_place *place, size_t enough,
+                           uint64_t now_ms)
 {
     size_t n = 0;
-    for (size_t i = 0; i < ev->peer_count; i++)
+    for (size_t i = 0; i < ev->peer_count && n < enough; i++)
         for (size_t k = 0; k < CLAIMS_MAX; k++) {
             const struct claim *c = &ev->peer[i].claim[k];
             if (c->index == place->index && proves_address(ev, c, now_ms) &&
@@ -256,7 +262,7 @@ static const struct evidence_place *best_place(const struct evidence *ev, uint64
         const struct evidence_place *p = &ev->place[i];
         if (evidence_conflicted(ev, &p->net.address, now_ms))
             continue;
-        size_t n = count_proofs(ev, p, now_ms) + (ev->pinned ? 1 : 0);
+        size_t n = count_proofs(ev, p, SIZE_MAX, now_ms) + (ev->pinned ? 1 : 0);
         if (n > best_proofs || (best && n > 0 && n == best_proofs && p->index < best->index)) {
             best = p;
             best_proofs = n;
@@ -304,11 +310,12 @@ static bool has_dwelt(const struct evidence *ev, uint64_t now_ms)
 
 bool evidence_own(struct evidence *ev, uint64_t now_ms, struct evidence_place *out)
 {
-    const struct evidence_place *best = best_place(ev, now_ms);
+    bool stands = ev->chosen.index != 0 && chosen_stands(ev, now_ms);
+    bool proven = stands && (ev->pinned || count_proofs(ev, &ev->chosen, 1, now_ms) > 0);
+    const struct evidence_place *best = proven ? NULL : best_place(ev, now_ms);
     if (best && !ev->first_proof_ms)
         ev->first_proof_ms = now_ms;
-    bool stands = ev->chosen.index != 0 && chosen_stands(ev, now_ms);
-    bool keep = stands && (!best || count_proofs(ev, &ev->chosen, now_ms) > 0 || ev->pinned);
+    bool keep = stands && !best;
     if (keep || !stands)
         ev->unproven_ms = 0;
     else if (!ev->unproven_ms)
