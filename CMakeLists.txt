@@ -71,6 +71,17 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release")
   # Nothing in C is unwound as it runs, and what is shipped is stripped: an eighth of it would be tables for that.
   target_compile_options(kpeer_options INTERFACE -fno-asynchronous-unwind-tables)
 endif()
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT KPEER_PORTABLE)
+  # Relocations as a bitmap are 70 kB less, where the linker and the C library know that form.
+  include(CheckCSourceCompiles)
+  set(CMAKE_REQUIRED_LINK_OPTIONS -Wl,-z,pack-relative-relocs,--fatal-warnings)
+  check_c_source_compiles("#include <features.h>\nint main(void) { _Static_assert(__GLIBC_PREREQ(2, 36), \"\"); }"
+                          KPEER_PACKS_RELOCATIONS)
+  unset(CMAKE_REQUIRED_LINK_OPTIONS)
+  if(KPEER_PACKS_RELOCATIONS)
+    target_link_options(kpeer_options INTERFACE -Wl,-z,pack-relative-relocs)
+  endif()
+endif()
 if(KPEER_SANITIZE OR NOT KPEER_SANDBOX)
   target_compile_definitions(kpeer_options INTERFACE KPEER_NO_SANDBOX)
 endif()

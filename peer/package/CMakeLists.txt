@@ -80,6 +80,9 @@ else()
   set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 endif()
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd | systemd-standalone-sysusers") # its user is made by systemd-sysusers
+if(KPEER_PACKS_RELOCATIONS) # which dpkg-shlibdeps does not see
+  string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", libc6 (>= 2.36)")
+endif()
 # What a Node needs beyond that is installed by `kpeer up`, through apt, in the versions that fit together.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "apt, iproute2, iputils-ping, kmod, systemd")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS bash-completion)
