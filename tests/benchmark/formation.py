@@ -12,14 +12,16 @@ import subprocess
 import time
 
 from harness.full import FullLab
-from harness.lab import SLACK, TESTS
+from harness.lab import SLACK, TESTS, kubernetes
 from kpeerlab import state
 
 from . import report
-from .figures import ahead
+from .figures import Summary, ahead
 from .load import Meter
 
 HOSTS = 3
+ROUNDS = 5
+AIM = 0.9  # of the parallel script's time
 SECONDS = 400
 KPEER, SEQUENTIAL, PARALLEL = WAYS = ("kpeer up on each", "sequential script", "parallel script")
 PHASE = re.compile(r"^(.+?) +([0-9.]+) s +\(at +([0-9.]+) s\)$")
@@ -79,17 +81,19 @@ def ready_at(lab, end):
 
 def by_kpeer(lab):
     began = time.time()
-    lab.form(seconds=SECONDS)
+    lab.form("--expect", str(HOSTS), seconds=SECONDS)
     ended = time.time()
     return of_kpeer([event for host in lab.hosts for event in host.events()], began, ready_at(lab, ended), ended)
 
 
 def by_script(lab, way):
     words = [TESTS / "lab/full/reference", "--name", lab.name, *(["--parallel"] if way == PARALLEL else []), str(HOSTS)]
+    began = time.time()
     done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=SECONDS * SLACK)
     if done.returncode:
         raise AssertionError(f"{way}: {done.stdout[-1000:]}{done.stderr[-2000:]}")
-    return of_script(done.stdout, way)
+    rows, phases = of_script(done.stdout, way)
+    return rows | {READY: ready_at(lab, time.time()) - began}, phases  # by the same clock as kpeer's
 
 
 def measure(figures, rounds, tell):
@@ -111,20 +115,31 @@ def measure(figures, rounds, tell):
     return phases
 
 
-def section(figures, phases):
+def verdict(mine, script):
+    if not isinstance(mine, Summary) or not isinstance(script, Summary):
+        return "–"
+    share = mine.median / script.median
+    return f"{share:.2f}× (aim: ≤ {AIM}×: {'met' if share <= AIM else '**missed**'})"
+
+
+def section(figures, phases, facts):
     """Lines of Markdown."""
-    lines = ["## A real cluster of three hosts", "",
+    lines = [f"## A real cluster of three hosts, Kubernetes {kubernetes.version()}", "",
              "Three full hosts of the lab on one machine ([tests/lab/full](../tests/lab/full/README.md)), with containerd, kubeadm, "
              "kubelet and all images there; new ones for each sample, the three ways in turns. Time runs from the first word typed. The "
              "scripts have no thinking time; the parallel one chooses its token before, applies Flannel as soon as the control plane "
-             "answers, and begins all joins at once as soon as the token is signed. kpeer's is all that `kpeer up` does: discovery, "
-             "preflight, election and the proof that pods of each host are reached. When Nodes became Ready is told by the control plane, "
-             "in whole seconds, for kpeer.", "",
-             report.line(["", *WAYS, "ahead"]), report.line(["---"] * (len(WAYS) + 2))]
+             f"answers, and begins all joins at once as soon as the token is signed. kpeer's is all that `kpeer up --expect {HOSTS}` does: "
+             "discovery, preflight, election and the proof that its probe pod on each host is reached. The scripts start their test pods "
+             "when all Nodes are Ready, and ask each from every host. When Nodes became Ready is told by the control plane, "
+             "in whole seconds, for all three.", "",
+             f"Measured by `sudo tests/bench --only formation` at commit {facts['commit']}, "
+             f"{datetime.date.today().isoformat()}, on {facts['machine']}.", "",
+             report.line(["", *WAYS, "ahead", "against the parallel script"]), report.line(["---"] * (len(WAYS) + 3))]
     for row in (READY, PROVEN):
         sums = {way: figures.summary(HOSTS, way, row) for way in WAYS}
         lines.append(report.line([row, *(report.cell(each, report.seconds) for each in sums.values()),
-                                  ahead(sums[KPEER], {way: sums[way] for way in (SEQUENTIAL, PARALLEL)})]))
+                                  ahead(sums[KPEER], {way: sums[way] for way in (SEQUENTIAL, PARALLEL)}),
+                                  verdict(sums[KPEER], sums[PARALLEL])]))
     for way in WAYS:
         lines += ["", report.line([way, "median", "spread"]), report.line(["---"] * 3)]
         for what, samples in phases[way].items():

@@ -3,7 +3,7 @@
 from . import membership, programs, report
 from .figures import LIMIT
 
-OF_TESTS = "Several masters"
+OF_MEMBERSHIP = ("How it was measured", "Membership, against Serf", "Not reported")
 
 HOW = """\
 Made by `sudo tests/bench{options}` {where}. That is how to repeat it: it installs what it needs, builds a release, measures and writes this page.{limit}
@@ -45,10 +45,10 @@ def build(figures, facts, plan, plots, parts):
     return "\n".join(lines).rstrip() + "\n"
 
 
-def of_tests(page):
-    """The section whose figures are those of an end-to-end test, which no run measures."""
-    found = [each for each in page.split("\n## ") if each.startswith(f"{OF_TESTS}\n")]
-    return [f"## {each}".rstrip("\n").split("\n") for each in found]
+def with_kept(page, parts):
+    """These sections, and those of the page that this run did not measure: of another Kubernetes, or of a test."""
+    found = [f"## {each}".rstrip("\n").split("\n") for each in renew(page, parts).split("\n## ")[1:]]
+    return [part for part in found if part[0].removeprefix("## ") not in OF_MEMBERSHIP]
 
 
 def renew(page, parts):
