@@ -11,7 +11,7 @@ import statistics
 import time
 
 from harness.bare import BareLab
-from harness.lab import SLACK
+from harness.lab import SLACK, kubernetes
 from kpeerlab import cgroup
 
 from . import report
@@ -20,9 +20,9 @@ HOSTS, MBIT, SECONDS = 5, 50, 900
 ALONE, SHARED, APART = WAYS = ("one host", f"{HOSTS} hosts", f"{HOSTS} hosts, share.disk: 0")
 PROCESSORS = os.cpu_count() / HOSTS  # of each host
 AIMS = {"seconds": 1.3, "bytes": 1.15}  # of what the one host needs
-CONFIG = """kubernetes: 1.20.2
+CONFIG = """kubernetes: {version}
 expect: {count}
-packages: {{mirror: "http://192.168.56.1/kubernetes", layout: legacy}}
+packages: {{mirror: "http://192.168.56.1/kubernetes"}}
 images: {{mirror: 192.168.56.1/kubernetes, insecure: true}}
 share: {{disk: {disk}}}
 """
@@ -38,7 +38,8 @@ def has_all(host):
 def one(way):
     """Seconds until all have what they need, and the bytes that came through the line."""
     count = 1 if way == ALONE else HOSTS
-    lab = BareLab(count, mirrors="images", config=CONFIG.format(count=count, disk=0 if way == APART else 1000))
+    config = CONFIG.format(version=kubernetes.version(), count=count, disk=0 if way == APART else 1000)
+    lab = BareLab(count, mirrors="images", config=config)
     try:
         lab.mirrors.throttle(MBIT)
         for host in lab.hosts:
@@ -78,7 +79,7 @@ def section(found, facts):
              f"Bare hosts of the lab share a line of {MBIT} Mbit/s to a package mirror and a registry; to each "
              "other their line is as fast as the machine. `kpeer up` is typed on all at once. Time ends when the "
              "last host has its packages installed and its images in containerd: nothing is downloaded after that. "
-             "Packages and images are real ones, and as large as those of Kubernetes 1.20. Bytes are those that "
+             f"Packages and images are real ones, of Kubernetes {kubernetes.version()}. Bytes are those that "
              "the line carried to the hosts, with headers. Each host, also the one alone, has "
              f"{PROCESSORS:.1f} processors, so that what it installs takes it as long in a group as alone.", "",
              f"Measured by `sudo tests/bench --only sharing` at commit {facts['commit']}, "

@@ -10,13 +10,12 @@ import tempfile
 import time
 
 from harness.full import CACHE, CONFIG, CTR, Registry
-from harness.lab import Skip, wait_until, write_program
+from harness.lab import Skip, kubernetes, wait_until, write_program
 from harness.run import seldom
 
 PREFIX = "google_containers"
 FLANNEL = ("ghcr.io/flannel-io/flannel:v0.28.9", "ghcr.io/flannel-io/flannel-cni-plugin:v1.9.1-flannel3")
-PAUSE, ETCD, COREDNS = "k8s.gcr.io/pause:3.2", "k8s.gcr.io/etcd:3.4.13-0", "k8s.gcr.io/coredns:1.7.0"
-APISERVER = "k8s.gcr.io/kube-apiserver:v1.20.2"
+PAUSE, ETCD, COREDNS, APISERVER = (kubernetes.image(name) for name in ("pause", "etcd", "coredns", "kube-apiserver"))
 
 
 def configure(host, **images):
@@ -48,10 +47,14 @@ def unwhole(host):
     return [row.split()[0] for row in rows if row.split()[3] != "complete"]
 
 
+def short(image):
+    """NAME:TAG"""
+    return image.rpartition("/")[2]
+
+
 def mirror_path(image):
     """Where the mirror has an image: Kubernetes' own flat, Flannel's in a folder of its own."""
-    last = image.rpartition("/")[2]
-    return f"{PREFIX}/flannel-io/{last}" if image in FLANNEL else f"{PREFIX}/{last}"
+    return f"{PREFIX}/flannel-io/{short(image)}" if image in FLANNEL else f"{PREFIX}/{short(image)}"
 
 
 def stage(trial, **options):
@@ -100,19 +103,19 @@ def test_another_digest_is_refused_and_not_left(trial):
     configure(host, mirror=where, insecure=True, digests="/etc/kpeer/digests", retries=1)
     host.put("/etc/kpeer/digests", "".join(f"{image} {digest}\n" for image, digest in wrong.items()))
     error = host.kpeer("images", "pull", "-o", "json", seconds=180).expect(1).error()
-    assert f"1 of 9 images could not be had: {PAUSE} from {where}/pause:3.2" in error["message"], error
+    assert f"1 of 9 images could not be had: {PAUSE} from {where}/{short(PAUSE)}" in error["message"], error
     assert "not the image wanted" in error["message"] and "images.mirror" in error["hint"], error
     assert names(host) == set(right) - {PAUSE}, names(host)
     host.put("/etc/kpeer/digests", "".join(f"{image} {digest}\n" for image, digest in right.items()))
     host.kpeer("images", "pull").expect(0, "9 of 9: ")
     # The mirror now has another image under this name.
     drop(host, COREDNS)
-    registry.push(PAUSE, f"{PREFIX}/{COREDNS.rpartition('/')[2]}")
+    registry.push(PAUSE, f"{PREFIX}/{short(COREDNS)}")
     host.kpeer("images", "pull").expect(1, "not the image wanted")
     assert names(host) == set(right) - {COREDNS}, names(host)
     # One that is here and wrong goes, and the right one takes its place.
     host.run(*CTR, "images", "tag", "--force", PAUSE, ETCD).expect(0)
-    host.kpeer("images", "pull").expect(1, "etcd:3.4.13-0 is here but it is not the image wanted", "coredns")
+    host.kpeer("images", "pull").expect(1, f"{short(ETCD)} is here but it is not the image wanted", "coredns")
     found = {each["image"]: each["id"] for each in listed(host)}
     assert found[ETCD] == next(each["id"] for each in known if each["image"] == ETCD), found
 
@@ -233,7 +236,7 @@ def test_archives_without_any_registry(trial):
     drop(host, PAUSE)
     host.put("/srv/own/a-broken.tar", "this is no archive\n")
     configure(host, archives="/srv/own", retries=0)
-    host.kpeer("images", "pull", seconds=60).expect(1, "a-broken.tar", "pause:3.2")
+    host.kpeer("images", "pull", seconds=60).expect(1, "a-broken.tar", short(PAUSE))
     exported = host.run(*CTR, "images", "export", "/srv/own/etcd.tar", ETCD)
     assert exported.status == 0, exported
     drop(host, ETCD)
@@ -252,7 +255,7 @@ def test_mirrors_of_the_runtimes_own_are_used(trial):
     config = host.get("/etc/containerd/config.toml")
     mirrors = '  [plugins."io.containerd.grpc.v1.cri".registry.mirrors]\n' + "".join(
         f'    [plugins."io.containerd.grpc.v1.cri".registry.mirrors."{name}"]\n      endpoint = ["http://{registry.address}"]\n'
-        for name in ("k8s.gcr.io", "ghcr.io"))
+        for name in (PAUSE.partition("/")[0], "ghcr.io"))
     host.put("/etc/containerd/config.toml", config + mirrors)
     host.run("systemctl", "restart", "containerd").expect(0)
     wait_until("containerd answers", lambda: host.run("crictl", "version").status == 0, 30)
@@ -290,7 +293,7 @@ def test_verify_tells_what_differs_and_what_misses(trial):
         row = next(each for each in done.json()["images"] if each["image"] == PAUSE)
         assert row["id"] == ids[COREDNS], f"{word}: {row}"
         assert word == "file" or row["second_id"] == ids[PAUSE], f"{word}: {row}"
-        host.kpeer("images", "verify").expect(1, r"pause:3\.2 .* different", r"etcd:3\.4\.13-0 .* missing", r"same")
+        host.kpeer("images", "verify").expect(1, f"{short(PAUSE)} .* different", f"{short(ETCD)} .* missing", "same")
     # A second source that does not have it, and one that is not there.
     host.put("/etc/kpeer/known", f"{COREDNS} {ids[COREDNS]}\n")
     done = host.kpeer("images", "verify", "-o", "json").expect(1)
@@ -317,6 +320,8 @@ def start_docker(host, registry):
 
 @seldom
 def test_docker_as_the_runtime(trial):
+    if not kubernetes.runs_docker(kubernetes.version()):
+        raise Skip(f"Kubernetes {kubernetes.version()} has no shim for Docker")
     host, registry, known = stage(trial, bind=f"{CACHE}/images:/srv/images")
     start_docker(host, registry)
     where = f"{registry.address}/{PREFIX}"

@@ -8,12 +8,15 @@ import signal
 import time
 
 from harness.document import block, furnish, play
-from harness.lab import wait_until
+from harness.lab import kubernetes, wait_until
 from harness.run import seldom
 from harness.tree import Tree, assert_same
 
 KUBE = ("kubeadm", "kubelet", "kubectl", "cri-tools", "kubernetes-cni")
 SECONDS = 400
+# Of the one old repository, which has this version whichever Kubernetes the lab runs: then as a placeholder.
+MIRROR = f"kubernetes: {kubernetes.DEBIAN}\npackages:\n  mirror: {{url}}\n"
+PACKAGE = f"{kubernetes.DEBIAN}-00"
 # The group docker stays where its package was purged: so Debian's package wants it.
 GROUPS = ("/etc/group", "/etc/group-", "/etc/gshadow", "/etc/gshadow-")
 LOCKED = """use Fcntl; open(my $f, '+<', '/var/lib/dpkg/lock-frontend') or die;
@@ -103,13 +106,13 @@ def refused(trial, config, *texts, spoil=None, mend=None):
 @seldom
 def test_legacy_layout_and_no_upgrade(trial):
     apt = ("/var/lib/apt/lists", "/var/cache/apt")  # of the update in this test
-    lab, host, before = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n", apt)
+    lab, host, before = begin(trial, MIRROR, apt)
     done = fix(host)
     trial.note(f"{done.seconds:.0f} s")
-    assert_installed(host, done, "1.20.2-00")
+    assert_installed(host, done, PACKAGE)
     host.sh("apt-get update && apt-get -y upgrade").expect(0)
-    assert_installed(host, done, "1.20.2-00")
-    host.sh("apt-cache policy kubeadm").expect(0, "1.23.3-00", "1.20.2-00 990")
+    assert_installed(host, done, PACKAGE)
+    host.sh("apt-cache policy kubeadm").expect(0, "1.23.3-00", f"{PACKAGE} 990")
     asked = len(lab.mirrors.requests())
     fix(host)
     assert len(lab.mirrors.requests()) == asked, "asked the mirror again"
@@ -157,10 +160,10 @@ def test_newest_patch_of_a_minor_in_legacy_layout(trial):
 
 @seldom
 def test_docker_for_who_wants_it(trial):
-    _, host, _ = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n  runtime: docker\n")
+    _, host, _ = begin(trial, MIRROR + "  runtime: docker\n")
     host.put("/usr/sbin/policy-rc.d", "#!/bin/sh\n[ \"$1\" != docker ] || exit 101\n", 0o755)  # no dockerd in a namespace
     before = Tree(host.root, left_out=GROUPS)
-    assert_installed(host, fix(host), "1.20.2-00")
+    assert_installed(host, fix(host), PACKAGE)
     host.sh("command -v dockerd && getent group docker").expect(0)
     undo(host)
     assert_undone(host, before)
@@ -173,7 +176,7 @@ def test_docker_is_refused_where_it_cannot_be(trial):
 
 
 def test_wrong_signature(trial):
-    refused(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n", "NO_PUBKEY", "packages.keyring",
+    refused(trial, MIRROR, "NO_PUBKEY", "packages.keyring",
             spoil=lambda lab, host: lab.mirrors.sign("kubernetes/apt", "stranger"))
 
 
@@ -185,13 +188,13 @@ def test_wrong_key(trial):
     def mend(host):
         host.remove("/etc/stranger.asc")
 
-    refused(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n  keyring: /etc/stranger.asc\n", "NO_PUBKEY",
+    refused(trial, MIRROR + "  keyring: /etc/stranger.asc\n", "NO_PUBKEY",
             spoil=spoil, mend=mend)
 
 
 @seldom
 def test_key_that_is_pinned(trial):
-    refused(trial, f"kubernetes: 1.20.2\npackages:\n  mirror: {{url}}\n  key: '{'12' * 20}'\n",
+    refused(trial, MIRROR + f"  key: '{'12' * 20}'\n",
             "where packages.key wants 1212")
 
 
@@ -200,18 +203,18 @@ def test_no_key_at_all(trial):
     def spoil(lab, _):
         (lab.mirrors.folder / "kubernetes/apt/doc/apt-key.gpg").write_text("<html>Sign in to go on</html>\n")
 
-    refused(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n  layout: legacy\n", "is none", spoil=spoil)
+    refused(trial, MIRROR + "  layout: legacy\n", "is none", spoil=spoil)
 
 
 def test_damaged_package(trial):
     def spoil(lab, _):
-        for path in (lab.mirrors.folder / "kubernetes/apt").rglob("kubelet_1.20.2-00_*.deb"):
+        for path in (lab.mirrors.folder / "kubernetes/apt").rglob(f"kubelet_{PACKAGE}_*.deb"):
             content = bytearray(path.read_bytes())
             content[len(content) // 2] ^= 1
             path.unlink()
             path.write_bytes(content)
 
-    refused(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n", "Hash Sum mismatch", spoil=spoil)
+    refused(trial, MIRROR, "Hash Sum mismatch", spoil=spoil)
 
 
 @seldom
@@ -226,20 +229,20 @@ def test_missing_minor(trial):
 
 @seldom
 def test_unreachable_mirror(trial):
-    refused(trial, "kubernetes: 1.20.2\npackages:\n  mirror: http://192.168.56.77/kubernetes\n", "Could not connect",
+    refused(trial, MIRROR.format(url="http://192.168.56.77/kubernetes"), "Could not connect",
             "packages.mirror")
 
 
 @seldom
 def test_no_space(trial):
-    refused(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n", "space", "make room",
+    refused(trial, MIRROR, "space", "make room",
             spoil=lambda _, host: host.sh("mount -t tmpfs -o size=8m small /var/cache").expect(0),
             mend=lambda host: host.sh("umount /var/cache").expect(0))
 
 
 @seldom
 def test_not_to_be_installed(trial):
-    lab, host, before = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n  install: false\n")
+    lab, host, before = begin(trial, MIRROR + "  install: false\n")
     done = fix(host)
     assert "packages.install" in done.out + done.err, done
     assert not versions(host) and not lab.mirrors.requests(), done
@@ -273,20 +276,20 @@ def test_folder_without_any_network(trial):
 
 @seldom
 def test_waits_for_another_dpkg(trial):
-    _, host, before = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n")
+    _, host, before = begin(trial, MIRROR)
     other = host.start("perl", "-e", LOCKED)
     wait_until("another dpkg has the lock", lambda: "held" in other.text(), 20)
     done = fix(host)
     assert "lock-frontend" in done.out + done.err, done
-    assert_installed(host, done, "1.20.2-00")
+    assert_installed(host, done, PACKAGE)
     undo(host)
     assert_undone(host, before)
 
 
 @seldom
 def test_what_others_need_stays(trial):
-    _, host, _ = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n")
-    assert_installed(host, fix(host), "1.20.2-00")
+    _, host, _ = begin(trial, MIRROR)
+    assert_installed(host, fix(host), PACKAGE)
     host.sh("apt-get update && apt-get -y --no-install-recommends install docker.io").expect(0)
     done = undo(host)
     assert "left alone package containerd" in done.out + done.err, done
@@ -296,10 +299,10 @@ def test_what_others_need_stays(trial):
 
 @seldom
 def test_what_somebody_holds(trial):
-    lab, host, _ = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n  install: false\n")
+    lab, host, _ = begin(trial, MIRROR + "  install: false\n")
     shutil.copytree(lab.mirrors.folder / "kubernetes/apt/pool", host.root / "root/pool")
     host.sh("dpkg -i --force-depends $(find /root/pool -name 'kubectl_1.21.1-00_*.deb') && apt-mark hold kubectl").expect(0)
-    configure(lab, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n")
+    configure(lab, MIRROR)
     done = fix(host)
     assert "somebody holds kubectl at 1.21.1-00" in done.out + done.err, done
     assert versions(host) == {"kubectl": ("1.21.1-00", "hold")}
@@ -308,21 +311,21 @@ def test_what_somebody_holds(trial):
 @seldom
 def test_dpkg_is_killed_while_it_unpacks(trial):
     """What it had unpacked by then goes, at once by undo or after another run."""
-    _, host, before = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n")
+    _, host, before = begin(trial, MIRROR)
     for again in (False, True):
         kill_dpkg(host)
         if again:
-            assert_installed(host, fix(host), "1.20.2-00")
+            assert_installed(host, fix(host), PACKAGE)
         undo(host)
         assert_undone(host, before)
 
 
 def mended(trial, spoil):
     """What is spoilt after an installation is whole after the next run, and undo gives back the disk."""
-    lab, host, before = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n")
-    assert_installed(host, fix(host), "1.20.2-00")
+    lab, host, before = begin(trial, MIRROR)
+    assert_installed(host, fix(host), PACKAGE)
     spoil(lab, host)
-    assert_installed(host, fix(host), "1.20.2-00")
+    assert_installed(host, fix(host), PACKAGE)
     undo(host)
     assert_undone(host, before)
 
@@ -343,7 +346,7 @@ def test_the_last_package_was_being_unpacked(trial):
     def spoil(lab, host):
         archives = host.path("/var/cache/kpeer-packages/archives")
         archives.mkdir(parents=True)
-        for path in lab.mirrors.folder.rglob("kubeadm_1.20.2-00_*.deb"):
+        for path in lab.mirrors.folder.rglob(f"kubeadm_{PACKAGE}_*.deb"):
             shutil.copy(path, archives)
         leave_at(host, "kubeadm", "install reinstreq half-installed")
 
@@ -353,8 +356,8 @@ def test_the_last_package_was_being_unpacked(trial):
 @seldom
 def test_why_a_package_cannot_be_set_up(trial):
     """Its script is told of again, though apt sees no work; what the script says is not taken for dpkg's lock."""
-    _, host, before = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n")
-    assert_installed(host, fix(host), "1.20.2-00")
+    _, host, before = begin(trial, MIRROR)
+    assert_installed(host, fix(host), PACKAGE)
     host.put("/var/lib/dpkg/info/kubelet.postinst", "#!/bin/sh\necho the clock is wrong >&2\nexit 1\n", 0o755)
     leave_at(host, "kubelet", "install ok half-configured")
     done = fix(host)
@@ -370,7 +373,7 @@ def test_power_cuts(trial):
     seed = trial.options.seed if trial.options.seed is not None else random.randrange(1 << 32)
     chance = random.Random(seed)
     trial.note(f"seed {seed}")
-    lab, host, before = begin(trial, "kubernetes: 1.20.2\npackages:\n  mirror: {url}\n")
+    lab, host, before = begin(trial, MIRROR)
     # The pauses are no waits: they draw the moment at which the power goes.
     for cut in range(trial.options.cuts):
         job = host.start("kpeer", "preflight", "--fix", "--role", "worker")
@@ -378,7 +381,7 @@ def test_power_cuts(trial):
         lab.power_cut(host)
         job.close()
         if cut % 2:
-            assert_installed(host, fix(host), "1.20.2-00")
+            assert_installed(host, fix(host), PACKAGE)
         job = host.start("kpeer", "preflight", "--undo")
         time.sleep(chance.uniform(0.1, 8))
         lab.power_cut(host)

@@ -60,6 +60,23 @@ def runs_on_cgroup_v1(number):
     return int(number.split(".")[1]) < 35
 
 
+def runs_docker(number):
+    """Whether the kubelet of a version has the shim for Docker."""
+    return int(number.split(".")[1]) < 24
+
+
+def image(name):
+    """What kubeadm calls this one of its images, with registry and tag; empty before the cache is made."""
+    return next((each for each in _ask_images() if each.rpartition("/")[2].startswith(f"{name}:")), "")
+
+
+@functools.lru_cache(maxsize=None)
+def _ask_images():
+    kubeadm = cache() / "bin/kubeadm"
+    words = [kubeadm, "config", "images", "list", "--kubernetes-version", f"v{version()}"]
+    return subprocess.run(words, capture_output=True, text=True, check=True).stdout.split() if kubeadm.exists() else []
+
+
 def newer():
     """What upgrades are tried with, the next patch and the next minor version: the same programs with these numbers."""
     _, least, patch = version().split(".")
