@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 
 from .full import CACHE, CTR
-from .lab import Lab, Skip
+from .lab import CONFIG, Lab, Skip
 
 COMMIT = "328a53e"
 # What it takes Flannel from, and today's images are not called.
@@ -38,6 +38,8 @@ def give_released(host):
     program = host.path("/usr/bin/kpeer")
     program.unlink()
     shutil.copy(released(), program)
+    if host.has(CONFIG):  # it does not know which check of kubeadm's goes with its own
+        host.put(CONFIG, host.get(CONFIG).replace("[cgroups]", "[cgroups, SystemVerification]"))
     for image in host.run(*CTR, "images", "list", "-q").expect(0).out.split():
         name = image.rpartition("/")[2].partition(":")[0]
         if name in IMAGES:
