@@ -98,12 +98,13 @@ static void test_a_worker_becomes_one_more(void **state)
     assert_true(at("init phase certs all") < add); /* the certificates that it asks with */
     assert_true(add < starts && starts < votes && votes < at("init phase control-plane apiserver"));
     assert_true(at("control-plane apiserver") <
-                at("--server=https://192.168.56.12:6443")); /* then the others */
-    assert_true(at("--server=https://192.168.56.12:6443") < at("control-plane controller-manager"));
+                at("--server=https://127.0.0.1:6443 --tls-server-name=192.168.56.12")); /* then the others */
+    assert_true(at("--server=https://127.0.0.1:6443 --tls-server-name=192.168.56.12") <
+                at("control-plane controller-manager"));
     assert_true(at("control-plane controller-manager") < at("control-plane scheduler"));
     at("--endpoints=https://192.168.56.11:2379");
     at("--experimental-patches"); /* of Kubernetes 1.20 */
-    at("--server=https://192.168.56.12:6443");
+    at("--server=https://127.0.0.1:6443 --tls-server-name=192.168.56.12");
     at("label node node2 node-role.kubernetes.io/control-plane=");
     get("/patch", text, sizeof text);
     assert_non_null(
@@ -345,7 +346,7 @@ static void test_a_control_plane_moves_with_its_host(void **state)
     assert_true(at("init phase certs all") < etcd && etcd < told && told < api);
     assert_null(strstr(etcd + 1, "init phase etcd local")); /* it was always alone */
     at("member update 8e9e05c52164694d --peer-urls=https://10.0.0.5:2380");
-    assert_true(api < at("--server=https://10.0.0.5:6443"));
+    assert_true(api < at("--server=https://127.0.0.1:6443 --tls-server-name=10.0.0.5"));
     assert_true(at("stop kubelet") < etcd); /* it would start again what is ended */
     at("beside it:\n");                     /* nobody is left who would go on asking the old address */
     at("delete pod -n kube-flannel -l app=flannel --field-selector spec.nodeName=node1");

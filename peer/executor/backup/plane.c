@@ -22,6 +22,8 @@
 #define PATCH_NAME "etcd+json.json"
 /* Beside the files that they replace: a container that starts meanwhile finds those. */
 #define NEW_CONFIGS "/etc/kubernetes/kpeer-new"
+/* Not by this host's address: where that is the cluster's endpoint, it may lead to another master (way.h). */
+#define OWN_SERVER "--server=https://127.0.0.1:6443"
 
 static const char *const manifests[] = {
     "/etc/kubernetes/manifests/kube-apiserver.yaml", "/etc/kubernetes/manifests/kube-controller-manager.yaml",
@@ -221,12 +223,10 @@ int plane_etcd(struct exec_ctx *ctx, const struct parts_folder *parts, const cha
 int plane_await_api(struct exec_ctx *ctx, const char *address, struct err *err)
 {
     struct err last = {0};
-    char server[STEP_ADDRESS_BYTES + 32] = "";
-    if (address)
-        snprintf(server, sizeof server,
-                 strchr(address, ':') ? "--server=https://[%s]:6443" : "--server=https://%s:6443", address);
+    char name[STEP_ADDRESS_BYTES + 32];
+    snprintf(name, sizeof name, "--tls-server-name=%s", address ? address : "");
     for (uint64_t until_ms = clock_ms() + API_MS; clock_ms() < until_ms;) {
-        const char *const argv[] = {"get", "--raw", "/readyz", address ? server : NULL, NULL};
+        const char *const argv[] = {"get", "--raw", "/readyz", address ? OWN_SERVER : NULL, name, NULL};
         if (kubectl_quiet(ctx, argv, QUERY_MS, NULL, &last) == 0)
             return 0;
         int rc = exec_pause(ctx, LOOK_MS, err);

@@ -54,7 +54,8 @@ int plane_run_api(struct exec_ctx *ctx, const char *step, const char *address, c
 int plane_etcd(struct exec_ctx *ctx, const struct parts_folder *parts, const char *const *flags,
                const char *step, const char *document, struct err *err);
 
-/* Waits until the API server answers: the one at `address`, or that of the endpoint where it is NULL. */
+/* Waits until the API server answers: this host's own, with a certificate for `address`, or that of the
+ * endpoint where it is NULL. */
 int plane_await_api(struct exec_ctx *ctx, const char *address, struct err *err);
 
 /* Takes away all of it but what the Node needs. etcd's data is put aside (kube/aside.h). */
