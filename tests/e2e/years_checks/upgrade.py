@@ -7,9 +7,9 @@ import shutil
 import time
 
 from harness.asker import Asker
-from harness.lab import kubernetes, wait_until
+from harness.lab import SLACK, kubernetes, wait_until
 
-from .masters import await_masters
+from .masters import BACK_SECONDS, await_masters
 
 CACHE = kubernetes.cache()
 OWN, (PATCH, NEXT) = kubernetes.version(), kubernetes.newer()
@@ -145,16 +145,27 @@ def test_two_versions_while_a_service_answers(trial):
     worker.kpeer("upgrade", seconds=120).expect(0, "nothing newer fits")
 
 
+def type_upgrade(asker, has_come):
+    """The command while it runs, once that has come; None: it has ended well. It is typed again where it ends
+    before it touches a host, as it does until one that was cut off is back."""
+    end = time.monotonic() + BACK_SECONDS * SLACK
+    while True:
+        job = asker.start("kpeer", "upgrade", NEXT_MINOR)
+        wait_until("its end, or the moment", lambda job=job: not job.running() or has_come(), UPGRADE_SECONDS)
+        if job.running():
+            return job
+        done = job.wait()
+        if done.status == 0:
+            return None
+        assert "draining" not in done.text and time.monotonic() < end, done
+
+
 def pull_plug(asker, host, moment):
-    """The plug of a host is pulled when its executor says this, and put in again. True: it came to that."""
-    job = asker.start("kpeer", "upgrade", NEXT_MINOR)
-    told = re.compile(moment)
-    wait_until(f"{host.name}: {moment}", lambda: not job.running() or any(
-        told.search(event.get("text", "")) for event in host.events()), UPGRADE_SECONDS)
-    came = job.running()
+    """The plug of a host is pulled when its executor says this, and put in again."""
+    job = type_upgrade(asker, lambda: any(re.search(moment, event.get("text", "")) for event in host.events()))
+    assert job, f"the upgrade was over before {host.name} said: {moment}"
     host.lab.power_cut(host)
     job.end()
-    return came
 
 
 def test_power_cuts(trial):
@@ -166,10 +177,11 @@ def test_power_cuts(trial):
     moments = [(first, f"taking in .*kube-proxy-{NEXT_MINOR}"), (master, "upgrade/staticpods.*kube-controller"),
                (master, "installing"), (first, "installing|Unpacking"), (second, "waiting for the kubelet")]
     for host, moment in moments:
-        came = pull_plug(second if host is first else first, host, moment)
-        trial.note(f"cut at \"{moment}\"" if came else f"over before \"{moment}\"")
-    done = first.kpeer("upgrade", NEXT_MINOR, seconds=UPGRADE_SECONDS).expect(0)
-    trial.note(f"ended in {done.seconds:.0f} s")
+        pull_plug(second if host is first else first, host, moment)
+        trial.note(f"cut at \"{moment}\"")
+    began = time.monotonic()
+    type_upgrade(first, lambda: False)
+    trial.note(f"ended in {time.monotonic() - began:.0f} s")
     assert versions(master) == {f"v{NEXT}"}
 
 
