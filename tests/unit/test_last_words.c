@@ -93,15 +93,18 @@ static void test_a_container_that_ends_is_told_while_kubeadm_waits(void **state)
     struct kubelet_watch w;
     open_root();
     snprintf(cfg.root, sizeof cfg.root, "%s", root);
+    put_program("/var/log/pods/kube-system_etcd-node1_0/etcd/1.log", "of an earlier try\n");
     kubelet_watch_begin(&w, &ctx);
+    kubelet_watch_started(&w);
     w.since = 0;
+    put_program("/var/log/pods/kube-system_etcd-node1_0/etcd/2.log", "its first start of this one\n");
     look_now(&w);
     assert_string_equal(told, "");
-    put_program("/var/log/pods/kube-system_etcd-node1_0/etcd/2.log",
+    put_program("/var/log/pods/kube-system_etcd-node1_0/etcd/3.log",
                 "2026-01-01T00:00:00Z stderr F panic: no\n");
     look_now(&w);
     look_now(&w);
-    assert_string_equal(told, "waiting: etcd ended 2 times: panic: no\n");
+    assert_string_equal(told, "waiting: etcd ended 3 times: panic: no\n");
     assert_int_equal(remove_tree(root), 0);
 }
 

@@ -172,10 +172,12 @@ static void read_log(const struct ended *worst, const char *pods, char out[stati
              said[0] ? ": " : "", said);
 }
 
-void last_words_container(struct exec_ctx *ctx, time_t since, char out[static LAST_WORDS_BYTES])
+/* Of the container that has ended most often, if more than `than` times; returns how often, else `than`. */
+static unsigned find_worst(struct exec_ctx *ctx, time_t since, unsigned than,
+                           char out[static LAST_WORDS_BYTES])
 {
     const char *pods = exec_at(ctx, PODS);
-    struct ended worst = {.times = 1}; /* once is no sign yet: what it needs may have come later */
+    struct ended worst = {.times = than};
     out[0] = '\0';
     cleanup_dir DIR *d = opendir(pods);
     for (struct dirent *e; d && (e = readdir(d)) != NULL;)
@@ -183,6 +185,12 @@ void last_words_container(struct exec_ctx *ctx, time_t since, char out[static LA
             look_at_pod(pods, e->d_name, since, &worst);
     if (worst.container[0])
         read_log(&worst, pods, out);
+    return worst.times;
+}
+
+void last_words_container(struct exec_ctx *ctx, time_t since, char out[static LAST_WORDS_BYTES])
+{
+    find_worst(ctx, since, 1, out); /* once is no sign yet: what it needs may have come later */
 }
 
 /* ---- the kubelet while kubeadm waits for it ---- */
@@ -194,7 +202,9 @@ void kubelet_watch_begin(struct kubelet_watch *w, struct exec_ctx *ctx)
 
 void kubelet_watch_started(struct kubelet_watch *w)
 {
+    char earlier[LAST_WORDS_BYTES];
     if (w->look_ms == 0) {
+        w->ends = find_worst(w->ctx, 0, 0, earlier) + 1; /* the numbers of an earlier try go on */
         w->look_ms = clock_ms() + LOOK_MS;
         w->since = time(NULL); /* what it said without its configuration does not count */
     }
@@ -216,10 +226,9 @@ static int count_starts(struct exec_ctx *ctx)
 static void tell_container(struct kubelet_watch *w)
 {
     char said[LAST_WORDS_BYTES];
-    last_words_container(w->ctx, w->since, said);
-    if (said[0] && strcmp(said, w->container) != 0)
+    w->ends = find_worst(w->ctx, w->since, w->ends, said);
+    if (said[0])
         exec_say(w->ctx, "kubelet", -1, "waiting: %s", said);
-    memcpy(w->container, said, sizeof w->container);
 }
 
 int kubelet_watch_look(void *watch, struct err *err)

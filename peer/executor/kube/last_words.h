@@ -31,7 +31,7 @@ struct kubelet_watch {
     uint64_t look_ms; /* no look before; 0: kubeadm has not started it yet */
     int starts;       /* by systemd, at the first look; -1: none was made */
     char said[LAST_WORDS_BYTES];
-    char container[LAST_WORDS_BYTES]; /* what was last told of one that ends again and again */
+    unsigned ends; /* a container that has ended more often is told of */
 };
 
 /* kubeadm is about to begin, or has started the kubelet. */
