@@ -13,7 +13,7 @@ import tempfile
 import time
 
 from .document import lines
-from .lab import KEY, TESTS, Done, Job, kubernetes, new_key
+from .lab import KEY, TESTS, Done, Job, Lab, kubernetes, new_key
 from .release import FOLDER, Release
 
 VM = TESTS / "vm/vm"
@@ -108,6 +108,8 @@ class Machines:
             self.tool("make", release, *libraries(made))
         words = ["--clones"] if clones else []
         self.down()  # a run that was killed left its machines
+        with Lab.guard:
+            Lab.alive.append(self)  # so that ^C ends them
         try:
             self.tool("start", count, release, *words, *(["--disk", disk] if disk else []))
             self.hosts = [Machine(number, self) for number in range(1, count + 1)]
@@ -145,6 +147,9 @@ class Machines:
 
     def down(self):
         self.tool("stop")
+        with Lab.guard:
+            if self in Lab.alive:
+                Lab.alive.remove(self)
 
 
 def gather(folder, cache):
