@@ -128,4 +128,4 @@ static uint64_t forming_wake(struct node *n)
 
 const struct part part_forming = {.tick = forming_tick, .wake = forming_wake, .evicted = true};
 
-const struct part part_forming_end = {.tick = forming_end, .wake = net_profile_wake};
+const struct part part_forming_end = {.tick = forming_end, .wake = part_never};

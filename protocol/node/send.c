@@ -7,8 +7,6 @@
 
 #define RECORD_AGAIN_MS 10000 /* how often a host of another cluster is told of ours */
 #define PUSH_BYTES      (64 * 1024)
-#define PROFILE_MS      400  /* between two profiles in a group of 32, longer in proportion … */
-#define PROFILE_MAX_MS  1000 /* … up to this */
 
 void net_begin(struct node *n, struct pack_writer *w, enum message type, size_t fields)
 {
@@ -173,38 +171,18 @@ static bool refresh_profile(struct node *n, struct member *self)
     return changed;
 }
 
-/* Every member checks the signature of each profile, and a host that starts changes its own a dozen times. So
- * in a large group changes are collected. A host that leaves may stop at any moment, and does not wait. */
-static uint64_t profile_due_ms(const struct node *n)
-{
-    uint64_t pause_ms = node_pause_ms(n, PROFILE_MS);
-    if (n->alive_count <= SMALL_GROUP || n->work.leaving != LEAVE_NONE)
-        return n->now_ms;
-    return n->profile_told_ms + (pause_ms < PROFILE_MAX_MS ? pause_ms : PROFILE_MAX_MS);
-}
-
-uint64_t net_profile_wake(struct node *n)
-{
-    return n->profile_changed ? profile_due_ms(n) : UINT64_MAX;
-}
-
 void net_publish_profile(struct node *n)
 {
     uint8_t payload[STATEMENT_PAYLOAD_MAX];
     struct member *self = n->self;
-    if (refresh_profile(n, self)) {
-        n->profile_changed = true;
-        n->group_checked = false;
-    }
-    if (n->profile_told_bytes > 0 && (!n->profile_changed || n->now_ms < profile_due_ms(n)))
+    if (!refresh_profile(n, self) && n->profile_told_bytes > 0)
         return;
-    n->profile_changed = false;
     size_t bytes = profile_encode(&self->profile, payload);
     if (bytes == n->profile_told_bytes && memcmp(payload, n->profile_told, bytes) == 0)
         return;
     memcpy(n->profile_told, payload, bytes);
     n->profile_told_bytes = bytes;
-    n->profile_told_ms = n->now_ms;
+    n->group_checked = false;
     publish_statement(n, STATEMENT_PROFILE, NULL, payload, bytes);
 }
 

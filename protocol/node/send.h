@@ -37,7 +37,6 @@ void net_begin(struct node *n, struct pack_writer *w, enum message type, size_t 
 /* Seals what was written and sends it; `to` may be NULL. */
 void net_post(struct node *n, struct pack_writer *w, const struct member *to);
 void net_publish_profile(struct node *n);
-uint64_t net_profile_wake(struct node *n); /* when a change that was held back is due */
 void net_publish_ballot(struct node *n);
 void net_publish_grant(struct node *n, struct member *m);
 /* Signs a statement and keeps it, without telling anybody yet. False when out of memory. */

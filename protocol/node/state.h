@@ -162,8 +162,6 @@ struct node {
     struct hello hello;
     uint8_t profile_told[STATEMENT_PAYLOAD_MAX];
     size_t profile_told_bytes;
-    uint64_t profile_told_ms;
-    bool profile_changed; /* since then */
     uint64_t dropped[8];
 
     struct action *action;

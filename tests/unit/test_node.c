@@ -1270,36 +1270,6 @@ static void test_torn_and_newer_stores_are_errors(void **state)
     world_free(w);
 }
 
-/* How many statements a host signs for ten changes within 100 ms. All others have the last of them. */
-static uint32_t count_signed(size_t hosts)
-{
-    struct world *w = world_new(hosts, 99);
-    for (size_t i = 0; i < hosts; i++)
-        world_start(w, i);
-    world_run(w, 10000);
-    const struct node *n = w->peer[0].node;
-    struct facts facts = n->facts;
-    uint32_t before = n->statement_count;
-    for (int i = 0; i < 10; i++) {
-        facts.memory_mb++;
-        world_feed(w, 0, &(struct node_event){.kind = EV_HOST, .facts = &facts});
-        world_run(w, 10);
-    }
-    world_run(w, 200);
-    uint32_t count = n->statement_count - before;
-    world_run(w, 3000);
-    for (size_t i = 1; i < hosts; i++)
-        assert_int_equal(node_member(w->peer[i].node, &n->me->id)->profile.facts.memory_mb, facts.memory_mb);
-    world_free(w);
-    return count;
-}
-
-static void test_in_a_large_group_changes_of_a_profile_are_collected(void **state)
-{
-    assert_int_equal(count_signed(3), 10);
-    assert_int_equal(count_signed(WORLD_PEERS), 2);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1328,7 +1298,6 @@ int main(void)
         cmocka_unit_test(test_members_from_the_disk_have_their_time_to_be_heard),
         cmocka_unit_test(test_a_cluster_that_is_heard_of_is_waited_for),
         cmocka_unit_test(test_two_clusters_that_meet_are_told),
-        cmocka_unit_test(test_in_a_large_group_changes_of_a_profile_are_collected),
         cmocka_unit_test(test_same_seed_same_bytes),
         cmocka_unit_test(test_torn_and_newer_stores_are_errors),
     };
