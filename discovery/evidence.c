@@ -104,12 +104,6 @@ void evidence_left(struct evidence *ev, const struct peer_id *id)
     evidence_gone(ev, id);
 }
 
-/* Asked of every claim for each beacon: on one subnet the fourth byte tells nearly all of them apart. */
-static bool is_at(const struct claim *c, const struct address *a)
-{
-    return c->address.b[3] == a->b[3] && address_equal(&c->address, a);
-}
-
 /* Fresh claims of different peers on one address, at most one a peer: that heard last. */
 static size_t find_claimants(const struct evidence *ev, const struct address *a, uint64_t now_ms,
                              const struct claim *out[static CLAIMANTS_MAX])
@@ -119,7 +113,8 @@ static size_t find_claimants(const struct evidence *ev, const struct address *a,
         const struct claim *last = NULL;
         for (size_t k = 0; k < CLAIMS_MAX; k++) {
             const struct claim *c = &ev->peer[i].claim[k];
-            if (is_at(c, a) && heard_lately(ev, c, now_ms) && (!last || c->last_ms > last->last_ms))
+            if (heard_lately(ev, c, now_ms) && address_equal(&c->address, a) &&
+                (!last || c->last_ms > last->last_ms))
                 last = c;
         }
         if (last)
