@@ -138,6 +138,7 @@ static void test_init(void **state)
     assert_int_equal(tree.count, 3);
     check_init("kubeadm.k8s.io/v1beta3");
     assert_string_equal(at(1, "imageRepository"), "registry.example/k8s");
+    assert_int_equal(yamltree_get(&tree.documents[1], 1, "encryptionAlgorithm"), 0);
     assert_string_equal(at(2, "kind"), "KubeletConfiguration");
     assert_string_equal(at(2, "cgroupDriver"), "systemd");
     assert_string_equal(at(2, "nodeStatusUpdateFrequency"), "3s");
@@ -151,6 +152,7 @@ static void test_init(void **state)
     assert_string_equal(at(0, "timeouts/controlPlaneComponentHealthCheck"), "3600s");
     assert_string_equal(at(0, "timeouts/kubernetesAPICall"), "600s");
     assert_string_equal(at(0, "nodeRegistration/kubeletExtraArgs/1/name"), "resolv-conf");
+    assert_string_equal(at(1, "encryptionAlgorithm"), "ECDSA-P256");
     assert_string_equal(at(1, "controllerManager/extraArgs/1/name"), "kube-api-burst");
     assert_string_equal(at(1, "controllerManager/extraArgs/1/value"), "200");
     yamltree_fini(&tree);

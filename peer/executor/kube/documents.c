@@ -98,6 +98,7 @@ int documents_init(const struct document_init *d, char **out, size_t *n, struct 
         {"version", d->kubernetes_version},
         {"endpoint", d->endpoint},
         {"image_repository", d->image_repository},
+        {"keys", v1beta4 ? "ECDSA-P256" : NULL},
         {"pod_cidr", d->pod_cidr},
         {"service_cidr", d->service_cidr},
         {"cgroup_driver", d->cgroup_driver},

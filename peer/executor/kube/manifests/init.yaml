@@ -27,6 +27,8 @@ kind: ClusterConfiguration
 kubernetesVersion: $version
 controlPlaneEndpoint: $endpoint
 imageRepository: $image_repository
+# From v1beta4 on. kubeadm makes a dozen keys, one after the other: with RSA that takes a second or more.
+encryptionAlgorithm: $keys
 apiServer:
   timeoutForControlPlane: $wait_before_v1beta4
 controllerManager:
