@@ -18,6 +18,7 @@
 #define UNHEARD_TELL_MS   15000
 #define UNHEARD_TOLD      3
 #define EXPIRY_BEATS      10
+#define EMPTY_BEATS       4 /* between beacons on an interface where nobody is heard */
 /* Searches beyond multicast: so many after each start or change of network, as multicast may reach some and
  * not others; from then on while nobody is heard. The pause doubles from search to search. */
 #define SEARCHES_AT_FIRST 4
@@ -40,6 +41,7 @@ struct discovery {
     uint32_t searches;         /* since the networks changed */
     uint64_t search_ms;        /* not before this */
     uint64_t announced_ms;
+    uint64_t everywhere_ms;               /* when a beacon last went out on all interfaces */
     uint32_t interval_ms[INTERVALS_KEPT]; /* between our own last beacons */
     uint64_t dropped[DROP_COUNT];
     uint64_t conflict_ms;  /* when one was told last; 0: never */
@@ -560,6 +562,23 @@ static bool begin_search(struct discovery *d)
     return true;
 }
 
+/* While nothing moves (the beacon has no name) and the group is heard, an interface where nobody is heard
+ * gets few beacons: whoever comes there speaks first. */
+static bool goes_everywhere(struct discovery *d)
+{
+    if (!d->hello.name[0] && evidence_hears(d->evidence, d->now_ms) &&
+        d->now_ms < d->everywhere_ms + (uint64_t)EMPTY_BEATS * d->cfg.beat_ms)
+        return false;
+    d->everywhere_ms = d->now_ms;
+    return true;
+}
+
+static bool is_empty(const struct discovery *d, const struct evidence_place *place)
+{
+    struct beacon_heard one;
+    return evidence_heard(d->evidence, place->index, d->now_ms, &one, 1) == 0;
+}
+
 void discovery_announce(struct discovery *d, const struct hello *hello, uint64_t now_ms)
 {
     const struct evidence_place *places;
@@ -569,8 +588,9 @@ void discovery_announce(struct discovery *d, const struct hello *hello, uint64_t
     d->hello = *hello;
     note_interval(d);
     bool searching = begin_search(d);
+    bool everywhere = searching || goes_everywhere(d);
     for (size_t i = 0; i < count; i++)
-        if (seal_copy(d, &places[i], out, &n) == 0) {
+        if ((everywhere || !is_empty(d, &places[i])) && seal_copy(d, &places[i], out, &n) == 0) {
             (void)multicast_send(&d->net, &places[i], out, n);
             if (searching)
                 (void)multicast_broadcast(&d->net, &places[i], out, n);

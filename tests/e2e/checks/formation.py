@@ -189,6 +189,25 @@ def test_hosts_with_one_interface(trial):
     one_cluster(lab.hosts)
 
 
+def test_an_interface_without_hosts_gets_few_beacons(trial):
+    lab = trial.lab(2)
+    lab.form("--expect", "2")
+    host = lab.hosts[0]
+
+    def is_quieter():
+        before = packets_sent(host)
+        time.sleep(10)  # as many beats
+        sent = {name: count - before[name] for name, count in packets_sent(host).items()}
+        return sent["eth1"] >= 9 and 1 <= sent["eth0"] <= 3
+
+    wait_until("the NAT interface gets some beacons, and few", is_quieter, 120)
+
+
+def packets_sent(host):
+    rows = (line.replace(":", " ").split() for line in host.sh("cat /proc/net/dev").expect(0).out.splitlines()[2:])
+    return {row[0]: int(row[10]) for row in rows}
+
+
 BRIDGE = """
 address=$(ip -4 -o addr show eth1 | awk '{print $4}')
 ip link add br-data type bridge && ip link set eth1 master br-data
