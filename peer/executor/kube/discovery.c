@@ -14,6 +14,8 @@
 
 /* Everybody may read it: that is what it is for. */
 #define CLUSTER_INFO "/api/v1/namespaces/kube-public/configmaps/cluster-info"
+#define LOOK_MS      250
+#define LOOKS        80 /* the controller manager of 1.20 signs nothing in its first 10 s */
 
 static int check_authority(const char *base64, const char *expected, struct err *err)
 {
@@ -62,8 +64,8 @@ bool discovery_is_signed(const char *answer, size_t n, const char *token)
     return json_is_string(json_object_get(json_object_get(root, "data"), key));
 }
 
-int discovery_write(const struct exec_ctx *ctx, const char *endpoint, const char *expected, const char *token,
-                    struct files_private *out, struct err *err)
+int discovery_write(struct exec_ctx *ctx, const char *endpoint, const char *expected, const char *token,
+                    bool waits, struct files_private *out, struct err *err)
 {
     struct address at;
     uint16_t port = 443;
@@ -74,8 +76,16 @@ int discovery_write(const struct exec_ctx *ctx, const char *endpoint, const char
     if (rc != 0)
         return rc;
     address_text(&at, address);
-    rc = web_get(address, port, CLUSTER_INFO, &(struct web_client){0}, &answer, err);
-    if (rc == 0 && !discovery_is_signed(answer.body, answer.n, token))
+    bool is_signed = false;
+    for (unsigned left = waits ? LOOKS : 1; rc == 0 && left > 0 && !is_signed; left--) {
+        free(answer.body);
+        answer = (struct web_answer){0};
+        rc = web_get(address, port, CLUSTER_INFO, &(struct web_client){0}, &answer, err);
+        is_signed = rc == 0 && discovery_is_signed(answer.body, answer.n, token);
+        if (rc == 0 && !is_signed && left > 1)
+            rc = exec_pause(ctx, LOOK_MS, err);
+    }
+    if (rc == 0 && !is_signed)
         rc = discovery_text(answer.body, answer.n, endpoint, expected, &text, err);
     free(answer.body);
     if (rc != 0)

@@ -21,8 +21,11 @@ int discovery_text(const char *answer, size_t n, const char *endpoint, const cha
 bool discovery_is_signed(const char *answer, size_t n, const char *token);
 
 /* Asks the API server at ADDRESS:PORT for it, and writes it where kubeadm may read it. Nothing is written
- * where the token is signed already: with a file, the kubeadm of 1.20 sleeps for 5 s before it asks. */
-int discovery_write(const struct exec_ctx *ctx, const char *endpoint, const char *expected, const char *token,
-                    struct files_private *out, struct err *err);
+ * where the token is signed already: with a file, the kubeadm of 1.20 sleeps for 5 s before it asks.
+ *
+ * `waits`: for the signature, 20 s at most. An older kubelet that starts before the controller manager signs
+ * asks without a name for 10 s, and then pauses for as long again. */
+int discovery_write(struct exec_ctx *ctx, const char *endpoint, const char *expected, const char *token,
+                    bool waits, struct files_private *out, struct err *err);
 
 #endif

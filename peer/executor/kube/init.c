@@ -208,8 +208,9 @@ int kube_join(struct exec_ctx *ctx, const struct step *step, struct step_result 
         return rc;
     cleanup_private struct files_private discovery = {0};
     struct err why = {0};
+    bool older = k.api != KUBEADM_V1BETA4;
     if (!ctx->dry_run &&
-        discovery_write(ctx, record.endpoint, record.ca_hash, step->token, &discovery, &why) != 0)
+        discovery_write(ctx, record.endpoint, record.ca_hash, step->token, older, &discovery, &why) != 0)
         exec_say(ctx, "discovery", -1, "%s: left to kubeadm", why.text);
     const struct document_join d = {
         .node = {.api = k.api,

@@ -1,8 +1,9 @@
 """Founding and joining that go wrong in the middle: one cluster in the end, and nothing hangs."""
 
+import json
 import signal
 
-from harness.agree import all_ready, one_cluster, worker_of
+from harness.agree import all_ready, master_of, one_cluster, worker_of
 from harness.lab import SLACK, wait_until
 from harness.run import seldom
 
@@ -82,6 +83,25 @@ def test_apply_of_the_pod_network_fails_once(trial):
     lab = trial.lab(3)
     jobs = begin(lab, "kubectl-apply start fail once")
     end(lab, jobs)
+
+
+def began(host, command):
+    """When the stand-in for kubeadm first ran so."""
+    entries = map(json.loads, host.get("/var/log/standin.log").splitlines())
+    return next(float(each["t"]) for each in entries if each.get("run") == "kubeadm" and each["argv"][0] == command)
+
+
+def test_an_older_kubelet_joins_when_tokens_are_signed(trial):
+    lab = trial.lab(2, settings={"signer-seconds": 6})
+    lab.form("--expect", "2")
+    assert began(worker_of(lab.hosts), "join") >= began(master_of(lab.hosts), "init") + 6
+
+
+@seldom
+def test_a_token_that_is_never_signed_keeps_nobody_out(trial):
+    lab = trial.lab(2, settings={"signer-seconds": 3600})
+    lab.form("--expect", "2")
+    one_cluster(lab.hosts)
 
 
 def hanging_founder(trial):

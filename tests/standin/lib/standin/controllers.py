@@ -368,6 +368,7 @@ def work(core, known):
     """The thread that does all of it."""
     store = core.store
     grace = host.setting("node-monitor-grace-seconds")
+    signs_from = time.monotonic() + host.setting("signer-seconds")
     while True:
         with store.lock:
             before = store.version
@@ -378,7 +379,8 @@ def work(core, known):
             schedule(store)
             collect(store)
             services(store, known)
-            bootstrap.sign_tokens(store)
+            if time.monotonic() >= signs_from:
+                bootstrap.sign_tokens(store)
             if store.version == before:
                 store.changed.wait_for(lambda: store.version != before, 1.0)
         # Leaves room for those who bring more: a burst of changes is worked off together.

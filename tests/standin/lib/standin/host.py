@@ -24,6 +24,7 @@ SETTINGS = {
     "tls-bootstrap-timeout-seconds": 300.0,
     "node-monitor-grace-seconds": 40.0,
     "heartbeat-seconds": 10.0,
+    "signer-seconds": 0.0,
     "flannel-seconds": 0.1,
     "pod-seconds": 0.05,
     "cpus": 0,
