@@ -131,7 +131,8 @@ def section(figures, phases, facts):
              f"answers, and begins all joins at once as soon as the token is signed. kpeer's is all that `kpeer up --expect {HOSTS}` does: "
              "discovery, preflight, election and the proof that its probe pod on each host is reached. The scripts start their test pods "
              "when all Nodes are Ready, and ask each from every host. When Nodes became Ready is told by the control plane, "
-             "in whole seconds, for all three.", "",
+             "in whole seconds, for all three. The scripts leave kubeadm's defaults; kpeer's settings are in "
+             "`peer/executor/kube/manifests/init.yaml`.", "",
              f"Measured by `sudo tests/bench --only formation` at commit {facts['commit']}, "
              f"{datetime.date.today().isoformat()}, on {facts['machine']}.", "",
              report.line(["", *WAYS, "ahead", "against the parallel script"]), report.line(["---"] * (len(WAYS) + 3))]
