@@ -152,12 +152,12 @@ class Machines:
                 Lab.alive.remove(self)
 
 
-def gather(folder, cache):
-    """What a machine of Debian 13 needs to become a control plane without internet: FOLDER/debs and FOLDER/images."""
+def gather(folder, cache, release):
+    """What a machine of this release needs to become a control plane without internet: FOLDER/debs and FOLDER/images."""
     debs, images = folder / "debs", folder / "images"
     debs.mkdir()
     images.mkdir()
-    root = Release("trixie")
+    root = Release(release)
     root.run("apt-get update; mkdir -p debs/partial; "
              "apt-get -o Dir::State::status=/dev/null -o APT::Sandbox::User=root "
              "-o Dir::Cache::archives=/root/kpeer/debs --no-install-recommends --download-only install "

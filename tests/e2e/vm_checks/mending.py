@@ -13,13 +13,13 @@ SWAP = ("fallocate -l 256M /swap && chmod 600 /swap && mkswap /swap && "
         "echo '/swap none swap sw 0 0' >> /etc/fstab && swapon -a")
 
 
-def offline(trial, **options):
+def offline(trial, release="trixie"):
     """A machine without internet, with all that it needs on a second disk."""
     if not (CACHE / "stamps/ready").exists():
         raise Skip("it wants what tests/lab/full/build makes")
     with tempfile.TemporaryDirectory(prefix="kpeer-vm-", dir="/var/tmp") as folder:
-        gather(pathlib.Path(folder), CACHE)
-        machine, = trial.machines(1, release="trixie", disk=folder, config=OFFLINE, **options)
+        gather(pathlib.Path(folder), CACHE, release)
+        machine, = trial.machines(1, release=release, disk=folder, config=OFFLINE)
     return machine
 
 
@@ -38,11 +38,22 @@ def test_lasts_over_a_boot_and_goes_again(trial):
     assert after == before, "\n".join(sorted(before ^ after)[:40])
 
 
-def test_control_plane_without_internet(trial):
-    machine = offline(trial)
+def found_and_boot(trial, machine):
     machine.sh(MOUNT).expect(0)
     done = machine.kpeer(f"up {machine.alone()} --timeout 40m", seconds=2700).expect(0)
     trial.note(f"ready after {done.seconds:.0f} s")
+    trial.note(machine.sh("containerd --version").expect(0).out.strip())
     machine.sh("kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes").expect(0, r"\bReady\b")
     machine.power("reboot")
     machine.kpeer("up --timeout 15m").expect(0)
+
+
+def test_control_plane_without_internet(trial):
+    found_and_boot(trial, offline(trial))
+
+
+def test_control_plane_on_debian_testing(trial):
+    """With containerd 2, and a systemd that knows no control groups of version 1."""
+    if not kubernetes.runs_containerd_2(kubernetes.version()):
+        raise Skip(f"Kubernetes {kubernetes.version()} does not run on containerd 2")
+    found_and_boot(trial, offline(trial, "testing"))

@@ -65,6 +65,11 @@ def runs_docker(number):
     return int(number.split(".")[1]) < 24
 
 
+def runs_containerd_2(number):
+    """Whether the kubelet of a version speaks CRI v1, which alone containerd 2 knows."""
+    return int(number.split(".")[1]) >= 23
+
+
 def image(name):
     """What kubeadm calls this one of its images, with registry and tag; empty before the cache is made."""
     return next((each for each in _ask_images() if each.rpartition("/")[2].startswith(f"{name}:")), "")
