@@ -29,7 +29,7 @@ class FullLab(Lab):
         return Lab.kpeer if release == kubernetes.RELEASES[0] else compiled_for(release)
 
     def furnish(self, host, key=True):
-        host.path("/usr/bin/kpeer").symlink_to(f"/opt/kpeer/{Lab.kpeer.name}")
+        host.path("/usr/bin/kpeer").symlink_to(f"/opt/kpeer/{self.program().name}")
         host.path("/etc/kpeer").mkdir(mode=0o755, exist_ok=True)
         if key:
             host.put(KEY, (self.key if key is True else key) + "\n", 0o600)

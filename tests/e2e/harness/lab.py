@@ -236,7 +236,7 @@ class Host:
 
     def kpeer(self, *words, **more):
         checked = not (UNDER_MEMCHECK and getattr(asking, "again", False))
-        return self.run("kpeer" if checked else f"/opt/kpeer/{Lab.kpeer.name}", *words, **more)
+        return self.run("kpeer" if checked else f"/opt/kpeer/{self.lab.program().name}", *words, **more)
 
     def start(self, *words):
         job = Job(self, words)
