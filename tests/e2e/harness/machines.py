@@ -153,7 +153,7 @@ class Machines:
 
 
 def gather(folder, cache, release):
-    """What a machine of this release needs to become a control plane without internet: FOLDER/debs and FOLDER/images."""
+    """What a machine of a release needs to become a control plane without internet: FOLDER/debs and FOLDER/images."""
     debs, images = folder / "debs", folder / "images"
     debs.mkdir()
     images.mkdir()
