@@ -5,55 +5,17 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "discovery/multicast.h"
 #include "discovery/pin.h"
 #include "discovery/places.h"
 #include "discovery/pulse.h"
+#include "discovery/state.h"
 #include "protocol/base/mem.h"
 
 #define DATAGRAMS_AT_ONCE 64
 #define RELOAD_RETRY_MS   1000
-#define INTERVALS_KEPT    4
 #define CONFLICT_TELL_MS  60000
 #define UNHEARD_TELL_MS   15000
 #define UNHEARD_TOLD      3
-#define EXPIRY_BEATS      10
-#define EMPTY_BEATS       4 /* between beacons on an interface where nobody is heard */
-/* Searches beyond multicast: so many after each start or change of network, as multicast may reach some and
- * not others; from then on while nobody is heard. The pause doubles from search to search. */
-#define SEARCHES_AT_FIRST 4
-#define SEARCH_FIRST_MS   UINT64_C(250)
-#define SEARCH_DOUBLED    7
-
-struct discovery {
-    struct discovery_config cfg;
-    struct discovery_callbacks callbacks;
-    void *ctx;
-    struct multicast net;
-    struct multicast seed_net; /* fd -1: the same port, the same socket */
-    int watch;                 /* of the interfaces */
-    struct evidence *evidence;
-    struct seeds seeds;
-    uint64_t reload_ms; /* read the interfaces (again) at this time; 0: no need */
-    bool told_nets;
-    struct host_nets nets;
-    struct evidence_place own; /* as told; index 0: none */
-    uint32_t searches;         /* since the networks changed */
-    uint64_t search_ms;        /* not before this */
-    uint64_t announced_ms;
-    uint64_t everywhere_ms;               /* when a beacon last went out on all interfaces */
-    uint32_t interval_ms[INTERVALS_KEPT]; /* between our own last beacons */
-    uint64_t dropped[DROP_COUNT];
-    uint64_t conflict_ms;  /* when one was told last; 0: never */
-    uint64_t unheard_ms;   /* when it was last looked whether anybody hears us … */
-    uint32_t unheard_told; /* … and how often in a row nobody did */
-    struct {
-        struct address address;
-        uint64_t ms;           /* 0: never */
-    } seen[SIGN_CONFLICT + 1]; /* where other groups and claims on one address were heard last */
-    struct hello hello;        /* the last one announced */
-    uint64_t now_ms;
-};
 
 const char *discovery_drop_word(enum discovery_drop why)
 {
@@ -71,13 +33,6 @@ const char *discovery_sign_word(enum discovery_sign sign)
                                                   [SIGN_DEAF] = "deaf",
                                                   [SIGN_UNHEARD] = "unheard"};
     return (size_t)sign < SIGN_COUNT ? words[sign] : "unknown";
-}
-
-/* A callback may have announced, with a later time, before its caller goes on. */
-static void set_now(struct discovery *d, uint64_t now_ms)
-{
-    if (now_ms > d->now_ms)
-        d->now_ms = now_ms;
 }
 
 size_t discovery_reachable_at(const struct discovery *d,
@@ -179,24 +134,6 @@ size_t discovery_listens(const struct discovery *d, const struct evidence_place 
 const uint64_t *discovery_dropped(const struct discovery *d)
 {
     return d->dropped;
-}
-
-/* The longest of the last intervals and of the next: the members of a group keep one pace, so ours tells when
- * to miss theirs. */
-static uint32_t pace_ms(const struct discovery *d)
-{
-    uint32_t pace = d->hello.next_ms > d->cfg.beat_ms ? d->hello.next_ms : d->cfg.beat_ms;
-    for (size_t i = 0; i < INTERVALS_KEPT; i++)
-        pace = d->interval_ms[i] > pace ? d->interval_ms[i] : pace;
-    return pace;
-}
-
-/* Others may be at rest while we are not, and one who is forgotten misses us: a datagram too many costs less.
- */
-static uint32_t seed_expiry_ms(const struct discovery *d)
-{
-    uint32_t pace = pace_ms(d);
-    return EXPIRY_BEATS * (pace > NODE_REST_MS ? pace : NODE_REST_MS);
 }
 
 /* Whoever has our address is not heard here, since the kernel drops what comes from there; others tell of it.
@@ -458,75 +395,6 @@ void discovery_readable(struct discovery *d, uint64_t now_ms)
     discovery_tick(d, now_ms);
 }
 
-static int seal_copy(struct discovery *d, const struct evidence_place *place, uint8_t *out, size_t *n)
-{
-    struct beacon b = {.hello = d->hello, .address = place->net.address, .interface = place->index};
-    uint8_t nonce[SEAL_NONCE_BYTES];
-    const struct ring_key *key = keyring_epoch(d->cfg.keys, d->hello.epoch);
-    b.heard_count = evidence_heard(d->evidence, place->index, d->now_ms, b.heard, BEACON_HEARD_MAX);
-    randombytes_buf(nonce, sizeof nonce);
-    return beacon_encode(key ? key->seal : d->cfg.keys->key[0].seal, nonce, &b, out, n, NULL);
-}
-
-/* A unicast copy names the address that the kernel sends from on the way there. */
-static void send_to_seed(void *ctx, const struct seed *seed)
-{
-    struct discovery *d = ctx;
-    const struct multicast *net = d->seed_net.fd >= 0 ? &d->seed_net : &d->net;
-    const struct evidence_place *places;
-    size_t n, count = evidence_places(d->evidence, &places);
-    const struct evidence_place *place = multicast_route(places, count, &seed->address);
-    uint8_t out[BEACON_MAX_BYTES];
-    if (place && seal_copy(d, place, out, &n) == 0)
-        (void)multicast_send_to(net, place, &seed->address, seed->port, out, n);
-}
-
-/* From where to send to this address: the place that we use if it is on its subnet, else the one that the
- * kernel would take; NULL: there is no way. */
-static const struct evidence_place *place_towards(const struct discovery *d, const struct address *to)
-{
-    const struct evidence_place *places;
-    size_t count = evidence_places(d->evidence, &places);
-    if (d->own.index == 0 || !network_contains(&d->own.net, to))
-        return multicast_route(places, count, to);
-    for (size_t i = 0; i < count; i++)
-        if (address_equal(&places[i].net.address, &d->own.net.address))
-            return &places[i];
-    return NULL;
-}
-
-static void send_alone(const struct discovery *d, const char *address, uint16_t port, const uint8_t *bytes,
-                       size_t n)
-{
-    const struct multicast *net = d->seed_net.fd >= 0 ? &d->seed_net : &d->net;
-    const struct evidence_place *place;
-    struct address to;
-    if (address_parse(address, &to) == 0 && (place = place_towards(d, &to)) != NULL)
-        (void)multicast_send_to(net, place, &to, port, bytes, n);
-}
-
-void discovery_remember(struct discovery *d, const char *address)
-{
-    struct address at;
-    if (address_parse(address, &at) == 0)
-        seeds_remember(&d->seeds, &at, d->cfg.seed_port);
-}
-
-void discovery_hand(struct discovery *d, const char *address, const uint8_t *bytes, size_t n)
-{
-    send_alone(d, address, d->cfg.seed_port, bytes, n);
-}
-
-void discovery_pulse(struct discovery *d, const char *address, uint16_t port, const struct pulse *pulse)
-{
-    const struct ring_key *key = keyring_epoch(d->cfg.keys, pulse->epoch);
-    uint8_t nonce[SEAL_NONCE_BYTES], out[PULSE_MAX_BYTES];
-    size_t n;
-    randombytes_buf(nonce, sizeof nonce);
-    if (key && pulse_encode(key->seal, nonce, pulse, out, &n, NULL) == 0)
-        send_alone(d, address, port, out, n);
-}
-
 void discovery_gone(struct discovery *d, const struct peer_id *id)
 {
     evidence_gone(d->evidence, id);
@@ -535,70 +403,6 @@ void discovery_gone(struct discovery *d, const struct peer_id *id)
 void discovery_left(struct discovery *d, const struct peer_id *id)
 {
     evidence_left(d->evidence, id);
-}
-
-static void note_interval(struct discovery *d)
-{
-    uint64_t interval = d->announced_ms ? d->now_ms - d->announced_ms : 0;
-    memmove(&d->interval_ms[1], &d->interval_ms[0], (INTERVALS_KEPT - 1) * sizeof d->interval_ms[0]);
-    /* A host that slept did not beat slowly. */
-    d->interval_ms[0] = interval < 60000 ? (uint32_t)interval : 60000;
-    d->announced_ms = d->now_ms;
-    evidence_set_beat(d->evidence, pace_ms(d));
-}
-
-/* Whether this announcement goes out by the other ways, too. */
-static bool begin_search(struct discovery *d)
-{
-    if (d->searches >= SEARCHES_AT_FIRST && evidence_hears(d->evidence, d->now_ms)) {
-        d->searches = SEARCHES_AT_FIRST;
-        return false;
-    }
-    if (d->now_ms < d->search_ms)
-        return false;
-    d->search_ms =
-        d->now_ms + (SEARCH_FIRST_MS << (d->searches < SEARCH_DOUBLED ? d->searches : SEARCH_DOUBLED));
-    d->searches++;
-    return true;
-}
-
-/* While nothing moves (the beacon has no name) and the group is heard, an interface where nobody is heard
- * gets few beacons: whoever comes there speaks first. */
-static bool goes_everywhere(struct discovery *d)
-{
-    if (!d->hello.name[0] && evidence_hears(d->evidence, d->now_ms) &&
-        d->now_ms < d->everywhere_ms + (uint64_t)EMPTY_BEATS * d->cfg.beat_ms)
-        return false;
-    d->everywhere_ms = d->now_ms;
-    return true;
-}
-
-static bool is_empty(const struct discovery *d, const struct evidence_place *place)
-{
-    struct beacon_heard one;
-    return evidence_heard(d->evidence, place->index, d->now_ms, &one, 1) == 0;
-}
-
-void discovery_announce(struct discovery *d, const struct hello *hello, uint64_t now_ms)
-{
-    const struct evidence_place *places;
-    size_t n, count = evidence_places(d->evidence, &places);
-    uint8_t out[BEACON_MAX_BYTES];
-    set_now(d, now_ms);
-    d->hello = *hello;
-    note_interval(d);
-    bool searching = begin_search(d);
-    bool everywhere = searching || goes_everywhere(d);
-    for (size_t i = 0; i < count; i++)
-        if ((everywhere || !is_empty(d, &places[i])) && seal_copy(d, &places[i], out, &n) == 0) {
-            (void)multicast_send(&d->net, &places[i], out, n);
-            if (searching)
-                (void)multicast_broadcast(&d->net, &places[i], out, n);
-        }
-    if (searching)
-        places_neighbours(&d->seeds, places, count, d->cfg.seed_port);
-    seeds_each(&d->seeds, d->now_ms, seed_expiry_ms(d), searching, send_to_seed, d);
-    evidence_next(d->evidence);
 }
 
 uint64_t discovery_tick(struct discovery *d, uint64_t now_ms)
