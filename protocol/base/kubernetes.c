@@ -13,30 +13,32 @@
  * containerd: the kubelet speaks CRI v1alpha2 up to 1.22, either one up to 1.25, and v1 alone from 1.26 on;
  * containerd 1.6 has both, 2.0 only v1. From 1.38 on the kubelet asks the runtime for its cgroup driver,
  * which only 2.0 answers.
+ *
+ * The slow kubelet ended with kubernetes/kubernetes#114367.
  */
 static const struct kubernetes table[] = {
     /* clang-format off */
-    /*minor, kubeadm's API,   containerd from, before,  Docker, cgroup v1, repository, old certs, old drain, old patches, bound admins */
-    {15,     KUBEADM_V1BETA2, {1, 2, 0},       {2, 0, 0}, true,  true,      false,      true,      true,      true,     false}, /* up to 1.19 */
-    {20,     KUBEADM_V1BETA2, {1, 4, 0},       {2, 0, 0}, true,  true,      false,      false,     false,     true,     false},
-    {21,     KUBEADM_V1BETA2, {1, 4, 0},       {2, 0, 0}, true,  true,      false,      false,     false,     true,     false},
-    {22,     KUBEADM_V1BETA3, {1, 4, 0},       {2, 0, 0}, true,  true,      false,      false,     false,     false,     false},
-    {23,     KUBEADM_V1BETA3, {1, 4, 0},       {0, 0, 0}, true,  true,      false,      false,     false,     false,     false},
-    {24,     KUBEADM_V1BETA3, {1, 5, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false},
-    {25,     KUBEADM_V1BETA3, {1, 5, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false},
-    {26,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false},
-    {27,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false},
-    {28,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false},
-    {29,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true},
-    {30,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true},
-    {31,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true},
-    {32,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true},
-    {33,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true},
-    {34,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true},
-    {35,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     false,     true},
-    {36,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     false,     true},
-    {37,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     false,     true},
-    {38,     KUBEADM_V1BETA4, {2, 0, 0},       {0, 0, 0}, false, false,     true,       false,     false,     false,     true},
+    /*minor, kubeadm's API,   containerd from, before,  Docker, cgroup v1, repository, old certs, old drain, old patches, bound admins, slow kubelet */
+    {15,     KUBEADM_V1BETA2, {1, 2, 0},       {2, 0, 0}, true,  true,      false,      true,      true,      true,     false,        true}, /* up to 1.19 */
+    {20,     KUBEADM_V1BETA2, {1, 4, 0},       {2, 0, 0}, true,  true,      false,      false,     false,     true,     false,        true},
+    {21,     KUBEADM_V1BETA2, {1, 4, 0},       {2, 0, 0}, true,  true,      false,      false,     false,     true,     false,        true},
+    {22,     KUBEADM_V1BETA3, {1, 4, 0},       {2, 0, 0}, true,  true,      false,      false,     false,     false,     false,        true},
+    {23,     KUBEADM_V1BETA3, {1, 4, 0},       {0, 0, 0}, true,  true,      false,      false,     false,     false,     false,        true},
+    {24,     KUBEADM_V1BETA3, {1, 5, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false,        true},
+    {25,     KUBEADM_V1BETA3, {1, 5, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false,        true},
+    {26,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false,        true},
+    {27,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false,        false},
+    {28,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     false,        false},
+    {29,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true,         false},
+    {30,     KUBEADM_V1BETA3, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true,         false},
+    {31,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true,         false},
+    {32,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true,         false},
+    {33,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true,         false},
+    {34,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, true,      true,       false,     false,     false,     true,         false},
+    {35,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     false,     true,         false},
+    {36,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     false,     true,         false},
+    {37,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     false,     true,         false},
+    {38,     KUBEADM_V1BETA4, {2, 0, 0},       {0, 0, 0}, false, false,     true,       false,     false,     false,     true,         false},
     /* clang-format on */
 };
 

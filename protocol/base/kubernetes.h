@@ -29,6 +29,7 @@ struct kubernetes {
     bool old_drain;      /* kubectl drain --delete-local-data, later --delete-emptydir-data */
     bool old_patches;    /* kubeadm's --experimental-patches, later a folder in what it reads */
     bool bound_admins;   /* administrators have their right by a binding, which super-admin.conf makes */
+    bool slow_kubelet;   /* it looks for its first certificate every 10 s, later every second */
 };
 
 /* A program that kubeadm refuses to go on without. */

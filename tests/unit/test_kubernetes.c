@@ -26,6 +26,7 @@ static void test_rows(void **state)
         assert_true(version_compare(&k->containerd, &before->containerd) >= 0);
         assert_true(!k->runs_docker || before->runs_docker); /* what went does not come back */
         assert_true(!k->cgroup_v1 || before->cgroup_v1);
+        assert_int_equal(k->slow_kubelet, minor < 27);
         assert_true(k->has_repository || !before->has_repository);
     }
 }

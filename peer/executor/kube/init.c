@@ -15,6 +15,7 @@
 #include "peer/executor/kube/service_route.h"
 #include "peer/executor/kube/token.h"
 #include "peer/executor/patience.h"
+#include "protocol/base/kubernetes.h"
 #include "protocol/formation/record.h"
 
 #define FLANNEL_PLUGIN      "/opt/cni/bin/flannel"
@@ -208,9 +209,10 @@ int kube_join(struct exec_ctx *ctx, const struct step *step, struct step_result 
         return rc;
     cleanup_private struct files_private discovery = {0};
     struct err why = {0};
-    bool older = k.api != KUBEADM_V1BETA4;
+    const struct kubernetes *rules = kubernetes_of(k.version);
+    bool waits = rules && rules->slow_kubelet;
     if (!ctx->dry_run &&
-        discovery_write(ctx, record.endpoint, record.ca_hash, step->token, older, &discovery, &why) != 0)
+        discovery_write(ctx, record.endpoint, record.ca_hash, step->token, waits, &discovery, &why) != 0)
         exec_say(ctx, "discovery", -1, "%s: left to kubeadm", why.text);
     const struct document_join d = {
         .node = {.api = k.api,
