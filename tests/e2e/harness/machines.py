@@ -7,6 +7,7 @@ import functools
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -94,7 +95,10 @@ class Machine:
         return ""
 
     def log_tail(self):
-        return self.sh("journalctl -u kpeer -n 25 --no-pager").text.splitlines()
+        """With what its kernel said as it crashed: the journal has nothing of that."""
+        console = (FOLDER / f"{self.number}/console").read_text(errors="replace").splitlines()
+        crash = [line for line in console if re.search("Oops|RIP: |Kernel panic", line)]
+        return [*self.sh("journalctl -u kpeer -n 25 --no-pager").text.splitlines(), *crash[:6]]
 
 
 class Machines:
