@@ -12,6 +12,10 @@ add_test(NAME sim.ten-thousand-seeds COMMAND sim --runs 10000)
 set_tests_properties(sim.ten-thousand-seeds PROPERTIES LABELS sim TIMEOUT 1200)
 add_test(NAME sim.two-hundred-hosts COMMAND sim --seed 1 --hosts 200 --expect 9 --quiet)
 set_tests_properties(sim.two-hundred-hosts PROPERTIES LABELS "sim;seldom" TIMEOUT 600)
+# More hosts than the default range of pods has room for, with nothing that goes wrong: as the benchmark runs them.
+add_test(NAME sim.a-wider-range-of-pods COMMAND sim --seed 1 --hosts 257 --expect 9 --quiet
+  --cut loss,doubled,slow,steps,spread,liar,rotate,i0,i1,i2,i3)
+set_tests_properties(sim.a-wider-range-of-pods PROPERTIES LABELS "sim;seldom" TIMEOUT 600)
 
 # Who of several masters acts, and how their list changes: a world of its own, small enough for many thousand seeds.
 add_executable(sim-masters masters.c masters_world.c crypto.c)

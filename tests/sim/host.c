@@ -156,7 +156,7 @@ void host_start(struct world *w, struct host *h)
     mem_copy_text(cfg.name, sizeof cfg.name, h->name);
     mem_copy_text(cfg.version, sizeof cfg.version, "0.0.0");
     if (w->s->hosts > 256) /* each takes a /24 */
-        mem_copy_text(cfg.pod_cidr, sizeof cfg.pod_cidr, "172.16.0.0/12");
+        mem_copy_text(cfg.pod_cidr, sizeof cfg.pod_cidr, "10.128.0.0/12");
     cfg.rename = w->alike && w->s->seed % 3 != 0;
     cfg.rename_clones = w->alike;
     cfg.home_here = strcmp(copy_home(h).address, h->address) == 0;
