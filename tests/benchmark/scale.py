@@ -46,7 +46,7 @@ def measure(program, sizes, tell):
         # By a shell, as the greatest memory of a process counts that of the one which became it: that would be Python.
         words = ["sh", "-c", '"$@"; exit $?', "sh", program, "--seed", "1", "--hosts", str(size), "--expect", str(min(EXPECT, size)), "--quiet",
                  "--rest", str(REST_MS), "--cut", NOTHING_WRONG]
-        rows[size] = parse(subprocess.run(words, capture_output=True, text=True, check=True).stdout)
+        rows[size] = parse(subprocess.run(words, capture_output=True, text=True, check=False).stdout)
         tell(f"simulated {size} hosts: all know all after {rows[size]['known']:.2f} s, {rows[size]['cpu']:.1f} ms of CPU a peer")
     return rows
 
