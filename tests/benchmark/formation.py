@@ -122,7 +122,7 @@ def verdict(mine, script):
     return f"{share:.2f}× (aim: ≤ {AIM}×: {'met' if share <= AIM else '**missed**'})"
 
 
-def section(figures, phases, facts):
+def section(figures, phases):
     """Lines of Markdown."""
     lines = [f"## A real cluster of three hosts, Kubernetes {kubernetes.version()}", "",
              "Three full hosts of the lab on one machine ([tests/lab/full](../tests/lab/full/README.md)), with containerd, kubeadm, "
@@ -133,8 +133,6 @@ def section(figures, phases, facts):
              "when all Nodes are Ready, and ask each from every host. When Nodes became Ready is told by the control plane, "
              "in whole seconds, for all three. The scripts leave kubeadm's defaults; kpeer's settings are in "
              "`peer/executor/kube/manifests/init.yaml`.", "",
-             f"Measured by `sudo tests/bench --only formation` at commit {facts['commit']}, "
-             f"{datetime.date.today().isoformat()}, on {facts['machine']}.", "",
              report.line(["", *WAYS, "ahead", "against the parallel script"]), report.line(["---"] * (len(WAYS) + 3))]
     for row in (READY, PROVEN):
         sums = {way: figures.summary(HOSTS, way, row) for way in WAYS}

@@ -4,7 +4,6 @@ In turns: one host alone, a group that downloads for all, and the same group wit
 same part of this machine's processors every time, as it would have its own elsewhere.
 """
 
-import datetime
 import json
 import os
 import statistics
@@ -73,7 +72,7 @@ def verdict(found, row):
     return f"{times:.2f}× one host's (aim: ≤ {AIMS[row]}×: {'met' if times <= AIMS[row] else '**missed**'})"
 
 
-def section(found, facts):
+def section(found):
     """Lines of Markdown."""
     lines = [f"## One download for {HOSTS} hosts", "",
              f"Bare hosts of the lab share a line of {MBIT} Mbit/s to a package mirror and a registry; to each "
@@ -82,8 +81,6 @@ def section(found, facts):
              f"Packages and images are real ones, of Kubernetes {kubernetes.version()}. Bytes are those that "
              "the line carried to the hosts, with headers. Each host, also the one alone, has "
              f"{PROCESSORS:.1f} processors, so that what it installs takes it as long in a group as alone.", "",
-             f"Measured by `sudo tests/bench --only sharing` at commit {facts['commit']}, "
-             f"{datetime.date.today().isoformat()}, on {facts['machine']}.", "",
              report.line(["", *WAYS, f"{HOSTS} hosts against one"]), report.line(["---"] * (len(WAYS) + 2))]
     rows = (("until all have everything", "seconds", report.seconds),
             ("through the line", "bytes", lambda value: report.digits(value / 1e6, "MB")))
