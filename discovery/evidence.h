@@ -23,6 +23,7 @@
 
 #define EVIDENCE_PLACES_MAX 32
 #define EVIDENCE_PEERS_MAX  1024
+#define EXPIRY_BEATS        10 /* so long what was heard counts */
 /* From the first proof to the first choice, so that other interfaces can speak up: where somebody was heard
  * on several of them, and where on one alone. Who has only one does not wait. */
 #define EVIDENCE_DWELL_MS 250

@@ -7,8 +7,7 @@
 
 #include "discovery/evidence.h"
 
-#define CLAIMS_MAX   6 /* each address is heard on each interface of the same segment */
-#define EXPIRY_BEATS 10
+#define CLAIMS_MAX 6 /* each address is heard on each interface of the same segment */
 
 /* A peer at an address, as heard on one of our interfaces. */
 struct claim {

@@ -6,7 +6,6 @@
 #include "discovery/multicast.h"
 
 #define INTERVALS_KEPT 4
-#define EXPIRY_BEATS   10
 
 struct discovery {
     struct discovery_config cfg;
