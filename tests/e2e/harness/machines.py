@@ -98,6 +98,8 @@ class Machine:
         """With what its kernel said as it crashed: the journal has nothing of that."""
         console = (FOLDER / f"{self.number}/console").read_text(errors="replace").splitlines()
         crash = [line for line in console if re.search("Oops|RIP: |Kernel panic", line)]
+        if any("Oops: int3" in line for line in crash):
+            crash.insert(0, "this crash is the emulator's: tests/vm/README.md names a qemu without it")
         return [*self.sh("journalctl -u kpeer -n 25 --no-pager").text.splitlines(), *crash[:6]]
 
 
