@@ -108,8 +108,9 @@ void evidence_left(struct evidence *ev, const struct peer_id *id)
 static size_t find_claimants(const struct evidence *ev, const struct address *a, uint64_t now_ms,
                              const struct claim *out[static CLAIMANTS_MAX])
 {
+    struct span span = ev->claimed[address_end(a)];
     size_t n = 0;
-    for (size_t i = 0; i < ev->peer_count && n < CLAIMANTS_MAX; i++) {
+    for (size_t i = span.from; i < span.to && n < CLAIMANTS_MAX; i++) {
         const struct claim *last = NULL;
         for (size_t k = 0; k < CLAIMS_MAX; k++) {
             const struct claim *c = &ev->peer[i].claim[k];
@@ -476,12 +477,12 @@ bool evidence_misses_us(struct evidence *ev, const struct peer_id *id, uint64_t 
                    (uint64_t)NEW_BEATS * (p->next_ms > ev->beat_ms ? p->next_ms : ev->beat_ms));
 }
 
-bool evidence_hears(const struct evidence *ev, uint64_t now_ms)
+size_t evidence_hears(const struct evidence *ev, uint64_t now_ms)
 {
+    size_t n = 0;
     for (size_t i = 0; i < ev->peer_count; i++)
-        if (last_claim(ev, &ev->peer[i], now_ms))
-            return true;
-    return false;
+        n += last_claim(ev, &ev->peer[i], now_ms) != NULL;
+    return n;
 }
 
 bool evidence_deaf(const struct evidence *ev, uint64_t now_ms, struct address *out, bool *all)

@@ -89,8 +89,8 @@ bool evidence_conflicted(const struct evidence *ev, const struct address *addres
  * False also where there are more than a beacon can name. */
 bool evidence_misses_us(struct evidence *ev, const struct peer_id *id, uint64_t now_ms);
 
-/* Whether anybody was heard lately. */
-bool evidence_hears(const struct evidence *ev, uint64_t now_ms);
+/* How many were heard lately. */
+size_t evidence_hears(const struct evidence *ev, uint64_t now_ms);
 
 /* Whether somebody has been heard for a while who does not hear us, and where that is. `all`: nobody who is
  * heard does; set where true is returned. False also where there are more than a beacon can name. */

@@ -4,9 +4,13 @@
 
 struct peer *evidence_peers_find(struct evidence *ev, const struct peer_id *id)
 {
-    for (size_t i = 0; i < ev->peer_count; i++)
-        if (peer_id_equal(&ev->peer[i].id, id))
-            return &ev->peer[i];
+    for (size_t i = 0; i < ev->peer_count; i++) {
+        size_t at = (ev->found + i) % ev->peer_count;
+        if (peer_id_equal(&ev->peer[at].id, id)) {
+            ev->found = at;
+            return &ev->peer[at];
+        }
+    }
     return NULL;
 }
 
@@ -46,6 +50,14 @@ bool evidence_peers_start(struct peer *p, uint64_t boot, uint64_t instance, uint
     return true;
 }
 
+static void widen(struct span *s, uint16_t at)
+{
+    if (s->to == 0 || at < s->from)
+        s->from = at;
+    if (at >= s->to)
+        s->to = (uint16_t)(at + 1);
+}
+
 /* The claim on this address as heard on this interface; a new one in the slot unused longest. */
 struct claim *evidence_peers_claim(struct evidence *ev, struct peer *p, const struct address *a,
                                    uint32_t index, uint64_t now_ms)
@@ -62,6 +74,7 @@ struct claim *evidence_peers_claim(struct evidence *ev, struct peer *p, const st
         if (c->last_ms < slot->last_ms)
             slot = c;
     }
+    widen(&ev->claimed[address_end(a)], (uint16_t)(p - ev->peer));
     *slot = (struct claim){.address = *a, .index = index, .first_ms = now_ms};
     return slot;
 }

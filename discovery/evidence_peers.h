@@ -7,7 +7,8 @@
 
 #include "discovery/evidence.h"
 
-#define CLAIMS_MAX 6 /* each address is heard on each interface of the same segment */
+#define CLAIMS_MAX   6 /* each address is heard on each interface of the same segment */
+#define ADDRESS_ENDS 1024
 
 /* A peer at an address, as heard on one of our interfaces. */
 struct claim {
@@ -38,6 +39,11 @@ struct peer {
     struct claim claim[CLAIMS_MAX];
 };
 
+/* Places in the table of peers, from one up to and without the other. */
+struct span {
+    uint16_t from, to;
+};
+
 struct evidence {
     struct peer_id me;
     uint64_t instance;
@@ -51,6 +57,9 @@ struct evidence {
     struct evidence_place chosen;              /* index 0: none */
     uint64_t first_proof_ms;                   /* 0: none yet */
     uint64_t unproven_ms; /* since when another place has proofs and the chosen one none */
+    /* Each beacon asks for its sender and who else claims its address: neither goes through the table. */
+    size_t found;                      /* the place in it that was found last */
+    struct span claimed[ADDRESS_ENDS]; /* by an address's last bits: all who ever claimed such a one */
     size_t peer_count;
     struct peer peer[EVIDENCE_PEERS_MAX];
 };
@@ -69,6 +78,11 @@ static inline uint64_t expiry_ms(const struct evidence *ev, uint32_t slow_ms)
 static inline bool heard_lately(const struct evidence *ev, const struct claim *c, uint64_t now_ms)
 {
     return within(c->last_ms, now_ms, expiry_ms(ev, c->slow_ms));
+}
+
+static inline size_t address_end(const struct address *a)
+{
+    return a->n < 2 ? 0 : (size_t)(a->b[a->n - 2] << 8 | a->b[a->n - 1]) % ADDRESS_ENDS;
 }
 
 /* NULL: nobody of that id is there. */

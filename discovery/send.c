@@ -12,6 +12,7 @@
 #define SEARCHES_AT_FIRST 4
 #define SEARCH_FIRST_MS   UINT64_C(250)
 #define SEARCH_DOUBLED    7
+#define SEARCH_CROWD      16 /* where more are heard one search is enough: all of them have to read each */
 
 static int seal_copy(struct discovery *d, const struct evidence_place *place, uint8_t *out, size_t *n)
 {
@@ -95,7 +96,8 @@ static void note_interval(struct discovery *d)
 /* Whether this announcement goes out by the other ways, too. */
 static bool begin_search(struct discovery *d)
 {
-    if (d->searches >= SEARCHES_AT_FIRST && evidence_hears(d->evidence, d->now_ms)) {
+    size_t heard = evidence_hears(d->evidence, d->now_ms);
+    if (heard && d->searches >= (heard > SEARCH_CROWD ? 1 : SEARCHES_AT_FIRST)) {
         d->searches = SEARCHES_AT_FIRST;
         return false;
     }

@@ -268,6 +268,26 @@ static void test_two_peers_at_one_address(void **state)
     assert_true(peer_is(f, 3, "192.168.56.20"));
 }
 
+/* Rivals are found whichever came first, with others between them; addresses that end alike are no rivals. */
+static void test_rivals_among_many(void **state)
+{
+    struct fixture *f = *state;
+    for (uint8_t n = 20; n < 60; n++) {
+        char from[STEP_ADDRESS_BYTES];
+        snprintf(from, sizeof from, "192.168.56.%u", n);
+        assert_int_equal(hear(f, n, from, ETH1, 0, NULL), 0);
+    }
+    assert_int_equal(hear(f, 60, "10.168.56.30", ETH1, 0, NULL), 0);
+    assert_true(peer_is(f, 30, "192.168.56.30"));
+    (void)hear(f, 21, "192.168.56.50", ETH1, 0, NULL);
+    (void)hear(f, 59, "192.168.56.25", ETH1, 0, NULL);
+    for (uint8_t n = 20; n < 60; n++) {
+        struct address a = {.n = 4, .b = {192, 168, 56, n}};
+        assert_int_equal(evidence_conflicted(f->ev, &a, f->now), n == 25 || n == 50);
+    }
+    assert_int_equal(evidence_hears(f->ev, f->now), 41);
+}
+
 static void test_a_wiped_host_is_not_its_own_rival(void **state)
 {
     struct fixture *f = *state;
@@ -700,6 +720,7 @@ int main(void)
         TEST(test_an_echo_of_an_earlier_start_proves_nothing),
         TEST(test_virtualbox_nat_is_never_used),
         TEST(test_two_peers_at_one_address),
+        TEST(test_rivals_among_many),
         TEST(test_a_wiped_host_is_not_its_own_rival),
         TEST(test_who_comes_after_one_that_is_gone),
         TEST(test_who_comes_after_one_that_has_left),
