@@ -25,6 +25,9 @@ void net_answer(struct node *n)
     if (before && n->now_ms < before + n->cfg.beat_ms) /* they are many at once */
         spread = 1 + alive * (alive < CROWD_MOST ? alive : CROWD_MOST) / 4;
     n->answered_ms = n->moved_ms = n->now_ms;
+    if (n->answering) /* a lot drawn anew for each of many would soon be a short one */
+        return;
+    n->answering = true;
     uint64_t at = n->now_ms + 1 + node_random(n) % spread;
     if (at < n->beacon_ms)
         n->beacon_ms = at;
@@ -199,6 +202,7 @@ static void send_beacon(struct node *n)
     if (wait >= steady)
         wait = steady - steady / 10 + node_random(n) % (steady / 5 + 1);
     n->beacons_sent++;
+    n->answering = false;
     n->beacon_ms = n->now_ms + wait;
 }
 

@@ -7,7 +7,7 @@
 
 /* For one who comes alone the links are chosen at once; where many do, when no more come. */
 #define KEEP_WAIT_MS     4
-#define KEEP_WAIT_MAX_MS 200
+#define KEEP_WAIT_MAX_MS 200 /* and more with the pairs of members: each choice costs key exchanges */
 #define KEEP_ALONE_MS    500 /* nobody came or went for so long before */
 
 static void put_link(struct node *n, const struct member *m)
@@ -118,15 +118,16 @@ static void net_keep(struct node *n)
 
 void net_keep_soon(struct node *n)
 {
-    uint64_t wait_ms = KEEP_WAIT_MS + 2 * (uint64_t)n->alive_count;
+    uint64_t alive = n->alive_count, wait_ms = KEEP_WAIT_MS + 2 * alive;
+    uint64_t most_ms = KEEP_WAIT_MAX_MS + alive * alive / 8;
     if (n->keep_ms && n->keep_alone)
         return;
     n->keep_alone = !n->keep_ms && n->now_ms >= n->kept_ms + KEEP_ALONE_MS;
     if (!n->keep_ms)
         n->keep_since_ms = n->now_ms;
     n->keep_ms = n->now_ms + (n->keep_alone ? KEEP_WAIT_MS : wait_ms);
-    if (n->keep_ms > n->keep_since_ms + KEEP_WAIT_MAX_MS)
-        n->keep_ms = n->keep_since_ms + KEEP_WAIT_MAX_MS;
+    if (n->keep_ms > n->keep_since_ms + most_ms)
+        n->keep_ms = n->keep_since_ms + most_ms;
 }
 
 static uint64_t links_wake(struct node *n)

@@ -151,6 +151,7 @@ struct node {
     uint32_t statement_count;
     uint64_t beacon_ms;   /* when the next is due */
     uint64_t answered_ms; /* when somebody last came who is answered by a beacon; 0: nobody did */
+    bool answering;       /* the next beacon is an answer */
     uint64_t pull_ms;     /* ask nobody for news before */
     uint32_t beacons_sent;
     uint64_t agreed; /* every digest that we were told was this one; 0: not so */

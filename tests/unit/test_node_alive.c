@@ -319,6 +319,26 @@ static void test_a_word_fails_nobody(void **state)
 }
 
 /* Where nothing happens, everybody is heard by one at each beat, and by all now and then. */
+/* The answer to one is an answer to all who come until it goes out: they do not bring it forward. */
+static void test_many_newcomers_get_one_answer(void **state)
+{
+    struct world *w = world_new(LARGE, ALONE);
+    for (size_t i = 0; i < LARGE / 2; i++)
+        world_start(w, i);
+    world_run(w, 20000);
+    const struct node *first = w->peer[0].node;
+    uint64_t due_ms = 0;
+    for (size_t i = LARGE / 2; i < LARGE; i++) {
+        world_start(w, i);
+        world_run(w, 0);
+        due_ms = due_ms ? due_ms : first->beacon_ms;
+        assert_int_equal(first->alive_count, i + 1);
+        assert_int_equal(first->beacon_ms, due_ms);
+    }
+    assert_in_range(due_ms - w->now_ms, 1, LARGE);
+    world_free(w);
+}
+
 static void test_a_large_group_at_rest(void **state)
 {
     struct seen s;
@@ -522,6 +542,7 @@ int main(void)
         cmocka_unit_test(test_a_small_group_keeps_all_links),
         cmocka_unit_test(test_a_large_group_keeps_a_ring),
         cmocka_unit_test(test_a_word_fails_nobody),
+        cmocka_unit_test(test_many_newcomers_get_one_answer),
         cmocka_unit_test(test_a_large_group_at_rest),
         cmocka_unit_test(test_a_silent_host_of_a_large_group),
         cmocka_unit_test(test_a_silent_host_that_nobody_knows),
