@@ -57,7 +57,7 @@ struct evidence {
     struct evidence_place chosen;              /* index 0: none */
     uint64_t first_proof_ms;                   /* 0: none yet */
     uint64_t unproven_ms; /* since when another place has proofs and the chosen one none */
-    /* Each beacon asks for its sender and who else claims its address: neither goes through the table. */
+    /* For each beacon it is asked several times who sent it, and who else claims its address. */
     size_t found;                      /* the place in it that was found last */
     struct span claimed[ADDRESS_ENDS]; /* by an address's last bits: all who ever claimed such a one */
     size_t peer_count;
