@@ -2,12 +2,13 @@
 whole in every later one."""
 
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
 
 from .full import CACHE, CTR
-from .lab import CONFIG, Lab, Skip
+from .lab import CONFIG, Skip
 
 COMMIT = "328a53e"
 # What it takes Flannel from, and today's images are not called.
@@ -33,11 +34,19 @@ def released():
     return kept
 
 
+def give_libraries(host):
+    """Those that a newer Debian has by another name, from this machine: that commit does not build there."""
+    here = subprocess.run(["ldd", released()], capture_output=True, text=True, check=True).stdout
+    for name in re.findall(r"(\S+) => not found", host.run("ldd", "/usr/bin/kpeer").expect(0).out):
+        shutil.copy(re.search(rf"{re.escape(name)} => (\S+)", here)[1], host.path(f"/usr/lib/{name}"))
+
+
 def give_released(host):
     """In place of the kpeer under test."""
     program = host.path("/usr/bin/kpeer")
     program.unlink()
     shutil.copy(released(), program)
+    give_libraries(host)
     if host.has(CONFIG):  # it does not know which check of kubeadm's goes with its own
         host.put(CONFIG, host.get(CONFIG).replace("[cgroups]", "[cgroups, SystemVerification]"))
     for image in host.run(*CTR, "images", "list", "-q").expect(0).out.split():
@@ -50,5 +59,5 @@ def give_newer(host):
     """The kpeer under test in its place, as a package does it: the agent starts again."""
     program = host.path("/usr/bin/kpeer")
     program.unlink()
-    program.symlink_to(f"/opt/kpeer/{Lab.kpeer.name}")
+    program.symlink_to(f"/opt/kpeer/{host.lab.program().name}")
     host.run("systemctl", "restart", "kpeer").expect(0)
