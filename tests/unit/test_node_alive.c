@@ -326,16 +326,19 @@ static void test_many_newcomers_get_one_answer(void **state)
     for (size_t i = 0; i < LARGE / 2; i++)
         world_start(w, i);
     world_run(w, 20000);
-    const struct node *first = w->peer[0].node;
-    uint64_t due_ms = 0;
+    uint64_t due_ms[LARGE / 2] = {0};
     for (size_t i = LARGE / 2; i < LARGE; i++) {
         world_start(w, i);
         world_run(w, 0);
-        due_ms = due_ms ? due_ms : first->beacon_ms;
-        assert_int_equal(first->alive_count, i + 1);
-        assert_int_equal(first->beacon_ms, due_ms);
+        for (size_t k = 0; k < LARGE / 2; k++) {
+            const struct node *n = w->peer[k].node;
+            if (i == LARGE / 2)
+                due_ms[k] = n->beacon_ms;
+            assert_int_equal(n->alive_count, i + 1);
+            assert_int_equal(n->beacon_ms, due_ms[k]);
+            assert_in_range(n->beacon_ms - w->now_ms, 1, LARGE);
+        }
     }
-    assert_in_range(due_ms - w->now_ms, 1, LARGE);
     world_free(w);
 }
 
