@@ -318,7 +318,6 @@ static void test_a_word_fails_nobody(void **state)
     world_free(w);
 }
 
-/* Where nothing happens, everybody is heard by one at each beat, and by all now and then. */
 /* The answer to one is an answer to all who come until it goes out: they do not bring it forward. */
 static void test_many_newcomers_get_one_answer(void **state)
 {
@@ -342,6 +341,7 @@ static void test_many_newcomers_get_one_answer(void **state)
     world_free(w);
 }
 
+/* Where nothing happens, everybody is heard by one at each beat, and by all now and then. */
 static void test_a_large_group_at_rest(void **state)
 {
     struct seen s;
