@@ -6,7 +6,7 @@
 #include "protocol/base/wake.h"
 #include "protocol/formation/settle.h"
 
-#define STAND_TIMEOUT_MS 1500
+#define STAND_TIMEOUT_MS 1500 /* for each vote, the own one too */
 
 static const struct peer_id *own_id(const struct formation_input *in)
 {
@@ -247,13 +247,22 @@ static uint64_t jitter_ms(struct formation *f, uint64_t below_ms)
     return below_ms ? (z ^ (z >> 31)) % below_ms : 0;
 }
 
+/* Where hosts are many or slow the votes take longer, and would again in the next term. So each vote that has
+ * come gives more time, as long as a majority would still give a lease. */
+static uint64_t give_up_ms(const struct formation *f, const struct formation_input *in)
+{
+    uint64_t at = f->stand_ms + f->votes * STAND_TIMEOUT_MS, most = lease_end(f->stand_ms, in->lease_ms);
+    return f->votes > 1 && at > most ? most : at;
+}
+
 static uint32_t take_votes(struct formation *f, const struct formation_input *in)
 {
     const struct ballot *best = NULL;
     if (!f->standing || f->leading)
         return 0;
-    if (count_votes(f, in, &best) < electorate_majority(&f->mine.set) - FAULT(HALF_ELECTS)) {
-        if (in->now_ms < f->stand_ms + STAND_TIMEOUT_MS || FAULT(NEVER_YIELDS))
+    f->votes = count_votes(f, in, &best);
+    if (f->votes < electorate_majority(&f->mine.set) - FAULT(HALF_ELECTS)) {
+        if (in->now_ms < give_up_ms(f, in) || FAULT(NEVER_YIELDS))
             return 0;
         f->standing = false;
         f->not_before_ms = in->now_ms + jitter_ms(f, in->lease_ms / 2);
@@ -331,7 +340,7 @@ uint64_t formation_wake(const struct formation *f, const struct formation_input 
         wake_at(&at, f->ask_ms, now);
         wake_at(&at, f->lease_until_ms, now);
     } else if (f->standing) {
-        wake_at(&at, f->stand_ms + STAND_TIMEOUT_MS, now);
+        wake_at(&at, give_up_ms(f, in), now);
     } else if (may_stand(f, in)) {
         wake_at(&at, stand_time(f, in), now);
     }

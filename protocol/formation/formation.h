@@ -56,7 +56,7 @@ struct formation_input {
 enum formation_change {
     FORMATION_PROMISED = 1 << 0, /* `mine` changed: store it, then tell it */
     FORMATION_BOUND = 1 << 1,
-    FORMATION_CONSTITUTED = 1 << 2,
+    FORMATION_CONSTITUTED = 1 << 2, /* store it; it is no part of the ballot */
     FORMATION_SIGNED_OFF = 1 << 3,
     FORMATION_RELEASED = 1 << 4, /* left its set: a majority signed it off */
     FORMATION_STANDS = 1 << 5,
@@ -93,6 +93,7 @@ struct formation {
     bool standing;
     bool leading;
     uint64_t stand_ms;
+    size_t votes;           /* for us, while we stand */
     uint64_t unready_ms;    /* when a member that is to be the master was last seen not ready */
     uint64_t not_before_ms; /* do not stand before */
     uint64_t lease_until_ms;

@@ -8,6 +8,7 @@
 #define BIND_TIMEOUT_MS                                                                                      \
     2000                  /* a set that is not constituted by then, and is not what we see, is signed off */
 #define DISAGREE_MS 1000  /* how long we look on while somebody is bound to a set that we do not see */
+#define FEW_PEERS   32    /* with more in view, the two above are longer */
 #define PROPOSE_MS  500   /* from giving a set up to proposing the next, expected or not */
 #define UNHEARD_MS  15000 /* how long, since we met a peer, we wait for the ballots of its set */
 #define HOPELESS_MS 10000 /* how long a constituted set may be without anybody alive who could found */
@@ -54,6 +55,12 @@ const struct ballot *settle_next_ballot(const struct formation *f, const struct 
                                         size_t *at, const struct peer_id *id)
 {
     return ballot_of(f, in, settle_next(in, at, id));
+}
+
+/* A time in which all are to hear of all: that takes longer in proportion where they are many. */
+static uint64_t for_all_ms(const struct formation *f, uint64_t ms)
+{
+    return f->view_count > FEW_PEERS ? ms * f->view_count / FEW_PEERS : ms;
 }
 
 /* ---- look, settle, bind ---- */
@@ -231,7 +238,7 @@ static uint32_t find_objection(const struct formation *f, const struct formation
     const struct electorate *mine = &f->mine.set;
     bool dead = signed_off(f, in, set) > 0;
     if (!f->mine.bound) {
-        bool odd = !view_is(in, set) && in->now_ms >= f->view_since_ms + DISAGREE_MS;
+        bool odd = !view_is(in, set) && in->now_ms >= f->view_since_ms + for_all_ms(f, DISAGREE_MS);
         return dead || odd ? set->number : 0;
     }
     if (dead)
@@ -325,7 +332,7 @@ static uint32_t sign_off_own(struct formation *f, const struct formation_input *
         return is_hopeless(f, in) ? sign_off(f, f->mine.set.number) : 0;
     if (signed_off(f, in, &f->mine.set) > 0) /* it can never be constituted any more */
         return sign_off(f, f->mine.set.number);
-    if (in->now_ms < f->bound_ms + BIND_TIMEOUT_MS || view_is(in, &f->mine.set))
+    if (in->now_ms < f->bound_ms + for_all_ms(f, BIND_TIMEOUT_MS) || view_is(in, &f->mine.set))
         return 0;
     return sign_off(f, f->mine.set.number);
 }
@@ -357,7 +364,7 @@ static uint32_t constitute_set(struct formation *f, const struct formation_input
         return 0;
     f->constituted = true;
     f->constituted_ms = in->now_ms;
-    return FORMATION_PROMISED | FORMATION_CONSTITUTED;
+    return FORMATION_CONSTITUTED;
 }
 
 uint32_t settle_tick(struct formation *f, const struct formation_input *in)
@@ -376,8 +383,8 @@ uint64_t settle_wake(const struct formation *f, const struct formation_input *in
 {
     uint64_t now = in->now_ms, at = now + 1000;
     wake_at(&at, f->view_since_ms + in->settle_ms, now);
-    wake_at(&at, f->view_since_ms + DISAGREE_MS, now);
-    wake_at(&at, f->bound_ms + BIND_TIMEOUT_MS, now);
+    wake_at(&at, f->view_since_ms + for_all_ms(f, DISAGREE_MS), now);
+    wake_at(&at, f->bound_ms + for_all_ms(f, BIND_TIMEOUT_MS), now);
     wake_at(&at, f->propose_ms, now);
     return at;
 }

@@ -83,6 +83,8 @@ static void run_formation(struct node *n)
                 !(FAULT(ACCEPTANCE_NOT_STORED) && done & FORMATION_ACCEPTED))
                 node_persist_promises(n);
             net_publish_ballot(n);
+        } else if (done & FORMATION_CONSTITUTED) {
+            node_persist_promises(n);
         }
         tell_formation(n, done);
         if (done & (FORMATION_LEASE_LOST | FORMATION_RELEASED))

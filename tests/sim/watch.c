@@ -5,7 +5,7 @@
 #include "protocol/node/state.h"
 #include "tests/sim/promises.h"
 
-#define CANDIDACY_MS 1500
+#define VOTE_MS 1500 /* so much longer each vote lets a candidate stand */
 
 void watch_identity(struct world *w, struct host *h)
 {
@@ -268,9 +268,10 @@ static void check_leases(struct world *w, const struct host *h)
 static void check_candidacy(struct world *w, const struct host *h)
 {
     const struct formation *f = &h->node->formation;
+    uint64_t took = w->now_ms - f->stand_ms;
     if (f->standing && !f->leading && !h->node->committed && !h->node->work.leaving &&
-        w->now_ms > f->stand_ms + CANDIDACY_MS)
-        broken(w, 8, "%s stands for election for %" PRIu64 " ms", h->name, w->now_ms - f->stand_ms);
+        (took > f->votes * VOTE_MS || took > h->node->cfg.lease_ms))
+        broken(w, 8, "%s stands for election for %" PRIu64 " ms", h->name, took);
 }
 
 void watch_after(struct world *w, struct host *h)

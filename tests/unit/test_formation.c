@@ -12,6 +12,7 @@
 #include "protocol/formation/formation.h"
 
 #define PEERS     6
+#define CROWD     128
 #define SETTLE_MS 5000
 #define LEASE_MS  5000
 
@@ -38,7 +39,8 @@ struct group {
     bool unfit[PEERS];
     bool awaited[PEERS]; /* told to be the master, and being made ready */
     uint8_t group_id[GROUP_ID_BYTES];
-    struct formation_peer view[PEERS];
+    size_t crowd; /* so many more are in view, with higher ids, and say nothing */
+    struct formation_peer view[CROWD];
 };
 
 static int by_id(const void *a, const void *b)
@@ -88,11 +90,14 @@ static struct formation_input input(struct group *g, size_t who)
                                              .sign_pk = g->peer[i].me->sign_pk,
                                              .ballot = g->peer[who].heard[i] ? &g->peer[who].seen[i] : NULL};
     }
+    for (size_t i = 0; i < g->crowd; i++)
+        g->view[g->count + i] =
+            (struct formation_peer){.id = {{0xff, 0xff, (uint8_t)i}}, .in_view = true, .alive = true};
     return (struct formation_input){.now_ms = g->now_ms,
                                     .me = g->peer[who].me,
                                     .group_id = g->group_id,
                                     .peer = g->view,
-                                    .peer_count = g->count,
+                                    .peer_count = g->count + g->crowd,
                                     .expect = g->expect,
                                     .lone = g->lone,
                                     .checks_green = true,
@@ -229,6 +234,30 @@ static void test_proposals_are_spaced_out(void **state)
     group_free(g);
 }
 
+/* How long it takes until one that does not see the proposer signs its set off. */
+static uint64_t objection_ms(size_t crowd)
+{
+    struct group *g = group_new(2, 0);
+    uint64_t began_ms = g->now_ms;
+    g->crowd = crowd;
+    g->blind[0][1] = g->cut[1][0] = true;
+    g->peer[1].heard[0] = true;
+    g->peer[1].seen[0] = (struct ballot){.bound = true, .set = {.number = 1, .count = 2}};
+    for (size_t i = 0; i < 2; i++)
+        g->peer[1].seen[0].set.member[i] = g->peer[i].me->id;
+    for (; g->peer[1].f.mine.floor == 0 && g->now_ms < began_ms + 60000; g->now_ms += 50)
+        tick(g, 1);
+    uint64_t took_ms = g->now_ms - began_ms;
+    group_free(g);
+    return took_ms;
+}
+
+static void test_a_crowd_has_more_time_to_see_the_same(void **state)
+{
+    assert_in_range(objection_ms(0), 1000, 1100);
+    assert_in_range(objection_ms(CROWD - 2), 3900, 4100);
+}
+
 static void test_settling_starts_again_with_each_newcomer(void **state)
 {
     struct group *g = group_new(3, 0);
@@ -305,6 +334,37 @@ static void test_one_leads_and_keeps_its_lease(void **state)
         assert_int_equal(leader_of(g), leader);
     }
     group_free(g);
+}
+
+/* Of six, the first stands, and votes come through after `first_ms` and then each `gap_ms`, until they are
+ * four. */
+static bool gives_up_slow_votes(uint64_t first_ms, uint64_t gap_ms, int *leader)
+{
+    struct group *g = group_new(6, 6);
+    for (size_t i = 0; i < g->count; i++)
+        g->unfit[i] = true;
+    run(g, 500);
+    g->unfit[0] = false;
+    for (size_t i = 1; i < g->count; i++)
+        g->cut[i][0] = true;
+    for (size_t i = 1; i < 4; i++) {
+        run(g, i == 1 ? first_ms : gap_ms);
+        g->cut[i][0] = false;
+    }
+    run(g, 100);
+    uint32_t changes = g->peer[0].changes;
+    *leader = leader_of(g);
+    group_free(g);
+    return changes & FORMATION_STOOD_DOWN;
+}
+
+static void test_each_vote_gives_a_candidate_more_time(void **state)
+{
+    int leader = -1;
+    assert_false(gives_up_slow_votes(1300, 1300, &leader));
+    assert_int_equal(leader, 0);
+    assert_true(gives_up_slow_votes(1600, 100, &leader));
+    assert_true(gives_up_slow_votes(100, 3100, &leader));
 }
 
 /* A busy machine may keep its agent waiting for longer than a lease. */
@@ -710,12 +770,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_expect_starts_at_once_and_never_before),
         cmocka_unit_test(test_proposals_are_spaced_out),
+        cmocka_unit_test(test_a_crowd_has_more_time_to_see_the_same),
         cmocka_unit_test(test_settling_starts_again_with_each_newcomer),
         cmocka_unit_test(test_settling_waits_for_one_of_whom_nothing_is_known),
         cmocka_unit_test(test_a_lone_host_binds_only_when_told_that_it_may),
         cmocka_unit_test(test_nobody_acts_before_all_are_bound),
         cmocka_unit_test(test_an_unconstituted_set_is_signed_off_and_settled_anew),
         cmocka_unit_test(test_one_leads_and_keeps_its_lease),
+        cmocka_unit_test(test_each_vote_gives_a_candidate_more_time),
         cmocka_unit_test(test_who_is_alone_never_loses_its_lease),
         cmocka_unit_test(test_a_leader_cut_off_stops_before_another_begins),
         cmocka_unit_test(test_only_the_fit_stand),
