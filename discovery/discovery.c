@@ -271,6 +271,9 @@ static void take_beacon(struct discovery *d, const struct ring_key *key, const u
         return;
     }
     b.hello.epoch = key->epoch;
+    /* Else an agent that fell behind with reading takes all others' clocks for slow. */
+    if (from->waited_ms > 0 && b.hello.wall_ms < INT64_MAX - from->waited_ms)
+        b.hello.wall_ms += from->waited_ms;
     if (key->closed) {
         address_text(&from->source, text);
         d->callbacks.hello(d->ctx, &b.hello, text);

@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #define RECEIVE_BUFFER_BYTES (1024 * 1024)
@@ -24,6 +25,7 @@ static int set_options(int fd, struct err *err)
     } options[] = {
         {SOL_SOCKET, SO_REUSEADDR, 1, "address reuse"},
         {SOL_SOCKET, SO_BROADCAST, 1, "broadcast"},
+        {SOL_SOCKET, SO_TIMESTAMP, 1, "time stamps"},
         {IPPROTO_IP, IP_PKTINFO, 1, "packet information"},
         {IPPROTO_IP, IP_MULTICAST_TTL, 1, "the multicast time to live"},
         {IPPROTO_IP, IP_MULTICAST_LOOP, 0, "multicast loop"},
@@ -208,6 +210,14 @@ const struct evidence_place *multicast_way_back(const struct evidence_place *pla
     return multicast_route(places, n, &from->source);
 }
 
+static int64_t since_stamp_ms(const void *data)
+{
+    struct timeval stamp, now;
+    memcpy(&stamp, data, sizeof stamp);
+    gettimeofday(&now, NULL);
+    return ((int64_t)now.tv_sec - stamp.tv_sec) * 1000 + (now.tv_usec - stamp.tv_usec) / 1000;
+}
+
 static void read_from(struct msghdr *msg, const struct sockaddr_in *sa, const struct multicast *m,
                       struct multicast_from *from)
 {
@@ -215,6 +225,8 @@ static void read_from(struct msghdr *msg, const struct sockaddr_in *sa, const st
     address_from_in(&sa->sin_addr, &from->source);
     for (struct cmsghdr *c = CMSG_FIRSTHDR(msg); c; c = CMSG_NXTHDR(msg, c)) {
         struct in_pktinfo info;
+        if (c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_TIMESTAMP)
+            from->waited_ms = since_stamp_ms(CMSG_DATA(c));
         if (c->cmsg_level != IPPROTO_IP || c->cmsg_type != IP_PKTINFO)
             continue;
         memcpy(&info, CMSG_DATA(c), sizeof info);

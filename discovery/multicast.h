@@ -28,8 +28,9 @@ struct multicast {
 struct multicast_from {
     struct address source;
     uint16_t port;
-    uint32_t index; /* of the interface it came in on */
-    bool to_group;  /* false: sent to us alone */
+    uint32_t index;    /* of the interface it came in on */
+    bool to_group;     /* false: sent to us alone */
+    int64_t waited_ms; /* in the socket, by the wall clock */
 };
 
 /* Binds to `port` on all addresses, beside other agents that do so. KPEER_EIO with what to do as hint. */
