@@ -62,6 +62,9 @@ static void answer(const struct step *step, struct step_result *r)
     case STEP_TOKEN_REVOKE:
     case STEP_JOIN:
     case STEP_REACH:
+    case STEP_RESET:
+    case STEP_HEALTH:
+    case STEP_APPS:
         break;
     default:
         r->code = KPEER_EREFUSED;
@@ -80,8 +83,8 @@ static void serve(int fd)
         size_t out_bytes;
         if (step_frame_type(frame, (size_t)n, &type, NULL) || type != STEP_FRAME_STEP)
             continue; /* to be cancelled it would have to be under way */
-        if (step_decode(frame, (size_t)n, &step, NULL))
-            continue;
+        if (step_decode(frame, (size_t)n, &step, NULL) || step.kind == STEP_APPS_WATCH)
+            continue; /* that one lasts, and nothing changes that it would tell of */
         struct step_result r = {.id = step.id, .kind = step.kind};
         answer(&step, &r);
         if (step_result_encode(&r, &out, &out_bytes, NULL))
