@@ -243,13 +243,20 @@ static void pull_all(struct node *n)
     n->agreed = differ ? 0 : mine;
 }
 
-static void net_tick(struct node *n)
+void net_beat(struct node *n)
 {
     if (n->stopped || n->keys.evicted)
         return;
     if (n->now_ms >= n->beacon_ms)
         send_beacon(n);
     pulse_tick(n);
+}
+
+static void net_tick(struct node *n)
+{
+    if (n->stopped || n->keys.evicted)
+        return;
+    net_beat(n);
     pull_all(n);
     net_news_tick(n);
 }

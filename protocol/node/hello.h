@@ -10,6 +10,8 @@ extern const struct part part_hello;
 /* `m`: whose beacon it says to be; NULL: nobody who is known. */
 void net_hello(struct node *n, const struct node_event *ev, struct member *m);
 void net_say_stopping(struct node *n);
+/* Sends the beacon and the pulse, where they are due. */
+void net_beat(struct node *n);
 /* The next beacon goes out within milliseconds: somebody wants to know that we are here. */
 void net_answer(struct node *n);
 /* Something changed, and all are to be heard at each beat for a while, and to hear of it. */

@@ -399,6 +399,7 @@ static struct member *read_head(struct node *n, const struct node_event *ev, str
 
 static void on_news(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
+    n->is_news = true;
     if (type == MSG_PULL)
         on_pull(n, m, r);
     else

@@ -279,9 +279,11 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
     case EV_TICK:
         break;
     case EV_HELLO:
+        n->is_news = true;
         net_hello(n, ev, m);
         break;
     case EV_PULSE:
+        n->is_news = true;
         pulse_heard(n, ev);
         break;
     case EV_MESSAGE:
@@ -368,6 +370,15 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
     }
 }
 
+static void run_parts(struct node *n)
+{
+    version_follow(n);
+    net_publish_profile(n);
+    for (size_t i = 0; i < COUNT_OF(parts); i++)
+        parts[i]->tick(n);
+    n->is_news = false;
+}
+
 static uint64_t next_wake(struct node *n)
 {
     uint64_t next = UINT64_MAX;
@@ -378,9 +389,17 @@ static uint64_t next_wake(struct node *n)
     return next > n->now_ms ? next : n->now_ms + 1;
 }
 
+/* In a large group news comes in bursts, and a round of the parts goes through all members several times. So
+ * all that waits is heard first: the parts run at a tick, which is due at once. */
+static bool is_gathered(const struct node *n)
+{
+    return n->is_news && n->alive_count > SMALL_GROUP;
+}
+
 int node_step(struct node *n, const struct node_event *event, uint64_t now_ms, struct actions *out)
 {
     out_begin(n);
+    n->is_news = false;
     n->now_ms = now_ms > n->now_ms ? now_ms : n->now_ms;
     if (event->wall_ms) {
         health_clock(n, event->wall_ms);
@@ -393,12 +412,12 @@ int node_step(struct node *n, const struct node_event *event, uint64_t now_ms, s
                    event->kind == EV_HANDED || event->kind == EV_TICK;
         n->formation_stale |= !n->hears;
         dispatch_event(n, event);
-        version_follow(n);
-        net_publish_profile(n);
-        for (size_t i = 0; i < COUNT_OF(parts); i++)
-            parts[i]->tick(n);
+        if (is_gathered(n))
+            net_beat(n); /* however long the burst is */
+        else
+            run_parts(n);
     }
-    n->wake_ms = next_wake(n);
+    n->wake_ms = is_gathered(n) ? n->now_ms : next_wake(n);
     *out = (struct actions){.list = n->action, .count = n->action_count, .wake_ms = n->wake_ms};
     if (!n->no_memory)
         return 0;

@@ -343,7 +343,7 @@ struct actions {
     const struct action
         *list; /* in the order in which to carry them out; owned by the node until its next step */
     size_t count;
-    uint64_t wake_ms; /* call again with EV_TICK at this time at the latest */
+    uint64_t wake_ms; /* call again with EV_TICK at this time at the latest; now: after what waits */
 };
 
 /* Takes one event. Returns 0; KPEER_ENOMEM leaves the node unusable (stop it). Bad input from outside is

@@ -118,12 +118,38 @@ bool net_state(struct node *n, enum statement_kind kind, const struct peer_id *s
     return rc == 1;
 }
 
+/* A grant, and a vote for another one, are for one member; NULL: all wait for this statement. */
+static const struct member *addressee_of(const struct node *n, const struct peer_id *owner,
+                                         enum statement_kind kind, const struct peer_id *subject)
+{
+    const struct member *m = node_member(n, owner);
+    const struct ballot *b = m->self ? &n->formation.mine : m->ballot;
+    if (kind == STATEMENT_GRANT)
+        return node_member(n, subject);
+    bool votes =
+        kind == STATEMENT_BALLOT && b->bound && b->floor < b->set.number && !peer_id_equal(&b->vote, owner);
+    return votes ? node_member(n, &b->vote) : NULL;
+}
+
+/* In a large group what is for one goes to that one alone, and the others pull it in time: else all are busy
+ * with signatures while that one waits. A member's profile is for all, and first for the master, who serves
+ * it. */
 static void publish_statement(struct node *n, enum statement_kind kind, const struct peer_id *subject,
                               const uint8_t *payload, size_t bytes)
 {
     static const struct peer_id nobody;
-    if (net_state(n, kind, subject, payload, bytes))
-        net_push(n, gossip_find(&n->gossip, &n->me->id, kind, subject ? subject : &nobody), false);
+    if (!net_state(n, kind, subject, payload, bytes))
+        return;
+    const struct gossip_item *item = gossip_find(&n->gossip, &n->me->id, kind, subject ? subject : &nobody);
+    const struct member *one = addressee_of(n, &n->me->id, kind, subject);
+    const struct member *master = n->committed ? node_member(n, &n->acting.id) : NULL;
+    if (n->alive_count > SMALL_GROUP && one && net_reachable(one)) {
+        send_items(n, one, &item, 1, false);
+        return;
+    }
+    if (kind == STATEMENT_PROFILE && master && net_reachable(master) && !is_told(master))
+        send_items(n, master, &item, 1, false);
+    net_push(n, item, false);
 }
 
 /* What stays as it was configured. */
@@ -314,7 +340,7 @@ void net_news_tick(struct node *n)
     for (size_t i = 0; i < n->news_count; i++) {
         const struct gossip_key *k = &n->news[i];
         item[count] = gossip_find(&n->gossip, &k->owner, k->kind, &k->subject);
-        count += item[count] != NULL;
+        count += item[count] && !addressee_of(n, &k->owner, k->kind, &k->subject);
     }
     size_t from = node_random(n) % n->member_count, told = 0;
     for (size_t i = 0; i < n->member_count && told < NEWS_SOME; i++) {

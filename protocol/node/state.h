@@ -111,6 +111,7 @@ struct node {
     uint64_t formation_ms; /* … and when to run it anyway */
     uint64_t formed_ms;    /* when it ran last … */
     uint32_t formed_count; /* … and the number of our statements after that */
+    bool is_news;          /* this step is about a beacon, a pulse, a pull or a push */
     bool hears;            /* this step is about what another says, or the time */
     struct ballot told;    /* room to read one */
     uint32_t expected;     /* the largest number that anybody alive was told to wait for */
