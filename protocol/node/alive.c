@@ -114,6 +114,8 @@ static void look_soon(struct node *n, const struct member *m)
 void alive_heard(struct node *n, struct member *m)
 {
     enum member_state was = m->state;
+    if (look_ms(n, m) <= n->alive_ms)
+        n->alive_ms = 0; /* it was the next to be missed: to wake for that would be most of what rest costs */
     m->heard_ms = m->since_ms = n->now_ms;
     m->asked = 0;
     m->knocked = false;

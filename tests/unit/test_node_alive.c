@@ -21,7 +21,7 @@ struct seen {
     bool knocked[WORLD_PEERS][WORLD_PEERS]; /* [at whom][who] */
     unsigned suspected[WORLD_PEERS], failed[WORLD_PEERS];
     uint64_t failed_ms;
-    unsigned beacons, pulses;
+    unsigned beacons, pulses, ticks;
     bool kept[WORLD_PEERS][WORLD_PEERS];
 };
 
@@ -341,6 +341,31 @@ static void test_many_newcomers_get_one_answer(void **state)
     world_free(w);
 }
 
+static void note_tick(struct world *w, size_t who, const struct node_event *ev)
+{
+    struct seen *s = w->ctx;
+    s->ticks += ev->kind == EV_TICK;
+}
+
+/* Nobody wakes to look for one who was heard in time. */
+static void test_a_small_group_at_rest_wakes_to_speak(void **state)
+{
+    struct seen s;
+    struct world *w = world_new(SMALL, SMALL);
+    w->ctx = &s;
+    for (size_t i = 0; i < SMALL; i++)
+        world_start(w, i);
+    assert_true(world_run_ready(w, 60000));
+    world_run(w, 20000);
+    s = (struct seen){0};
+    w->on_action = note;
+    w->on_event = note_tick;
+    world_run(w, 60000);
+    assert_in_range(s.beacons, 55 * SMALL, 65 * SMALL);
+    assert_in_range(s.ticks, s.beacons, s.beacons + s.beacons / 10);
+    world_free(w);
+}
+
 /* Where nothing happens, everybody is heard by one at each beat, and by all now and then. */
 static void test_a_large_group_at_rest(void **state)
 {
@@ -546,6 +571,7 @@ int main(void)
         cmocka_unit_test(test_a_large_group_keeps_a_ring),
         cmocka_unit_test(test_a_word_fails_nobody),
         cmocka_unit_test(test_many_newcomers_get_one_answer),
+        cmocka_unit_test(test_a_small_group_at_rest_wakes_to_speak),
         cmocka_unit_test(test_a_large_group_at_rest),
         cmocka_unit_test(test_a_silent_host_of_a_large_group),
         cmocka_unit_test(test_a_silent_host_that_nobody_knows),
