@@ -19,6 +19,7 @@
 #include "peer/agent/metrics.h"
 #include "peer/agent/privilege.h"
 #include "peer/agent/program_server.h"
+#include "peer/report/event_ring.h"
 #include "peer/report/report.h"
 #include "peer/agent/sharing.h"
 #include "peer/agent/store.h"

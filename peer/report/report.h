@@ -38,16 +38,4 @@ json_t *report_event(const struct action *act, int64_t wall_us, uint64_t mono_us
 /* "2026-01-02T03:04:05.000006Z"; `out` holds 32. */
 void report_time(int64_t wall_us, char out[static 32]);
 
-/* The last events, for replay. */
-struct event_ring;
-int event_ring_new(struct event_ring **out, size_t capacity);
-void event_ring_free(struct event_ring *ring);
-
-/* Keeps a reference of its own; the oldest makes room. */
-void event_ring_push(struct event_ring *ring, json_t *event);
-
-/* Calls `fn` for each event with mono_us at or after `from_us`, oldest first; `event` is borrowed. */
-void event_ring_replay(const struct event_ring *ring, uint64_t from_us, void (*fn)(void *ctx, json_t *event),
-                       void *ctx);
-
 #endif

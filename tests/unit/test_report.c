@@ -11,6 +11,7 @@
 
 #include "discovery/discovery.h"
 #include "peer/command/progress.h"
+#include "peer/report/event_ring.h"
 #include "peer/report/report.h"
 #include "peer/report/writer.h"
 #include "protocol/base/mem.h"
