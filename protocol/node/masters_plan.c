@@ -370,8 +370,7 @@ static void masters_plan_tick(struct node *n)
 static uint64_t masters_plan_wake(struct node *n)
 {
     const struct plan *p = &n->plan;
-    bool idle = n->masters.list.number == 0 && count_configured(n) <= 1;
-    if (!acts_for_cluster(n) || n->stopped || idle)
+    if (!acts_for_cluster(n) || n->stopped || (n->masters.list.number == 0 && count_configured(n) <= 1))
         return UINT64_MAX;
     return p->order.number && p->again_ms < p->look_ms ? p->again_ms : p->look_ms;
 }

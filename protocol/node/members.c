@@ -120,6 +120,7 @@ void node_set_state(struct node *n, struct member *m, enum member_state state)
     }
     net_stir(n);
     m->state = state;
+    n->work.unique = false;
     n->group_checked = false;
     n->formation_stale = true;
     count_expected(n, &m->outline, m);
@@ -174,6 +175,7 @@ void node_profile_taken(struct node *n, struct member *m)
                          .rank = rank_of(p),
                          .expect = p->expect};
     n->formation_stale |= memcmp(&was, &m->outline, sizeof was) != 0;
+    n->work.unique = false;
     apps_hosts_changed(n, false);
     count_expected(n, &was, m);
 }

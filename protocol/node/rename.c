@@ -217,14 +217,21 @@ void rename_is_clone(struct node *n)
     home_keep(n);
 }
 
+static bool same_name_or_id(const struct node *n, const struct profile *p)
+{
+    return same_name(n, p) || same_machine_id(n, p);
+}
+
 void rename_tick(struct node *n)
 {
     struct work *w = &n->work;
-    if (w->have_facts && is_shared(n, same_disk))
+    if (w->have_facts && is_free(n) && !w->unique)
+        w->unique = !is_shared(n, same_name_or_id);
+    bool shares = w->have_facts && is_free(n) && !w->unique;
+    if (shares && is_shared(n, same_disk))
         rename_is_clone(n);
     /* A survey that this host takes part in ends first. */
-    if (n->now_ms >= w->look_ms && !n->survey_part.survey && w->have_facts && is_free(n) &&
-        (is_shared(n, same_name) || is_shared(n, same_machine_id))) {
+    if (shares && n->now_ms >= w->look_ms && !n->survey_part.survey) {
         w->stale_facts |= w->look_ms > 0;
         w->look_ms = n->now_ms + LOOK_MS;
     }

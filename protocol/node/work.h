@@ -37,6 +37,7 @@ struct work {
     uint64_t new_id_ms;             /* … and no other one before */
     uint8_t rehearsed_id[FACTS_ID_BYTES];
     uint64_t look_ms;     /* look again then whether the user changed what is shared */
+    bool unique;          /* name and machine-id were found to be so, and no member has changed since */
     bool fixed;           /* what could be mended was, since the last look that was red */
     char rival[160];      /* another machine has an address of this host, as it was seen; empty: none */
     char rival_hint[160]; /* … and what to do */
