@@ -118,38 +118,30 @@ bool net_state(struct node *n, enum statement_kind kind, const struct peer_id *s
     return rc == 1;
 }
 
-/* A grant, and a vote for another one, are for one member; NULL: all wait for this statement. */
-static const struct member *addressee_of(const struct node *n, const struct peer_id *owner,
-                                         enum statement_kind kind, const struct peer_id *subject)
+/* In a large group a vote for another one goes to that one alone, and the others pull it in time: else all
+ * are busy with signatures while the candidate waits. */
+static bool is_vote(const struct node *n, const struct peer_id *owner, enum statement_kind kind)
 {
     const struct member *m = node_member(n, owner);
     const struct ballot *b = m->self ? &n->formation.mine : m->ballot;
-    if (kind == STATEMENT_GRANT)
-        return node_member(n, subject);
-    bool votes =
-        kind == STATEMENT_BALLOT && b->bound && b->floor < b->set.number && !peer_id_equal(&b->vote, owner);
-    return votes ? node_member(n, &b->vote) : NULL;
+    return kind == STATEMENT_BALLOT && n->alive_count > SMALL_GROUP && b->bound && b->floor < b->set.number &&
+           !peer_id_is_zero(&b->vote) && !peer_id_equal(&b->vote, owner);
 }
 
-/* In a large group what is for one goes to that one alone, and the others pull it in time: else all are busy
- * with signatures while that one waits. A member's profile is for all, and first for the master, who serves
- * it. */
+/* `waiting`, who may be NULL, is told directly: by way of others it takes several pauses. */
 static void publish_statement(struct node *n, enum statement_kind kind, const struct peer_id *subject,
-                              const uint8_t *payload, size_t bytes)
+                              const struct peer_id *waiting, const uint8_t *payload, size_t bytes)
 {
     static const struct peer_id nobody;
     if (!net_state(n, kind, subject, payload, bytes))
         return;
     const struct gossip_item *item = gossip_find(&n->gossip, &n->me->id, kind, subject ? subject : &nobody);
-    const struct member *one = addressee_of(n, &n->me->id, kind, subject);
-    const struct member *master = n->committed ? node_member(n, &n->acting.id) : NULL;
-    if (n->alive_count > SMALL_GROUP && one && net_reachable(one)) {
-        send_items(n, one, &item, 1, false);
-        return;
-    }
-    if (kind == STATEMENT_PROFILE && master && net_reachable(master) && !is_told(master))
-        send_items(n, master, &item, 1, false);
-    net_push(n, item, false);
+    const struct member *m = waiting ? node_member(n, waiting) : NULL;
+    bool direct = m && net_reachable(m), alone = direct && is_vote(n, &n->me->id, kind);
+    if (alone || (direct && !is_told(m)))
+        send_items(n, m, &item, 1, false);
+    if (!alone)
+        net_push(n, item, false);
 }
 
 /* What stays as it was configured. */
@@ -209,13 +201,14 @@ void net_publish_profile(struct node *n)
     memcpy(n->profile_told, payload, bytes);
     n->profile_told_bytes = bytes;
     n->group_checked = false;
-    publish_statement(n, STATEMENT_PROFILE, NULL, payload, bytes);
+    publish_statement(n, STATEMENT_PROFILE, NULL, n->committed ? &n->acting.id : NULL, payload, bytes);
 }
 
 void net_publish_ballot(struct node *n)
 {
     uint8_t payload[STATEMENT_PAYLOAD_MAX];
-    publish_statement(n, STATEMENT_BALLOT, NULL, payload, ballot_encode(&n->formation.mine, payload));
+    const struct ballot *b = &n->formation.mine;
+    publish_statement(n, STATEMENT_BALLOT, NULL, &b->vote, payload, ballot_encode(b, payload));
 }
 
 void net_publish_grant(struct node *n, struct member *m)
@@ -225,7 +218,7 @@ void net_publish_grant(struct node *n, struct member *m)
     if (masters_speak_apart(n))
         further_state(n, STATEMENT_MASTER_GRANT, &m->id, payload, bytes);
     else
-        publish_statement(n, STATEMENT_GRANT, &m->id, payload, bytes);
+        publish_statement(n, STATEMENT_GRANT, &m->id, &m->id, payload, bytes);
 }
 
 void net_ask_lease(struct node *n)
@@ -340,7 +333,7 @@ void net_news_tick(struct node *n)
     for (size_t i = 0; i < n->news_count; i++) {
         const struct gossip_key *k = &n->news[i];
         item[count] = gossip_find(&n->gossip, &k->owner, k->kind, &k->subject);
-        count += item[count] && !addressee_of(n, &k->owner, k->kind, &k->subject);
+        count += item[count] && !is_vote(n, &k->owner, k->kind);
     }
     size_t from = node_random(n) % n->member_count, told = 0;
     for (size_t i = 0; i < n->member_count && told < NEWS_SOME; i++) {

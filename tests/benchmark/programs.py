@@ -7,7 +7,7 @@ import secrets
 PORT = 7946
 
 
-FORMS_TO = 64  # hosts: with more of them on one machine forming fills its processors for minutes
+FORMS_TO = 64  # hosts: with more of them on one machine forming fills its processors for long
 
 
 class Kpeer:

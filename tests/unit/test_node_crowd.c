@@ -19,7 +19,7 @@ struct seen {
     struct hello hello[LARGE]; /* the last beacon of each */
     unsigned beacons[LARGE], suspected[LARGE], ballots[LARGE];
     bool pulled; /* the step under way is about a pull */
-    unsigned votes, grants, astray;
+    unsigned votes, grants, requests, astray;
 };
 
 static void note_action(struct world *w, size_t who, const struct action *a)
@@ -96,22 +96,21 @@ static void note_pull(struct world *w, size_t who, const struct node_event *ev)
     free(plain);
 }
 
-static void note_statement(struct seen *s, const struct statement *said, const struct peer_id *to)
+static void note_statement(struct seen *s, const struct statement *said, const struct node *from,
+                           const struct peer_id *to)
 {
     static struct ballot b;
-    const struct peer_id *waiting = &said->subject;
-    if (said->kind == STATEMENT_BALLOT) {
-        assert_int_equal(ballot_decode(said->payload, said->payload_bytes, &b), 0);
-        if (peer_id_is_zero(&b.vote) || peer_id_equal(&b.vote, &said->owner))
-            return;
-        waiting = &b.vote;
-        s->votes++;
-    } else if (said->kind == STATEMENT_GRANT) {
-        s->grants++;
-    } else {
+    bool own = peer_id_equal(&from->me->id, &said->owner);
+    s->grants += own && said->kind == STATEMENT_GRANT && peer_id_equal(to, &said->subject);
+    s->requests += own && said->kind == STATEMENT_PROFILE && from->work.ticket_nonce &&
+                   !from->work.have_ticket && peer_id_equal(to, &from->acting.id);
+    if (said->kind != STATEMENT_BALLOT)
         return;
-    }
-    s->astray += !peer_id_equal(to, waiting);
+    assert_int_equal(ballot_decode(said->payload, said->payload_bytes, &b), 0);
+    if (peer_id_is_zero(&b.vote) || peer_id_equal(&b.vote, &said->owner))
+        return;
+    s->votes++;
+    s->astray += !peer_id_equal(to, &b.vote);
 }
 
 static void note_push(struct world *w, size_t who, const struct action *a)
@@ -127,12 +126,12 @@ static void note_push(struct world *w, size_t who, const struct action *a)
         size_t bytes = 0;
         const uint8_t *wire = pack_raw(&r, &bytes);
         assert_int_equal(statement_decode(wire, bytes, w->peer[who].node->group_id, false, &said, NULL), 0);
-        note_statement(s, &said, &a->peer);
+        note_statement(s, &said, w->peer[who].node, &a->peer);
     }
     free(plain);
 }
 
-static void test_votes_and_grants_go_to_one_and_all_have_them_later(void **state)
+static void test_votes_and_grants_go_straight_to_who_waits(void **state)
 {
     struct seen s;
     struct world *w = start_all(LARGE, LARGE, &s);
@@ -141,7 +140,8 @@ static void test_votes_and_grants_go_to_one_and_all_have_them_later(void **state
     assert_true(world_run_ready(w, 60000));
     assert_in_range(s.votes, LARGE, 2 * (LARGE - 1)); /* for the founder, and for its record */
     assert_int_equal(s.grants, 2 * (LARGE - 1));      /* a ticket, and that the pod was reached */
-    assert_int_equal(s.astray, 0);
+    assert_int_equal(s.requests, LARGE - 1);          /* for a ticket */
+    assert_int_equal(s.astray, 0);                    /* the others pull the votes */
     world_run(w, 10000);
     for (size_t i = 1; i < LARGE; i++)
         assert_int_equal(net_digest(w->peer[i].node), net_digest(w->peer[0].node));
@@ -184,7 +184,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_burst_is_heard_before_anybody_is_judged),
-        cmocka_unit_test(test_votes_and_grants_go_to_one_and_all_have_them_later),
+        cmocka_unit_test(test_votes_and_grants_go_straight_to_who_waits),
         cmocka_unit_test(test_a_ballot_that_is_the_same_is_not_signed_again),
     };
     return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
