@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <sodium.h>
 #include <stdbool.h>
@@ -11,9 +12,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
 #define COPY_BYTES ((size_t)256 * 1024)
+#define NEW_SUFFIX ".kpeer-new"
 
 void file_close(const int *fd)
 {
@@ -121,23 +124,19 @@ int file_read(const char *path, size_t max, char **out, size_t *n, struct err *e
     return 0;
 }
 
+char *file_text(const char *path, size_t max)
+{
+    char *text = NULL;
+    size_t n = 0;
+
+    return file_read(path, max, &text, &n, NULL) ? NULL : text;
+}
+
 int file_sync_folder(const char *path, struct err *err)
 {
-    char dir[PATH_MAX];
-    char *slash;
+    cleanup_fd int fd = open(dirname(TEXTF("%s", path)), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-    if (mem_copy_text(dir, sizeof(dir), path))
-        return err_set(err, KPEER_ELIMIT, "the path %s is too long", path);
-    slash = strrchr(dir, '/');
-    if (slash)
-        slash[slash == dir] = 0;
-    {
-        cleanup_fd int fd = open(slash ? dir : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-        if (fd < 0 || fsync(fd))
-            return err_errno(err, errno, "cannot sync the directory of %s", path);
-    }
-    return 0;
+    return fd < 0 || fsync(fd) ? err_errno(err, errno, "cannot sync the directory of %s", path) : 0;
 }
 
 /* What is written to the new file `temp` takes the place of `path`. */
@@ -161,35 +160,20 @@ int file_put(const char *path, const void *bytes, size_t n, mode_t mode, uid_t u
              struct err *err)
 {
     const struct file_look look = {.mode = mode, .uid = uid, .gid = gid};
-    char temp[PATH_MAX];
-    int used = snprintf(temp, sizeof(temp), "%s.kpeer-XXXXXX", path);
-    cleanup_fd int fd = -1;
+    char *temp = TEXTF("%s.kpeer-XXXXXX", path);
+    cleanup_fd int fd = mkostemp(temp, O_CLOEXEC);
 
-    if (used < 0 || (size_t)used >= sizeof(temp))
-        return err_set(err, KPEER_ELIMIT, "the path %s is too long", path);
-    fd = mkostemp(temp, O_CLOEXEC);
     if (fd < 0)
         return err_errno(err, errno, "cannot create a new file beside %s", path);
     return put_open(fd, temp, path, bytes, n, &look, err);
 }
 
-static int new_path(const char *path, char out[static PATH_MAX], struct err *err)
-{
-    int used = snprintf(out, PATH_MAX, "%s.kpeer-new", path);
-
-    return used < 0 || used >= PATH_MAX ? err_set(err, KPEER_ELIMIT, "the path %s is too long", path) : 0;
-}
-
 int file_write(const char *path, const void *bytes, size_t n, const struct file_look *look, struct err *err)
 {
-    char temp[PATH_MAX];
-    cleanup_fd int fd = -1;
-    int code = new_path(path, temp, err);
+    const char *temp = TEXTF("%s" NEW_SUFFIX, path);
 
-    if (code)
-        return code;
     unlink(temp);
-    fd = open(temp, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+    cleanup_fd int fd = open(temp, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_errno(err, errno, "cannot create a new file beside %s", path);
     return put_open(fd, temp, path, bytes, n, look, err);
@@ -197,10 +181,7 @@ int file_write(const char *path, const void *bytes, size_t n, const struct file_
 
 int file_sweep(const char *path, struct err *err)
 {
-    char temp[PATH_MAX];
-    int code = new_path(path, temp, err);
-
-    return code ? code : file_remove(temp, err);
+    return file_remove(TEXTF("%s" NEW_SUFFIX, path), err);
 }
 
 int file_remove(const char *path, struct err *err)

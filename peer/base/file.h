@@ -27,6 +27,23 @@ void file_close_dir(DIR **d);
  * followed). */
 int file_read(const char *path, size_t max, char **out, size_t *n, struct err *err);
 
+/* As file_read, where the reason for a failure does not matter: then NULL. */
+char *file_text(const char *path, size_t max);
+
+/* The entries of a directory that match a shell pattern ("*.conf", "*.@(tar|tgz)"), sorted by name. As in the
+ * shell, "*" skips hidden ones. Use: cleanup_list struct file_list list = file_list(dir, "*"); */
+struct file_list {
+    struct file_entry {
+        char *path;
+        const char *name;
+    } * of;
+    size_t count;
+    int error; /* an errno if the list is incomplete: ENOENT for a missing directory */
+};
+#define cleanup_list __attribute__((cleanup(file_list_fini)))
+struct file_list file_list(const char *dir, const char *pattern);
+void file_list_fini(struct file_list *list);
+
 /* Reads until there are `n` bytes or the file ends: how many there were; -1: errno tells why not. */
 ssize_t file_read_up_to(int fd, void *out, size_t n);
 

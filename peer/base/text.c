@@ -1,0 +1,75 @@
+#include "peer/base/text.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "protocol/base/mem.h"
+
+char *text_print(char out[static PATH_MAX + 1], const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(out, PATH_MAX + 1, fmt, ap);
+    va_end(ap);
+    return out;
+}
+
+void text_append(char *out, size_t out_bytes, const char *separator, const char *fmt, ...)
+{
+    va_list ap;
+
+    if (out[0])
+        mem_append_text(out, out_bytes, separator, strlen(separator));
+    va_start(ap, fmt);
+    vsnprintf(out + strlen(out), out_bytes - strlen(out), fmt, ap);
+    va_end(ap);
+}
+
+const char *text_after(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+static void trim_end(char *text)
+{
+    for (size_t n = strlen(text); n && strchr(TEXT_BLANKS, text[n - 1]);)
+        text[--n] = '\0';
+}
+
+bool text_next_line(struct text_lines *lines)
+{
+    if (!lines->rest || !*lines->rest)
+        return false;
+    const char *start = lines->rest + strspn(lines->rest, " \t\r");
+    size_t n = strcspn(start, "\n");
+
+    lines->line[0] = '\0';
+    mem_append_text(lines->line, sizeof lines->line, start, n);
+    trim_end(lines->line);
+    lines->rest = start + n + (start[n] == '\n');
+    return true;
+}
+
+bool text_next_word(const char **at, const char *separators, char *word, size_t word_bytes)
+{
+    const char *start = *at + strspn(*at, separators);
+    size_t n = strcspn(start, separators);
+
+    word[0] = '\0';
+    mem_append_text(word, word_bytes, start, n < word_bytes ? n : 0);
+    *at = start + n;
+    return n > 0;
+}
+
+char *text_split(char *line, char separator)
+{
+    char *at = strchr(line, separator);
+
+    if (!at)
+        return NULL;
+    *at++ = '\0';
+    trim_end(line);
+    return at + strspn(at, TEXT_BLANKS);
+}

@@ -1,0 +1,42 @@
+/*
+ * Lines, words and lists in NUL-terminated text, such as configuration files and the output of programs.
+ * Pure; nothing is allocated.
+ */
+#ifndef KPEER_TEXT_H
+#define KPEER_TEXT_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+#define TEXT_BLANKS     " \t\r\n"
+#define TEXT_LINE_BYTES 4096
+
+/* printf into a buffer that lives until the end of the enclosing block or statement. The result is cut at
+ * PATH_MAX characters. No path may be that long, so a cut one fails with ENAMETOOLONG wherever it is used. */
+#define TEXTF(...) text_print((char[PATH_MAX + 1]){0}, __VA_ARGS__)
+char *text_print(char out[static PATH_MAX + 1], const char *fmt, ...)
+    __attribute__((format(printf, 2, 3), nonnull(2), returns_nonnull));
+
+/* Appends to the list in `out`, after `separator` unless the list is empty. What does not fit is cut. */
+void text_append(char *out, size_t out_bytes, const char *separator, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* What follows `prefix`; NULL if the text does not start with it. */
+const char *text_after(const char *text, const char *prefix);
+
+/* for (struct text_lines l = {.rest = text}; text_next_line(&l);) */
+struct text_lines {
+    const char *rest;           /* the text after this line; NULL is an empty text */
+    char line[TEXT_LINE_BYTES]; /* without blanks at its ends, and cut to fit */
+};
+bool text_next_line(struct text_lines *lines);
+
+/* Copies the next word and advances *at. A word that does not fit is returned empty. False: there is none. */
+bool text_next_word(const char **at, const char *separators, char *word, size_t word_bytes);
+
+/* Splits a line in place at the first `separator`, and drops the blanks around that. Returns the second part;
+ * NULL if there is no separator. */
+char *text_split(char *line, char separator);
+
+#endif
