@@ -30,7 +30,7 @@ static void node_object(const uint8_t *bytes, size_t n)
     FUZZ_FIELD(node.system_uuid);
     FUZZ_FIELD(node.machine_id);
     FUZZ_FIELD(node.internal_ip);
-    FUZZ_FIELD(node.flannel_ip);
+    FUZZ_FIELD(node.network_ip);
     FUZZ_FIELD(node.pod_cidr);
     FUZZ_FIELD(node.ready_reason);
     FUZZ_MUST(node.internal_ips <= n && (node.internal_ips || !node.internal_ip[0]));
@@ -165,10 +165,8 @@ static void rules(const uint8_t *bytes, size_t n)
 /* Adapting a manifest twice is adapting it once. */
 static void flannel(const uint8_t *bytes, size_t n)
 {
-    const struct flannel_wish wish = {.pod_cidr = "10.244.0.0/16",
-                                      .backend = "vxlan",
-                                      .choice = FLANNEL_CAN_REACH,
-                                      .address = "192.168.56.11"};
+    const struct flannel_wish wish = {
+        .pod_cidr = "10.244.0.0/16", .backend = "vxlan", .address = "192.168.56.11"};
     char *once = NULL, *twice = NULL;
     size_t once_bytes = 0, twice_bytes = 0;
     if (flannel_adapt((const char *)bytes, n, &wish, &once, &once_bytes, NULL))

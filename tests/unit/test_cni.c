@@ -13,7 +13,8 @@
 #include "peer/executor/network/cni.h"
 #include "tests/unit/host_world.h"
 
-#define FOLDER "/etc/cni/net.d/"
+#define FLANNEL_FILE "10-flannel.conflist"
+#define FOLDER       "/etc/cni/net.d/"
 
 static struct world w;
 static struct finding findings[STEP_FINDINGS_MAX];
@@ -113,7 +114,7 @@ static void test_members(void **state)
 /* The runtime reads podman's file as long as Flannel's is not there, and the first pods get its addresses. */
 static void test_claimed(void **state)
 {
-    static const char file[] = FOLDER CNI_FLANNEL;
+    static const char file[] = FOLDER FLANNEL_FILE;
 
     assert_int_equal(cni_prepare(&w.ctx, NULL), 0);
     assert_null(world_read(&w, file)); /* nobody else is there: the Node waits for Flannel */
@@ -141,14 +142,14 @@ static void test_whose_network(void **state)
     } cases[] = {
         {"", {NULL}, STEP_NETWORK_UNKNOWN},
         {PROBE FLANNEL, {NULL}, STEP_NETWORK_FLANNEL},
-        {PROBE, {CNI_FLANNEL}, STEP_NETWORK_UNKNOWN}, /* its pod is being recreated */
-        {PROBE FLANNEL, {"05-stray.conf", CNI_FLANNEL}, STEP_NETWORK_FLANNEL},
-        {PROBE FLANNEL AGENT, {"00-multus.conf", CNI_FLANNEL}, STEP_NETWORK_FLANNEL},
-        {PROBE FLANNEL AGENT, {"10-calico.conflist", CNI_FLANNEL}, STEP_NETWORK_OTHER},
-        {PROBE FLANNEL, {"05-cilium.conflist", CNI_FLANNEL ".cilium_bak"}, STEP_NETWORK_OTHER},
+        {PROBE, {FLANNEL_FILE}, STEP_NETWORK_UNKNOWN}, /* its pod is being recreated */
+        {PROBE FLANNEL, {"05-stray.conf", FLANNEL_FILE}, STEP_NETWORK_FLANNEL},
+        {PROBE FLANNEL AGENT, {"00-multus.conf", FLANNEL_FILE}, STEP_NETWORK_FLANNEL},
+        {PROBE FLANNEL AGENT, {"10-calico.conflist", FLANNEL_FILE}, STEP_NETWORK_OTHER},
+        {PROBE FLANNEL, {"05-cilium.conflist", FLANNEL_FILE ".cilium_bak"}, STEP_NETWORK_OTHER},
         {PROBE, {"20-by-hand.conf"}, STEP_NETWORK_OTHER},
         {PROBE AGENT, {NULL}, STEP_NETWORK_OTHER},
-        {PROBE, {CNI_FLANNEL ".cilium_bak"}, STEP_NETWORK_NONE},
+        {PROBE, {FLANNEL_FILE ".cilium_bak"}, STEP_NETWORK_NONE},
     };
     char text[512];
 
@@ -163,7 +164,7 @@ static void test_whose_network(void **state)
         json_auto_t *pods = json_loads(text, 0, NULL);
         if (cni_identify(&w.ctx, pods) != cases[i].network)
             fail_msg("case %zu", i);
-        assert_int_equal(cni_is_flannel(&w.ctx), cases[i].network <= STEP_NETWORK_FLANNEL);
+        assert_int_equal(cni_of(&w.ctx) == &cni_builtin, cases[i].network <= STEP_NETWORK_FLANNEL);
     }
 }
 
@@ -174,7 +175,7 @@ static void test_another_network_keeps_its_files(void **state)
     w.ctx.other_network = true;
     assert_int_equal(look(false).findings[0].level, FINDING_GREEN);
     assert_int_equal(cni_prepare(&w.ctx, NULL), 0);
-    assert_null(world_read(&w, FOLDER CNI_FLANNEL));
+    assert_null(world_read(&w, FOLDER FLANNEL_FILE));
 }
 
 int main(void)

@@ -16,7 +16,7 @@
 static struct yamltree tree;
 
 static const struct flannel_wish reach = {
-    .pod_cidr = "10.10.0.0/16", .backend = "", .choice = FLANNEL_CAN_REACH, .address = "192.168.56.11"};
+    .pod_cidr = "10.10.0.0/16", .backend = "", .address = "192.168.56.11"};
 
 /* The node at a path in document `i`; 0: nothing there. */
 static int find(size_t i, const char *path)
@@ -96,8 +96,6 @@ static void test_own(void **state)
 
     assert_int_equal(flannel_own("mirror.example/f", "v0.25.5", &own, &n, NULL), 0);
     struct flannel_wish wish = reach;
-    wish.choice = FLANNEL_INTERFACE;
-    wish.interface = "eth1";
     wish.backend = "host-gw";
     adapt(own, &wish);
     mem_free_secret(own, n);
@@ -105,7 +103,7 @@ static void test_own(void **state)
     check_net_conf(with_kind("ConfigMap"), "10.10.0.0/16", "host-gw");
     assert_string_equal(at(daemon, "spec/template/spec/containers/0/image"),
                         "mirror.example/f/flannel:v0.25.5");
-    assert_string_equal(at(daemon, "spec/template/spec/containers/0/args/2"), "--iface=eth1");
+    assert_string_equal(at(daemon, "spec/template/spec/containers/0/args/2"), "--iface=$(KPEER_HOST_IP)");
     yamltree_fini(&tree);
 }
 
@@ -156,30 +154,31 @@ static void test_homes(void **state)
         {"v1.0.0", "ghcr.io/flannel-io/flannel:v1.0.0"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        char names[4][FLANNEL_IMAGE_BYTES], *own = NULL;
-        size_t n = 0, count = 0;
+        struct parse_images images;
+        char *own = NULL;
+        size_t n = 0;
         assert_int_equal(flannel_own("", cases[i][0], &own, &n, NULL), 0);
-        assert_int_equal(flannel_images(own, n, names, 4, &count, NULL), 0);
+        assert_int_equal(flannel_read_images(own, n, &images, NULL), 0);
         mem_free_secret(own, n);
-        assert_int_equal(count, 2);
-        assert_string_equal(names[1], cases[i][1]);
-        assert_int_equal(strncmp(names[0], cases[i][1], strcspn(cases[i][1], "/") + 1), 0);
+        assert_int_equal(images.count, 2);
+        assert_string_equal(images.names[1], cases[i][1]);
+        assert_int_equal(strncmp(images.names[0], cases[i][1], strcspn(cases[i][1], "/") + 1), 0);
     }
 }
 
 static void check_tunnel(const char *json, const char *backend, uint16_t port)
 {
     char manifest[600];
-    struct flannel_tunnel tunnel;
+    struct cni_tunnel tunnel;
     snprintf(manifest, sizeof manifest, CONFIG_MAP("%s"), json);
-    assert_int_equal(flannel_tunnel(manifest, strlen(manifest), &tunnel, NULL), 0);
+    assert_int_equal(flannel_read_tunnel(manifest, strlen(manifest), &tunnel), 0);
     assert_string_equal(tunnel.backend, backend);
     assert_int_equal(tunnel.port, port);
 }
 
 static void test_tunnel(void **state)
 {
-    struct flannel_tunnel tunnel;
+    struct cni_tunnel tunnel;
     check_tunnel("{\"Backend\": {\"Type\": \"vxlan\"}}", "vxlan", 8472);
     check_tunnel("{\"Backend\": {\"type\": \"vxlan\", \"port\": 4789}}", "vxlan", 4789);
     check_tunnel("{\"Backend\": {\"Type\": \"wireguard\"}}", "wireguard", 51820);
@@ -189,7 +188,7 @@ static void test_tunnel(void **state)
     check_tunnel("{\"Backend\": {\"Type\": \"vxlan\", \"Port\": 99999}}", "vxlan", 8472);
     check_tunnel("{}", "vxlan", 8472);
     check_tunnel("rubbish", "vxlan", 8472);
-    assert_int_not_equal(flannel_tunnel("a: [", 4, &tunnel, NULL), 0);
+    assert_int_not_equal(flannel_read_tunnel("a: [", 4, &tunnel), 0);
 }
 
 static json_int_t port_in(size_t i, const char *key)

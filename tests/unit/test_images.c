@@ -528,15 +528,18 @@ static void test_flannel_images(void **state)
         "kind: List\nitems:\n- kind: DaemonSet\n  spec: {template: {spec: {initContainers: [{image: "
         "\"a/b:1\"}, {image: \"c:2\"}], containers: [{image: \"a/b:1\"}, {}]}}}\n---\nkind: "
         "Deployment\nspec: {template: {spec: {containers: [{image: \"d:1\"}]}}}\n";
-    char names[4][FLANNEL_IMAGE_BYTES];
-    size_t count = 0;
-    assert_int_equal(flannel_images(text, strlen(text), names, 4, &count, NULL), 0);
-    assert_int_equal(count, 2);
-    assert_string_equal(names[0], "a/b:1");
-    assert_string_equal(names[1], "c:2");
-    assert_int_equal(flannel_images(text, strlen(text), names, 1, &count, NULL), 0);
-    assert_int_equal(count, 1);
-    assert_int_not_equal(flannel_images("{", 1, names, 4, &count, NULL), 0);
+    struct parse_images images;
+    assert_int_equal(flannel_read_images(text, strlen(text), &images, NULL), 0);
+    assert_int_equal(images.count, 2);
+    assert_string_equal(images.names[0], "a/b:1");
+    assert_string_equal(images.names[1], "c:2");
+    char many[1024] = "kind: DaemonSet\nspec: {template: {spec: {containers: [";
+    for (int i = 0; i <= PARSE_IMAGES_MAX; i++)
+        snprintf(many + strlen(many), sizeof many - strlen(many), "{image: i%d}%s", i,
+                 i < PARSE_IMAGES_MAX ? ", " : "]}}}");
+    assert_int_equal(flannel_read_images(many, strlen(many), &images, NULL), 0);
+    assert_int_equal(images.count, PARSE_IMAGES_MAX);
+    assert_int_not_equal(flannel_read_images("{", 1, &images, NULL), 0);
 }
 
 struct count {

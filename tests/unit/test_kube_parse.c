@@ -58,7 +58,7 @@ static void test_node(void **state)
     assert_string_equal(n.name, "node2");
     assert_string_equal(n.internal_ip, "192.168.56.12");
     assert_int_equal(n.internal_ips, 1);
-    assert_string_equal(n.flannel_ip, "192.168.56.12");
+    assert_string_equal(n.network_ip, "192.168.56.12");
     assert_string_equal(n.pod_cidr, "10.10.1.0/24");
     assert_string_equal(n.system_uuid, "4C4C4544-0042-3510-8052-B4C04F4E4D32");
     assert_true(n.ready);

@@ -8,11 +8,11 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/created.h"
 #include "peer/executor/apps/services.h"
+#include "peer/executor/network/cni.h"
 #include "protocol/base/mem.h"
 
 #define POLICY_NAME  "kpeer-reserved-ports"
 #define POLICY_API   "admissionregistration.k8s.io/v1"
-#define VXLAN_PORT   8472
 #define RESERVED_MAX 16
 #define CEL_BYTES    512
 
@@ -34,7 +34,7 @@ static struct reserved list_reserved(const struct executor_config *cfg)
         {10256, "kube-proxy"},
         {10257, "the controller manager"},
         {10259, "the scheduler"},
-        {APPS_PORT(APPS_UDP, cfg->flannel_port ? cfg->flannel_port : VXLAN_PORT), "Flannel"},
+        {APPS_PORT(APPS_UDP, cfg->flannel_port ? cfg->flannel_port : CNI_VXLAN_PORT), cni_builtin.name},
         {cfg->port, "kpeer"},
         {APPS_PORT(APPS_UDP, cfg->port), "kpeer"},
         {APPS_PORT(APPS_UDP, cfg->multicast_port), "kpeer"},

@@ -75,7 +75,7 @@ static int read_settings(const struct parts_folder *f, struct step_result *resul
     return 0;
 }
 
-static bool is_without_flannel(const struct parts_folder *f)
+static bool has_users_network(const struct parts_folder *f)
 {
     char path[PATH_MAX];
     json_auto_t *custom = NULL;
@@ -97,7 +97,7 @@ int adopt_step_open(struct exec_ctx *ctx, const struct step *step, struct step_r
         rc = parts_open(ctx, step, NULL, &open, &b, err);
     if (rc == 0)
         rc = read_settings(&open, result, err);
-    if (rc == 0 && is_without_flannel(&open))
+    if (rc == 0 && has_users_network(&open))
         result->network = STEP_NETWORK_OTHER;
     if (rc == 0 && rename(open.path, kept.path))
         rc = err_errno(err, errno, "cannot store the backup's contents");
@@ -157,7 +157,7 @@ static int keep_network(struct exec_ctx *ctx, struct err *err)
     cleanup_result struct spawn_result res = {0};
     int rc = api_request(ctx, argv, CHANGE_MS, &res, err);
     if (rc == 0)
-        cni_remember(ctx, strstr(res.out, "kube-flannel") != NULL);
+        cni_remember(ctx, strstr(res.out, cni_builtin.pod_prefix) != NULL);
     return rc;
 }
 

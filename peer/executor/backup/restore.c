@@ -195,16 +195,6 @@ static void restart_watchers(struct restore *r)
         (void)api_request(r->ctx, restart, CHANGE_MS, NULL, NULL);
 }
 
-/* Flannel writes its host's address and MAC to the Node only when it starts, and the backup may have older
- * ones. Pods keep their network meanwhile. A rollout would stop at the first host that is down. */
-static void restart_flannel(struct restore *r)
-{
-    static const char *const remove[] = {
-        "delete", "pod", "-n", "kube-flannel", "-l", "app=flannel", "--wait=false", "--grace-period=2", NULL};
-    if (cni_is_flannel(r->ctx))
-        (void)api_request(r->ctx, remove, CHANGE_MS, NULL, NULL);
-}
-
 static int restore_plane(struct restore *r, struct err *err)
 {
     int rc = set_mark(r, begun, err);
@@ -267,7 +257,7 @@ int backup_step_restore(struct exec_ctx *ctx, const struct step *step, struct st
             take_back(ctx);
         } else {
             restart_watchers(&r);
-            restart_flannel(&r);
+            cni_restart_everywhere(ctx, CHANGE_MS);
         }
     }
     files_wipe(&r.document);

@@ -49,7 +49,7 @@ static int add_custom(struct exec_ctx *ctx, struct sealed *s, json_t *custom, st
 {
     json_object_set_new(custom, "without_proxy", json_boolean(custom_lacks_proxy(ctx)));
     json_object_set_new(custom, "without_dns", json_boolean(custom_lacks_dns(ctx)));
-    json_object_set_new(custom, "without_flannel", json_boolean(!cni_is_flannel(ctx)));
+    json_object_set_new(custom, "without_flannel", json_boolean(!cni_of(ctx)->managed));
     keep_config_map(ctx, "kubelet-config", "kubelet", custom);
     keep_config_map(ctx, "kube-proxy", "config.conf", custom);
     cleanup_text char *text = json_dumps(custom, JSON_COMPACT);

@@ -51,7 +51,7 @@ static bool has_service_rules(struct watcher *w)
 
         if (status == 0)
             status = ask_health(w->own, PROXY_HEALTH_PORT);
-        w->has_rules = status == 200 || (status == 0 && !cni_is_flannel(w->ctx));
+        w->has_rules = status == 200 || (status == 0 && !cni_of(w->ctx)->needs_kube_proxy);
     }
     return w->has_rules;
 }

@@ -20,22 +20,6 @@
 #define DRAIN_MS  90000
 #define DELETE_MS 30000
 
-static int network_manifest(struct exec_ctx *ctx, const struct step *step, char **out, struct err *err)
-{
-    cleanup_text char *base = NULL;
-    size_t base_n = 0, n = 0;
-    const struct flannel_wish wish = {
-        .pod_cidr = step->pod_cidr,
-        .backend = ctx->cfg->flannel_backend,
-        .port = ctx->cfg->flannel_port,
-        .choice = FLANNEL_CAN_REACH,
-        .address = step->address,
-        .interface = step->interface,
-    };
-    int rc = flannel_manifest(ctx->cfg, &base, &base_n, err);
-    return rc ? rc : flannel_adapt(base, base_n, &wish, out, &n, err);
-}
-
 void kube_probe_image(struct exec_ctx *ctx, char *image, size_t room)
 {
     struct kubeadm k;
@@ -71,11 +55,10 @@ int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result
     char image[PARSE_IMAGE_BYTES];
     size_t n = 0;
     int rc = kube_need_admin(ctx, err);
-    bool is_flannel = cni_is_flannel(ctx);
-    result->network = is_flannel ? STEP_NETWORK_FLANNEL : STEP_NETWORK_OTHER;
-    cni_remember(ctx, is_flannel);
-    if (rc == 0 && is_flannel)
-        rc = network_manifest(ctx, step, &network, err);
+    result->network = cni_of(ctx)->network;
+    cni_remember(ctx, cni_of(ctx)->managed);
+    if (rc == 0)
+        rc = cni_manifest(ctx, step, &network, err);
     bool is_restored = false;
     if (rc == 0)
         rc = apps_find_daemonset(ctx, PROBE_NAMESPACE, PROBE_NAME, &is_restored, err);

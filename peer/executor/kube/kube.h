@@ -27,7 +27,7 @@ step_function kube_init;
 /* What it tells kubeadm; files_wipe frees it. */
 int kube_init_document(struct exec_ctx *ctx, const struct step *step, char **out, struct err *err);
 
-/* The probe, and Flannel unless the cluster has another pod network. step->address is the control plane's,
+/* The probe, and the pod network if kpeer manages it. step->address is the control plane's,
  * that is, this host's. */
 step_function kube_apply;
 

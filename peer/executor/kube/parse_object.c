@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/executor/network/cni.h"
 #include "peer/executor/network/policy.h"
 #include "protocol/wire/field.h"
 #include "protocol/base/address.h"
@@ -109,6 +110,13 @@ static void read_taints(const json_t *taints, struct parse_node *node)
     }
 }
 
+static const json_t *network_annotation(const json_t *node, const char *name)
+{
+    char key[64];
+    snprintf(key, sizeof key, "%s%s", cni_builtin.annotation_prefix, name);
+    return json_object_get(get_member(node, "metadata", "annotations"), key);
+}
+
 int parse_node(const char *text, size_t n, struct parse_node *node, struct err *err)
 {
     json_auto_t *root = NULL;
@@ -124,14 +132,10 @@ int parse_node(const char *text, size_t n, struct parse_node *node, struct err *
     read_taints(get_member(root, "spec", "taints"), node);
     take_text(node->policy_label, sizeof node->policy_label,
               json_object_get(get_member(root, "metadata", "labels"), POLICY_LABEL));
-    const json_t *notes = get_member(root, "metadata", "annotations");
-    take_text(node->flannel_ip, sizeof node->flannel_ip,
-              json_object_get(notes, "flannel.alpha.coreos.com/public-ip"));
-    if (!node->flannel_ip[0])
-        take_text(node->flannel_ip, sizeof node->flannel_ip,
-                  json_object_get(notes, "flannel.alpha.coreos.com/public-ipv6"));
-    take_text(node->flannel_backend, sizeof node->flannel_backend,
-              json_object_get(notes, "flannel.alpha.coreos.com/backend-type"));
+    take_text(node->network_ip, sizeof node->network_ip, network_annotation(root, "public-ip"));
+    if (!node->network_ip[0])
+        take_text(node->network_ip, sizeof node->network_ip, network_annotation(root, "public-ipv6"));
+    take_text(node->network_backend, sizeof node->network_backend, network_annotation(root, "backend-type"));
     read_addresses(json_object_get(status, "addresses"), node);
     const json_t *ready = parse_find_condition(root, "Ready");
     node->ready = is_true(ready);

@@ -122,9 +122,8 @@ static void remove_pods(struct exec_ctx *ctx)
 
 static bool is_our_link(const struct exec_ctx *ctx, const char *name)
 {
-    return (strcmp(name, "cni0") == 0 && !cni_other_has_bridge(ctx)) || strcmp(name, "kube-ipvs0") == 0 ||
-           strncmp(name, "flannel.", 8) == 0 || strncmp(name, "flannel-v6.", 11) == 0 ||
-           strcmp(name, "flannel-wg") == 0 || strcmp(name, "flannel-wg-v6") == 0;
+    return (strcmp(name, CNI_BRIDGE) == 0 && !cni_other_has_bridge(ctx)) || strcmp(name, "kube-ipvs0") == 0 ||
+           cni_builtin.owns_link(name);
 }
 
 /* The names of links that Kubernetes and Flannel made, as a JSON array of texts; never NULL but when out of
@@ -156,9 +155,9 @@ static void remove_routes(struct exec_ctx *ctx)
 {
     char network[STEP_CIDR_BYTES] = "";
     service_route_clear(ctx);
-    if (!cni_network(ctx, network))
+    if (!cni_builtin.read_network(ctx, network))
         mem_copy_text(network, sizeof network, ctx->cfg->pod_cidr);
-    if (!strchr(network, '/') || !cni_is_flannel(ctx))
+    if (!strchr(network, '/') || !cni_of(ctx)->managed)
         return;
     attempt_tool(ctx, TOOL_IP, (const char *const[]){"", "route", "flush", "root", network, NULL});
 }
@@ -210,8 +209,8 @@ static void remove_rules(struct exec_ctx *ctx, const char *save, const char *res
  * that of the NetworkPolicy controller; returns how many. */
 static size_t our_tables(struct exec_ctx *ctx, const char *found[static TABLES_MAX])
 {
-    static const char *const names[TABLES_MAX] = {"ip kube-proxy", "ip6 kube-proxy", "ip flannel-ipv4",
-                                                  "ip6 flannel-ipv6", "inet kube-network-policies"};
+    const char *const names[TABLES_MAX] = {"ip kube-proxy", "ip6 kube-proxy", cni_builtin.nft_tables[0],
+                                           cni_builtin.nft_tables[1], "inet kube-network-policies"};
     cleanup_free char *text = ask_tool(ctx, TOOL_NFT, (const char *const[]){"", "list", "tables", NULL});
     char line[40];
     size_t count = 0;
@@ -249,7 +248,7 @@ static void remove_file(struct exec_ctx *ctx, const char *path)
 /* Other networks' files in there are not kpeer's to take. */
 static bool is_our_cni_file(const char *name)
 {
-    return strstr(name, "flannel") || strstr(name, "kpeer");
+    return strstr(name, cni_builtin.id) || strstr(name, "kpeer");
 }
 
 static void each_cni_file(struct exec_ctx *ctx,

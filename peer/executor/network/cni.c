@@ -7,24 +7,52 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/node/sandboxes.h"
-#include "protocol/base/address.h"
 #include "protocol/base/mem.h"
 
-#define IP_MS        3000
-#define FILE_MAX     ((size_t)1024 * 1024)
-#define FLANNEL_FILE CNI_FOLDER "/" CNI_FLANNEL
-#define FLANNEL_POD  "kube-flannel"
-#define SUBNET_FILE  "/run/flannel/subnet.env"
+#define IP_MS    3000
+#define ASK_MS   15000
+#define FILE_MAX ((size_t)1024 * 1024)
 
-/* Flannel's pod writes its own over it. */
-static const char placeholder[] =
-    "{\"name\": \"cbr0\", \"cniVersion\": \"0.3.1\", \"plugins\": [{\"type\": \"flannel\", \"delegate\": "
-    "{\"hairpinMode\": true, \"isDefaultGateway\": true}}, {\"type\": \"portmap\", \"capabilities\": "
-    "{\"portMappings\": true}}]}\n";
+/* ---- a pod network that the user has installed ---- */
+
+static void describe_any_tunnel(const struct executor_config *cfg, struct cni_tunnel *out)
+{
+    (void)cfg;
+    *out = (struct cni_tunnel){.traffic = "the traffic of your pod network"};
+}
+
+/* The probe pod tolerates the taint, applications do not. */
+static bool verify_taints(const struct exec_ctx *ctx, const struct parse_node *node, const char *address,
+                          struct cni_fault *out)
+{
+    (void)ctx;
+    (void)address;
+    *out = (struct cni_fault){.check = "pod-network",
+                              .hint = "check the pod network's own pods: kubectl get pods -A -o wide"};
+    snprintf(out->text, sizeof out->text, "the pod network has not removed the taint %s yet",
+             node->network_taint);
+    return !node->network_taint[0];
+}
+
+static int find_node(struct exec_ctx *ctx, const char *name, const char *address, struct err *err)
+{
+    (void)address;
+    return api_request_once(ctx, (const char *const[]){"get", "node", name, "-o", "name", NULL}, ASK_MS, NULL,
+                            err);
+}
+
+static const struct cni_plugin users_plugin = {
+    .name = "the pod network",
+    .network = STEP_NETWORK_OTHER,
+    .tunnel = describe_any_tunnel,
+    .verify_node = verify_taints,
+    .move_node = find_node,
+};
 
 /* ---- the files ---- */
 
@@ -56,7 +84,7 @@ bool cni_other_has_bridge(const struct exec_ctx *ctx)
     size_t n = 0;
     cni_first_file(ctx, first);
     snprintf(path, sizeof path, CNI_FOLDER "/%s", first);
-    return !cni_is_flannel(ctx) && files_read(ctx, path, FILE_MAX, &text, &n, NULL) == 0 &&
+    return !cni_of(ctx)->managed && files_read(ctx, path, FILE_MAX, &text, &n, NULL) == 0 &&
            strstr(text, "\"bridge\"");
 }
 
@@ -74,26 +102,28 @@ static bool has_note(const struct exec_ctx *ctx)
     return access(path, F_OK) == 0;
 }
 
-bool cni_is_flannel(const struct exec_ctx *ctx)
+const struct cni_plugin *cni_of(const struct exec_ctx *ctx)
 {
-    return ctx->cfg->cni != CNI_SETTING_NONE && !ctx->other_network && !has_note(ctx);
+    return ctx->cfg->cni == CNI_SETTING_NONE || ctx->other_network || has_note(ctx) ? &users_plugin
+                                                                                    : &cni_builtin;
 }
 
 static void drop_placeholder(const struct exec_ctx *ctx)
 {
     cleanup_free char *text = NULL;
     size_t n = 0;
-    if (files_read(ctx, FLANNEL_FILE, FILE_MAX, &text, &n, NULL) == 0 && strcmp(text, placeholder) == 0)
-        (void)unlink(exec_at(ctx, FLANNEL_FILE));
+    if (files_read(ctx, cni_builtin.config_file, FILE_MAX, &text, &n, NULL) == 0 &&
+        strcmp(text, cni_builtin.placeholder) == 0)
+        (void)unlink(exec_at(ctx, cni_builtin.config_file));
 }
 
-void cni_remember(const struct exec_ctx *ctx, bool is_flannel)
+void cni_remember(const struct exec_ctx *ctx, bool is_builtin)
 {
     char path[PATH_MAX];
-    if (ctx->dry_run || !ctx->cfg->state_dir[0] || has_note(ctx) != is_flannel)
+    if (ctx->dry_run || !ctx->cfg->state_dir[0] || has_note(ctx) != is_builtin)
         return;
     name_note(ctx, path);
-    if (is_flannel) {
+    if (is_builtin) {
         (void)unlink(path);
         return;
     }
@@ -115,7 +145,7 @@ bool cni_is_network_pod(const json_t *pod)
 }
 
 struct network_pods {
-    bool probe, flannel, other;
+    bool probe, builtin, other;
 };
 
 static struct network_pods find_network_pods(const json_t *pods)
@@ -125,8 +155,8 @@ static struct network_pods find_network_pods(const json_t *pods)
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *pod = json_array_get(items, i);
         const char *name = apps_text(pod, "metadata", "name", NULL);
-        if (strncmp(name, FLANNEL_POD, strlen(FLANNEL_POD)) == 0)
-            found.flannel = true;
+        if (strncmp(name, cni_builtin.pod_prefix, strlen(cni_builtin.pod_prefix)) == 0)
+            found.builtin = true;
         else if (strncmp(name, PROBE_NAME, strlen(PROBE_NAME)) == 0)
             found.probe = true;
         else
@@ -135,12 +165,13 @@ static struct network_pods find_network_pods(const json_t *pods)
     return found;
 }
 
-/* Beside a Flannel pod, another file counts only if a pod stands behind it or Flannel's file is gone, as when
- * Cilium has renamed it. Otherwise it is a stray file, and a fault. */
-static bool is_flannel_replaced(const struct exec_ctx *ctx, const struct network_pods *found,
+/* Beside a pod of kpeer's plugin, another file counts only if a pod stands behind it or the plugin's file is
+ * gone, as when Cilium has renamed it. Otherwise it is a stray file, and a fault. */
+static bool is_builtin_replaced(const struct exec_ctx *ctx, const struct network_pods *found,
                                 const char *first)
 {
-    return first[0] && !strstr(first, "flannel") && (found->other || !files_exists(ctx, FLANNEL_FILE));
+    return first[0] && !strstr(first, cni_builtin.id) &&
+           (found->other || !files_exists(ctx, cni_builtin.config_file));
 }
 
 enum step_network cni_identify(struct exec_ctx *ctx, const json_t *pods)
@@ -148,123 +179,96 @@ enum step_network cni_identify(struct exec_ctx *ctx, const json_t *pods)
     struct network_pods found = find_network_pods(pods);
     char first[CNI_NAME_BYTES];
     cni_first_file(ctx, first);
-    /* With Flannel's file first, its pod may only be about to be created. */
-    if (!found.flannel && (!found.probe || (!found.other && strstr(first, "flannel"))))
+    /* With the plugin's file first, its pod may only be about to be created. */
+    if (!found.builtin && (!found.probe || (!found.other && strstr(first, cni_builtin.id))))
         return STEP_NETWORK_UNKNOWN;
-    bool is_flannel =
-        found.flannel && ctx->cfg->cni != CNI_SETTING_NONE && !is_flannel_replaced(ctx, &found, first);
-    cni_remember(ctx, is_flannel);
-    ctx->other_network = !is_flannel;
-    if (is_flannel)
-        return STEP_NETWORK_FLANNEL;
-    return first[0] || found.other || found.flannel ? STEP_NETWORK_OTHER : STEP_NETWORK_NONE;
+    bool is_builtin =
+        found.builtin && ctx->cfg->cni != CNI_SETTING_NONE && !is_builtin_replaced(ctx, &found, first);
+    cni_remember(ctx, is_builtin);
+    ctx->other_network = !is_builtin;
+    if (is_builtin)
+        return cni_builtin.network;
+    return first[0] || found.other || found.builtin ? STEP_NETWORK_OTHER : STEP_NETWORK_NONE;
 }
 
-static bool is_other_file(const char *name)
-{
-    return cni_is_read(name) && strcmp(name, CNI_FLANNEL) != 0;
-}
+/* ---- the plugin in use ---- */
 
-/* Flannel's pod installs its plugin on the host: the journal lets `leave` remove it. Where another network's
- * file comes after Flannel's, the first pods would get addresses of that network, and keep them. */
+/* Its pod installs a program on the host: the journal lets `leave` remove it. Where another network's file
+ * comes after its own, the first pods would get addresses of that network, and keep them. */
 int cni_prepare(struct exec_ctx *ctx, struct err *err)
 {
+    const struct cni_plugin *cni = cni_of(ctx);
     if (ctx->dry_run || !ctx->journal)
         return 0;
-    cni_remember(ctx, cni_is_flannel(ctx));
-    if (!cni_is_flannel(ctx))
+    cni_remember(ctx, cni == &cni_builtin);
+    if (!cni->managed)
         return 0;
-    int rc = journal_expect_file(ctx->journal, exec_at(ctx, CNI_FLANNEL_PLUGIN), err);
+    int rc = journal_expect_file(ctx->journal, exec_at(ctx, cni->binary), err);
     if (rc != 0)
         return rc;
-    (void)unlink(exec_at(ctx, SUBNET_FILE)); /* an earlier cluster's range */
-    if (files_exists(ctx, FLANNEL_FILE) || !files_has_entry(ctx, CNI_FOLDER, is_other_file))
+    (void)unlink(exec_at(ctx, cni->range_file)); /* an earlier cluster's range */
+    if (files_exists(ctx, cni->config_file) || !files_has_entry(ctx, CNI_FOLDER, cni_is_read))
         return 0;
-    const char *path = exec_at(ctx, FLANNEL_FILE);
+    const char *path = exec_at(ctx, cni->config_file);
     rc = journal_expect_file(ctx->journal, path, err);
-    return rc == 0 ? file_put(path, placeholder, strlen(placeholder), 0644, (uid_t)-1, (gid_t)-1, err) : rc;
+    return rc ? rc
+              : file_put(path, cni->placeholder, strlen(cni->placeholder), 0644, (uid_t)-1, (gid_t)-1, err);
 }
 
-void cni_tunnel(const struct exec_ctx *ctx, struct flannel_tunnel *out)
+void cni_tunnel(const struct exec_ctx *ctx, struct cni_tunnel *out)
 {
-    *out = (struct flannel_tunnel){.port = 0};
-    if (cni_is_flannel(ctx))
-        flannel_tunnel_of(ctx->cfg, out);
+    cni_of(ctx)->tunnel(ctx->cfg, out);
 }
 
-void cni_traffic(const struct exec_ctx *ctx, char out[static CNI_TRAFFIC_BYTES])
+int cni_images(const struct exec_ctx *ctx, struct parse_images *out, struct err *err)
 {
-    if (cni_is_flannel(ctx))
-        flannel_traffic(ctx->cfg, out);
-    else
-        mem_clip_text(out, CNI_TRAFFIC_BYTES, "the traffic of your pod network");
+    const struct cni_plugin *cni = cni_of(ctx);
+    out->count = 0;
+    return cni->images ? cni->images(ctx->cfg, out, err) : 0;
 }
 
-/* ---- Flannel on this host ---- */
-
-void cni_restart_flannel(struct exec_ctx *ctx, const char *phase, const char *why)
+int cni_manifest(const struct exec_ctx *ctx, const struct step *step, char **out, struct err *err)
 {
-    if (!cni_is_flannel(ctx))
+    const struct cni_plugin *cni = cni_of(ctx);
+    return cni->manifest ? cni->manifest(ctx->cfg, step, out, err) : 0;
+}
+
+const char *cni_find_loss(const struct exec_ctx *ctx, const struct parse_node *node, bool *only_with_peers)
+{
+    const struct cni_plugin *cni = cni_of(ctx);
+    *only_with_peers = false;
+    if (cni->config_file && !files_has_entry(ctx, CNI_FOLDER, cni_is_read))
+        return "the configuration of the pod network in " CNI_FOLDER " is gone";
+    return cni->find_loss ? cni->find_loss(ctx, node, only_with_peers) : NULL;
+}
+
+void cni_restart(struct exec_ctx *ctx, const char *phase, const char *why)
+{
+    const struct cni_plugin *cni = cni_of(ctx);
+    char pattern[PARSE_POD_BYTES];
+    if (!cni->pod_prefix)
         return;
-    exec_say(ctx, phase, -1, "restarting Flannel %s", why);
-    sandboxes_each(ctx, "^" FLANNEL_POD, sandbox_end);
+    exec_say(ctx, phase, -1, "restarting %s %s", cni->name, why);
+    snprintf(pattern, sizeof pattern, "^%s", cni->pod_prefix);
+    sandboxes_each(ctx, pattern, sandbox_end);
 }
 
-static bool read_range(const struct exec_ctx *ctx, const char *name, char out[static STEP_CIDR_BYTES])
+void cni_restart_everywhere(struct exec_ctx *ctx, uint32_t timeout_ms)
 {
-    cleanup_free char *text = NULL;
-    size_t n = 0;
-    const char *at = files_read(ctx, SUBNET_FILE, 4096, &text, &n, NULL) == 0 ? strstr(text, name) : NULL;
-    return at && sscanf(at + strlen(name), "%49[0-9a-fA-F.:/]", out) == 1;
+    const struct cni_plugin *cni = cni_of(ctx);
+    if (cni->restart_everywhere)
+        cni->restart_everywhere(ctx, timeout_ms);
 }
 
-bool cni_network(const struct exec_ctx *ctx, char out[static STEP_CIDR_BYTES])
+bool cni_is_bridge_stale(const struct exec_ctx *ctx)
 {
-    return read_range(ctx, "FLANNEL_NETWORK=", out);
-}
-
-struct route_count {
-    size_t inside, outside;
-};
-
-/* Counts the routes through cni0, or all others, by whether they lead into one of Flannel's ranges. */
-static bool count_routes(const struct exec_ctx *ctx, const char *name, bool of_bridge,
-                         struct route_count *out)
-{
-    cleanup_free char *text = NULL;
-    char cidr[STEP_CIDR_BYTES], link[STEP_INTERFACE_BYTES], to[9], *rest = NULL;
-    struct network range;
-    size_t n = 0;
-    if (!read_range(ctx, name, cidr) || network_parse(cidr, &range, NULL) != 0 ||
-        files_read(ctx, "/proc/net/route", FILE_MAX, &text, &n, NULL) != 0)
-        return false;
-    for (const char *row = strtok_r(text, "\n", &rest); row; row = strtok_r(NULL, "\n", &rest)) {
-        struct address a = {.n = 4};
-        if (sscanf(row, "%15s %8[0-9A-F]", link, to) != 2 || (strcmp(link, "cni0") == 0) != of_bridge)
-            continue;
-        uint32_t destination = (uint32_t)strtoul(to, NULL, 16); /* in network byte order */
-        memcpy(a.b, &destination, sizeof destination);
-        ++*(network_contains(&range, &a) ? &out->inside : &out->outside);
-    }
-    return true;
-}
-
-bool cni_lacks_routes(const struct exec_ctx *ctx)
-{
-    struct route_count routes = {0};
-    return count_routes(ctx, "FLANNEL_NETWORK=", false, &routes) && routes.inside == 0;
-}
-
-bool cni_bridge_is_former(const struct exec_ctx *ctx)
-{
-    struct route_count routes = {0};
-    return cni_is_flannel(ctx) && count_routes(ctx, "FLANNEL_SUBNET=", true, &routes) && routes.outside > 0 &&
-           routes.inside == 0;
+    const struct cni_plugin *cni = cni_of(ctx);
+    return cni->is_bridge_stale && cni->is_bridge_stale(ctx);
 }
 
 void cni_drop_former_bridge(struct exec_ctx *ctx)
 {
-    static const char *const drop[] = {"", "link", "delete", "cni0", NULL};
-    if (cni_bridge_is_former(ctx))
+    static const char *const drop[] = {"", "link", "delete", CNI_BRIDGE, NULL};
+    if (cni_is_bridge_stale(ctx))
         (void)exec_do(ctx, TOOL_IP, drop, IP_MS, NULL);
 }

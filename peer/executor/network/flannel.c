@@ -1,270 +1,211 @@
+/* Flannel as a pod network: its row of struct cni_plugin. */
 #include "peer/executor/network/flannel.h"
 
-#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/executor/kube/yamltree.h"
+#include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/kube/files.h"
+#include "protocol/base/address.h"
 #include "protocol/base/mem.h"
 
-#define NET_CONF "net-conf.json"
-#define HOST_IP  "KPEER_HOST_IP"
-#define API_PORT "6443"
+#define ASK_MS      15000
+#define ROUTES_MAX  ((size_t)1024 * 1024)
+#define SUBNET_FILE "/run/flannel/subnet.env"
+#define TUNNEL      "flannel." /* and the number of the VXLAN */
+#define PUBLIC_IP   "flannel\\.alpha\\.coreos\\.com/public-ip"
 
-/* One object of a manifest: a document's root, or an item of a List. */
-struct object {
-    yaml_document_t *document;
-    int node;
-};
+/* Flannel's pod writes its own over it. */
+static const char placeholder[] =
+    "{\"name\": \"cbr0\", \"cniVersion\": \"0.3.1\", \"plugins\": [{\"type\": \"flannel\", \"delegate\": "
+    "{\"hairpinMode\": true, \"isDefaultGateway\": true}}, {\"type\": \"portmap\", \"capabilities\": "
+    "{\"portMappings\": true}}]}\n";
 
-struct adaptation {
-    const struct flannel_wish *wish;
-    size_t config_maps;
-    size_t daemons;
-};
+/* ---- what the settings lead to ---- */
 
-static bool set_network(json_t *conf, const char *pod_cidr)
+static void describe_tunnel(const struct executor_config *cfg, struct cni_tunnel *out)
 {
-    if (!strchr(pod_cidr, ':'))
-        return json_object_set_new(conf, "Network", json_string(pod_cidr)) == 0;
-    json_object_del(conf, "Network");
-    return json_object_set_new(conf, "EnableIPv4", json_false()) == 0 &&
-           json_object_set_new(conf, "EnableIPv6", json_true()) == 0 &&
-           json_object_set_new(conf, "IPv6Network", json_string(pod_cidr)) == 0;
-}
-
-/* A backend of another type has other settings: those that were there go with it. */
-static bool set_backend(json_t *conf, const char *type)
-{
-    if (!type || !type[0])
-        return true;
-    json_t *backend = json_object_get(conf, "Backend");
-    const char *old = json_string_value(json_object_get(backend, "Type"));
-    if (old && strcmp(old, type) == 0)
-        return true;
-    json_t *fresh = json_pack("{s:s}", "Type", type);
-    return fresh && json_object_set_new(conf, "Backend", fresh) == 0;
-}
-
-/* Whatever the tunnel of this backend is, its port has one place. */
-static bool set_port(json_t *conf, uint16_t port)
-{
-    json_t *backend = json_object_get(conf, "Backend");
-    const char *type = json_string_value(json_object_get(backend, "Type"));
-    if (port == 0 || !type || flannel_default_port(type) == 0)
-        return true;
-    return json_object_set_new(backend, flannel_port_key(type), json_integer(port)) == 0;
-}
-
-static int edit_net_conf(const char *text, const struct flannel_wish *wish, char **out, struct err *err)
-{
-    json_error_t e;
-    json_auto_t *conf = json_loads(text, JSON_REJECT_DUPLICATES, &e);
-    if (!conf)
-        return err_set(err, KPEER_EINVAL, NET_CONF " is not JSON: %.120s, line %d", e.text, e.line);
-    if (!json_is_object(conf))
-        return err_set(err, KPEER_EINVAL, NET_CONF " is not a JSON object");
-    if (!set_network(conf, wish->pod_cidr) || !set_backend(conf, wish->backend) ||
-        !set_port(conf, wish->port))
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    *out = json_dumps(conf, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
-    return *out ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
-}
-
-static int adapt_config_map(struct adaptation *a, struct object o, struct err *err)
-{
-    int data = yamltree_get(o.document, o.node, "data");
-    const char *text = yamltree_text(o.document, yamltree_get(o.document, data, NET_CONF));
-    if (!text)
-        return 0; /* another ConfigMap */
-    cleanup_free char *edited = NULL;
-    int rc = edit_net_conf(text, a->wish, &edited, err);
-    if (rc != 0)
-        return rc;
-    if (!yamltree_set(o.document, data, NET_CONF, edited, true))
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    a->config_maps++;
-    return 0;
-}
-
-/* "--iface", "-iface-regex=…" and the like; *takes_next where the value is the next argument. */
-static bool is_interface_option(const char *text, bool *takes_next)
-{
-    static const char *const names[] = {"iface", "iface-regex", "iface-can-reach"};
-    *takes_next = false;
-    if (!text || text[0] != '-')
-        return false;
-    text += text[1] == '-' ? 2 : 1;
-    size_t n = strcspn(text, "=");
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        if (strlen(names[i]) == n && memcmp(names[i], text, n) == 0) {
-            *takes_next = text[n] == '\0';
-            return true;
-        }
+    cleanup_free char *text = NULL;
+    size_t n = 0;
+    if (cfg->flannel_manifest[0])
+        (void)flannel_manifest(cfg, &text, &n, NULL);
+    (void)flannel_read_tunnel(text ? text : "", n, out);
+    if (cfg->flannel_backend[0] && strcmp(cfg->flannel_backend, out->backend) != 0) {
+        mem_copy_text(out->backend, sizeof out->backend, cfg->flannel_backend);
+        out->port = flannel_default_port(out->backend);
     }
-    return false;
+    if (cfg->flannel_port && out->port)
+        out->port = cfg->flannel_port;
+    out->survey_port = cfg->flannel_port ? cfg->flannel_port : CNI_VXLAN_PORT;
+    if (out->port)
+        snprintf(out->traffic, sizeof out->traffic, "UDP %u (Flannel's %.15s)", out->port,
+                 strcmp(out->backend, "vxlan") == 0 ? "VXLAN" : out->backend);
+    else
+        snprintf(out->traffic, sizeof out->traffic, "the pods' network (Flannel's %.15s)", out->backend);
 }
 
-static void drop_interface_options(yaml_document_t *d, int seq)
+static int list_images(const struct executor_config *cfg, struct parse_images *out, struct err *err)
 {
-    for (size_t i = 0; i < yamltree_length(d, seq);) {
-        bool takes_next = false;
-        if (!is_interface_option(yamltree_text(d, yamltree_item(d, seq, i)), &takes_next)) {
-            i++;
+    cleanup_text char *text = NULL;
+    size_t n = 0;
+    int rc = flannel_manifest(cfg, &text, &n, err);
+    return rc ? rc : flannel_read_images(text, n, out, err);
+}
+
+static int render_manifest(const struct executor_config *cfg, const struct step *step, char **out,
+                           struct err *err)
+{
+    cleanup_text char *base = NULL;
+    size_t base_n = 0, n = 0;
+    const struct flannel_wish wish = {step->pod_cidr, cfg->flannel_backend, cfg->flannel_port, step->address};
+    int rc = flannel_manifest(cfg, &base, &base_n, err);
+    return rc ? rc : flannel_adapt(base, base_n, &wish, out, &n, err);
+}
+
+/* ---- on this host ---- */
+
+static bool read_range(const struct exec_ctx *ctx, const char *name, char out[static STEP_CIDR_BYTES])
+{
+    cleanup_free char *text = NULL;
+    size_t n = 0;
+    const char *at = files_read(ctx, SUBNET_FILE, 4096, &text, &n, NULL) == 0 ? strstr(text, name) : NULL;
+    return at && sscanf(at + strlen(name), "%49[0-9a-fA-F.:/]", out) == 1;
+}
+
+struct route_count {
+    size_t inside, outside;
+};
+
+/* Counts the routes through cni0, or all others, by whether they lead into one of Flannel's ranges. */
+static bool count_routes(const struct exec_ctx *ctx, const char *name, bool of_bridge,
+                         struct route_count *out)
+{
+    cleanup_free char *text = NULL;
+    char cidr[STEP_CIDR_BYTES], link[STEP_INTERFACE_BYTES], to[9], *rest = NULL;
+    struct network range;
+    size_t n = 0;
+    if (!read_range(ctx, name, cidr) || network_parse(cidr, &range, NULL) != 0 ||
+        files_read(ctx, "/proc/net/route", ROUTES_MAX, &text, &n, NULL) != 0)
+        return false;
+    for (const char *row = strtok_r(text, "\n", &rest); row; row = strtok_r(NULL, "\n", &rest)) {
+        struct address a = {.n = 4};
+        if (sscanf(row, "%15s %8[0-9A-F]", link, to) != 2 || (strcmp(link, CNI_BRIDGE) == 0) != of_bridge)
             continue;
-        }
-        yamltree_remove(d, seq, i);
-        if (takes_next)
-            yamltree_remove(d, seq, i);
+        uint32_t destination = (uint32_t)strtoul(to, NULL, 16); /* in network byte order */
+        memcpy(a.b, &destination, sizeof destination);
+        ++*(network_contains(&range, &a) ? &out->inside : &out->outside);
     }
+    return true;
 }
 
-static bool mentions_flanneld(yaml_document_t *d, int seq)
+static bool read_network(const struct exec_ctx *ctx, char *out)
 {
-    for (size_t i = 0; i < yamltree_length(d, seq); i++) {
-        const char *text = yamltree_text(d, yamltree_item(d, seq, i));
-        const char *last = text ? strrchr(text, '/') : NULL;
-        if (text &&
-            (strcmp(last ? last + 1 : text, "flanneld") == 0 || strcmp(text, "--kube-subnet-mgr") == 0))
-            return true;
-    }
-    return false;
+    return read_range(ctx, "FLANNEL_NETWORK=", out);
 }
 
-/* --iface-can-reach came with v0.18. An image without a version in its tag is taken to be newer. */
-static bool knows_can_reach(const char *image)
+static bool is_bridge_stale(const struct exec_ctx *ctx)
 {
-    const char *last = image ? strrchr(image, '/') : NULL;
-    const char *tag = image ? strchr(last ? last : image, ':') : NULL;
-    unsigned major = 0;
-    unsigned minor = 0;
-    if (!tag || sscanf(tag + 1, "v%3u.%4u", &major, &minor) != 2)
-        return true;
-    return major > 0 || minor >= 18;
+    struct route_count routes = {0};
+    return count_routes(ctx, "FLANNEL_SUBNET=", true, &routes) && routes.outside > 0 && routes.inside == 0;
 }
 
-/* A variable of the container, which arguments can name: `field` of its pod where there is no value. What the
- * manifest sets itself stays. */
-static bool add_variable(yaml_document_t *d, int container, const char *name, const char *value,
-                         const char *field)
+static bool is_tunnel(const char *link)
 {
-    int env = yamltree_get(d, container, "env");
-    for (size_t i = 0; i < yamltree_length(d, env); i++) {
-        const char *there = yamltree_text(d, yamltree_get(d, yamltree_item(d, env, i), "name"));
-        if (there && strcmp(there, name) == 0)
-            return true;
-    }
-    if (!env)
-        env = yamltree_add_seq(d, container, "env");
-    int variable = yamltree_add_map(d, env, NULL);
-    if (!variable || !yamltree_set(d, variable, "name", name, false))
-        return false;
-    if (value)
-        return yamltree_set(d, variable, "value", value, false);
-    int from = yamltree_add_map(d, variable, "valueFrom");
-    int of = from ? yamltree_add_map(d, from, "fieldRef") : 0;
-    return of && yamltree_set(d, of, "fieldPath", field, false);
+    return strncmp(link, TUNNEL, strlen(TUNNEL)) == 0;
 }
 
-/* By the cluster's endpoint, which each host leads to a master that lives: the Service of the API server is
- * not reached before kube-proxy runs, and flanneld ends where it is not. */
-static bool add_endpoint(yaml_document_t *d, int container, const char *address)
+static bool owns_link(const char *link)
 {
-    return !address || (add_variable(d, container, "KUBERNETES_SERVICE_HOST", address, NULL) &&
-                        add_variable(d, container, "KUBERNETES_SERVICE_PORT", API_PORT, NULL));
+    return is_tunnel(link) || strncmp(link, "flannel-v6.", strlen("flannel-v6.")) == 0 ||
+           strcmp(link, "flannel-wg") == 0 || strcmp(link, "flannel-wg-v6") == 0;
 }
 
-static bool add_interface(yaml_document_t *d, int container, int seq, const struct flannel_wish *wish)
+/* Flannel's pod makes all this when it starts, and does not miss it later. */
+static const char *find_loss(const struct exec_ctx *ctx, const struct parse_node *node, bool *only_with_peers)
 {
-    char option[128];
-    if (wish->choice == FLANNEL_INTERFACE) {
-        snprintf(option, sizeof option, "--iface=%s", wish->interface);
-        return yamltree_append(d, seq, option);
-    }
-    if (!yamltree_append(d, seq, "--iface=$(" HOST_IP ")") ||
-        !add_variable(d, container, HOST_IP, NULL, "status.hostIP"))
-        return false;
-    snprintf(option, sizeof option, "--iface-can-reach=%s", wish->address);
-    const char *image = yamltree_text(d, yamltree_get(d, container, "image"));
-    return !knows_can_reach(image) || yamltree_append(d, seq, option);
+    struct route_count routes = {0};
+    if (!node->network_backend[0] && files_exists(ctx, SUBNET_FILE))
+        return "the Node was recreated, and Flannel has not set its address: pods on this host are "
+               "unreachable";
+    if (strcmp(node->network_backend, "vxlan") != 0)
+        return NULL;
+    if (!files_has_entry(ctx, "/sys/class/net", is_tunnel))
+        return "Flannel's interface is gone: pods on this host do not reach those of others";
+    /* It does not add the routes with its interface. */
+    *only_with_peers = count_routes(ctx, "FLANNEL_NETWORK=", false, &routes) && routes.inside == 0;
+    return *only_with_peers ? "Flannel's routes are gone: pods on this host do not reach those of others"
+                            : NULL;
 }
 
-static int adapt_container(struct adaptation *a, yaml_document_t *d, int container, struct err *err)
+/* ---- on the Node ---- */
+
+/* Flannel writes its address to the Node when it starts, so a recreated Node lacks it. */
+static bool verify_node(const struct exec_ctx *ctx, const struct parse_node *node, const char *address,
+                        struct cni_fault *out)
 {
-    int command = yamltree_get(d, container, "command");
-    int args = yamltree_get(d, container, "args");
-    if (!mentions_flanneld(d, command) && !mentions_flanneld(d, args))
-        return 0;
-    drop_interface_options(d, command);
-    drop_interface_options(d, args);
-    int seq = args                              ? args
-              : yamltree_length(d, command) > 0 ? command
-                                                : yamltree_add_seq(d, container, "args");
-    if (!add_interface(d, container, seq, a->wish) || !add_endpoint(d, container, a->wish->address))
-        return err_set(err, KPEER_EINVAL, "the arguments or the environment of flanneld are not a list");
-    a->daemons++;
-    return 0;
+    *out = (struct cni_fault){
+        .check = "flannel",
+        .hint = "check Flannel: kubectl get pods -A -o wide; its interface must be the one of that address",
+        .restart_helps = files_exists(ctx, SUBNET_FILE)};
+    snprintf(out->text, sizeof out->text, "Flannel's address on this Node is %s, it must be %s",
+             node->network_ip[0] ? node->network_ip : "not set yet", address);
+    return strcmp(node->network_ip, address) == 0;
 }
 
-static int adapt_daemon_set(struct adaptation *a, struct object o, struct err *err)
+/* Flannel writes its host's address and MAC to the Node only when it starts, and a backup may have older
+ * ones. Pods keep their network meanwhile. A rollout would stop at the first host that is down. */
+static void restart_everywhere(struct exec_ctx *ctx, uint32_t timeout_ms)
 {
-    int node = yamltree_at(o.document, o.node, "spec/template/spec/containers");
-    int rc = 0;
-    for (size_t i = 0; rc == 0 && i < yamltree_length(o.document, node); i++)
-        rc = adapt_container(a, o.document, yamltree_item(o.document, node, i), err);
-    return rc;
+    static const char *const remove[] = {
+        "delete", "pod", "-n", "kube-flannel", "-l", "app=flannel", "--wait=false", "--grace-period=2", NULL};
+    (void)api_request(ctx, remove, timeout_ms, NULL, NULL);
 }
 
-static int adapt_object(struct adaptation *a, struct object o, struct err *err)
+static int move_node(struct exec_ctx *ctx, const char *name, const char *address, struct err *err)
 {
-    const char *kind = yamltree_text(o.document, yamltree_get(o.document, o.node, "kind"));
-    if (kind && strcmp(kind, "ConfigMap") == 0)
-        return adapt_config_map(a, o, err);
-    if (kind && strcmp(kind, "DaemonSet") == 0)
-        return adapt_daemon_set(a, o, err);
-    return 0;
+    char selector[STEP_NAME_BYTES + 24];
+    snprintf(selector, sizeof selector, "spec.nodeName=%s", name);
+    const char *const look[] = {"get", "node", name, "-o", "jsonpath={.metadata.annotations." PUBLIC_IP "}",
+                                NULL};
+    const char *const remove[] = {
+        "delete",           "pod",    "-n",           "kube-flannel",     "-l", "app=flannel",
+        "--field-selector", selector, "--wait=false", "--grace-period=2", NULL};
+    cleanup_result struct spawn_result res = {0};
+    int rc = api_request_once(ctx, look, ASK_MS, &res, err);
+    if (rc || strcmp(res.out, address) == 0)
+        return rc;
+    return api_request_once(ctx, remove, ASK_MS, NULL, err);
 }
 
-/* A document's root is its node 1. */
-static int adapt_document(struct adaptation *a, yaml_document_t *d, struct err *err)
-{
-    const char *kind = yamltree_text(d, yamltree_get(d, 1, "kind"));
-    if (!kind)
-        return err_set(err, KPEER_EINVAL, "a document without a kind: not a Kubernetes manifest");
-    if (strcmp(kind, "List") != 0)
-        return adapt_object(a, (struct object){d, 1}, err);
-    int items = yamltree_get(d, 1, "items");
-    int rc = 0;
-    for (size_t i = 0; rc == 0 && i < yamltree_length(d, items); i++)
-        rc = adapt_object(a, (struct object){d, yamltree_item(d, items, i)}, err);
-    return rc;
-}
-
-static int adapt_all(struct yamltree *tree, const struct flannel_wish *wish, struct err *err)
-{
-    struct adaptation a = {.wish = wish};
-    int rc = 0;
-    for (size_t i = 0; rc == 0 && i < tree->count; i++)
-        rc = adapt_document(&a, &tree->documents[i], err);
-    if (rc == 0 && a.config_maps == 0)
-        rc = err_set(err, KPEER_EINVAL, "no ConfigMap with " NET_CONF " in it");
-    if (rc == 0 && a.daemons == 0)
-        rc = err_set(err, KPEER_EINVAL, "no DaemonSet that runs flanneld in it");
-    return rc;
-}
-
-int flannel_adapt(const char *manifest, size_t manifest_bytes, const struct flannel_wish *wish, char **out,
-                  size_t *n, struct err *err)
-{
-    cleanup_tree struct yamltree tree = {0};
-    int rc = yamltree_load(manifest, manifest_bytes, &tree, err);
-    if (rc == 0)
-        rc = adapt_all(&tree, wish, err);
-    if (rc == 0)
-        rc = yamltree_emit(&tree, out, n, err);
-    if (rc != 0) {
-        err_wrap(err, "Flannel's manifest");
-        err_hint(err, "give a manifest as flannel-io/flannel publishes it (kube-flannel.yml)");
-    }
-    return rc;
-}
+const struct cni_plugin cni_builtin = {
+    .name = "Flannel",
+    .network = STEP_NETWORK_FLANNEL,
+    .managed = true,
+    .uses_node_range = true,
+    .needs_kube_proxy = true,
+    .needs_policy_controller = true,
+    .id = "flannel",
+    .pod_prefix = "kube-flannel",
+    .annotation_prefix = "flannel.alpha.coreos.com/",
+    .config_file = CNI_FOLDER "/10-flannel.conflist",
+    .placeholder = placeholder,
+    .binary = "/opt/cni/bin/flannel",
+    .range_file = SUBNET_FILE,
+    .tunnel_link = TUNNEL "1",
+    .links = {CNI_BRIDGE, TUNNEL "1"},
+    .delegates = {"loopback", "bridge", "host-local", "portmap"},
+    .nft_tables = {"ip flannel-ipv4", "ip6 flannel-ipv6"},
+    .chain_prefix = "FLANNEL-",
+    .rule_comment = "--comment \"flanneld ",
+    .tunnel = describe_tunnel,
+    .verify_node = verify_node,
+    .move_node = move_node,
+    .images = list_images,
+    .manifest = render_manifest,
+    .find_loss = find_loss,
+    .is_bridge_stale = is_bridge_stale,
+    .restart_everywhere = restart_everywhere,
+    .read_network = read_network,
+    .owns_link = owns_link,
+};

@@ -24,7 +24,7 @@
 
 static bool is_allowed(const struct exec_ctx *ctx)
 {
-    return ctx->cfg->network_policy != POLICY_SETTING_OFF && cni_is_flannel(ctx);
+    return ctx->cfg->network_policy != POLICY_SETTING_OFF && cni_of(ctx)->needs_policy_controller;
 }
 
 void policy_image(const struct executor_config *cfg, char out[static REFERENCE_BYTES])
@@ -146,7 +146,7 @@ int policy_apply_setting(struct apps_look *l, struct err *err)
 
     if (l->ctx->cfg->network_policy == POLICY_SETTING_OFF)
         return apps_write(l->ctx, remove, NULL, err);
-    return l->ctx->cfg->network_policy == POLICY_SETTING_ON && cni_is_flannel(l->ctx)
+    return l->ctx->cfg->network_policy == POLICY_SETTING_ON && cni_of(l->ctx)->needs_policy_controller
                ? install_controller(l, err)
                : 0;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/executor/network/cni.h"
 #include "protocol/base/mem.h"
 
 #define LINE_MAX_BYTES 4096
@@ -12,7 +13,7 @@
 
 static bool is_ours(const char *chain)
 {
-    static const char *const prefixes[] = {"KUBE-", "CNI-", "FLANNEL-", "KPEER-"};
+    const char *const prefixes[] = {"KUBE-", "CNI-", "KPEER-", cni_builtin.chain_prefix};
     for (size_t i = 0; i < COUNT_OF(prefixes); i++)
         if (strncmp(chain, prefixes[i], strlen(prefixes[i])) == 0)
             return true;
@@ -38,7 +39,7 @@ static bool leads_to_ours(const char *rule)
         for (const char *at = rule; (at = strstr(at, jumps[i])) != NULL; at += 4)
             if (chain_of(at + 4, chain) && is_ours(chain))
                 return true;
-    return strstr(rule, "--comment \"flanneld ") != NULL;
+    return strstr(rule, cni_builtin.rule_comment) != NULL;
 }
 
 struct removal {

@@ -1,5 +1,5 @@
-/* A Node whose host has another address by now: the kubelet says so, and Flannel's pod here begins anew,
- * since it told the others the old one. The pods of this host go on. */
+/* A Node whose host has another address by now: the kubelet says so, and the pod network's pod here
+ * restarts, since it told the others the old one. The pods of this host go on. */
 #include <stdio.h>
 #include <string.h>
 
@@ -18,8 +18,6 @@
 #define FLAGS     "/var/lib/kubelet/kubeadm-flags.env"
 #define FLAG      "--node-ip="
 #define FLAGS_MAX 16384
-#define PUBLIC_IP "flannel\\.alpha\\.coreos\\.com/public-ip"
-#define ASK_MS    15000
 #define API_MS    120000
 #define LOOK_MS   2000
 
@@ -44,30 +42,14 @@ static int write_flags(const struct exec_ctx *ctx, const char *address, struct e
     return rc ? rc : 1;
 }
 
-static int renew_flannel(struct exec_ctx *ctx, const char *name, const char *address, struct err *err)
-{
-    char selector[STEP_NAME_BYTES + 24];
-    snprintf(selector, sizeof selector, "spec.nodeName=%s", name);
-    const char *const look[] = {"get", "node", name, "-o", "jsonpath={.metadata.annotations." PUBLIC_IP "}",
-                                NULL};
-    const char *const remove[] = {
-        "delete",           "pod",    "-n",           "kube-flannel",     "-l", "app=flannel",
-        "--field-selector", selector, "--wait=false", "--grace-period=2", NULL};
-    cleanup_result struct spawn_result res = {0};
-    int rc = api_request_once(ctx, look, ASK_MS, &res, err);
-    if (rc || !cni_is_flannel(ctx) || strcmp(res.out, address) == 0)
-        return rc;
-    return api_request_once(ctx, remove, ASK_MS, NULL, err);
-}
-
 /* The API may be a moment away, as this host has just moved. `anew`: the kubelet has just started. */
-static int restart_flannel(struct exec_ctx *ctx, const char *name, const char *address, bool anew,
-                           struct err *err)
+static int move_network(struct exec_ctx *ctx, const char *name, const char *address, bool anew,
+                        struct err *err)
 {
     struct node_gone gone = {.since_ms = !anew}; /* 1: for long enough */
     struct err last = {0};
     for (uint32_t waited = 0; waited < API_MS; waited += LOOK_MS) {
-        if (renew_flannel(ctx, name, address, &last) == 0)
+        if (cni_of(ctx)->move_node(ctx, name, address, &last) == 0)
             return 0;
         if (api_classify(last.text, NULL) == API_NOT_FOUND) /* it went back to a backup meanwhile */
             node_gone(ctx, name, &gone);
@@ -76,7 +58,7 @@ static int restart_flannel(struct exec_ctx *ctx, const char *name, const char *a
             return rc;
     }
     return err_set(err, KPEER_ETIMEOUT, "%s still has this host's old address: %.200s",
-                   cni_is_flannel(ctx) ? "Flannel" : "the Node", last.text);
+                   cni_of(ctx)->managed ? cni_of(ctx)->name : "the Node", last.text);
 }
 
 int kube_move_kubelet(struct exec_ctx *ctx, const char *address, bool *changed, struct err *err)
@@ -87,8 +69,8 @@ int kube_move_kubelet(struct exec_ctx *ctx, const char *address, bool *changed, 
         rc = write_flags(ctx, address, err);
     if (rc > 0)
         exec_say(ctx, "move", -1, "this host's Node is at %s from now on", address);
-    /* kube-proxy would notice only after 45 s that its connection is dead, and Flannel needs it to find the
-     * API. */
+    /* kube-proxy would notice only after 45 s that its connection is dead, and the pod network needs it to
+     * find the API. */
     if (rc > 0)
         sandboxes_each(ctx, "^kube-proxy-", sandbox_end);
     *changed = rc > 0 || (rc == 0 && led);
@@ -105,5 +87,5 @@ int kube_move(struct exec_ctx *ctx, const struct step *step, struct step_result 
     int rc = kube_move_kubelet(ctx, step->address, &anew, err);
     if (anew)
         rc = exec_systemctl(ctx, "restart", "kubelet", err);
-    return rc ? rc : restart_flannel(ctx, step->node_name, step->address, anew, err);
+    return rc ? rc : move_network(ctx, step->node_name, step->address, anew, err);
 }

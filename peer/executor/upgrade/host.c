@@ -1,5 +1,6 @@
 /* One host gets another version: the sandbox image, kubeadm upgrade, the packages, a restart of the kubelet.
  */
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -133,20 +134,22 @@ static int change_sandbox(struct exec_ctx *ctx, const char *version, char previo
 
 /* ---- the kubelet ---- */
 
-/* kubernetes-cni before 1.0 has a file of that name, so dpkg removes it with the old package. Flannel's pod
- * installs it when it starts. */
-static void restore_flannel_plugin(struct exec_ctx *ctx)
+/* kubernetes-cni before 1.0 has a file of that name, so dpkg removes it with the old package. The pod
+ * network's pod installs it when it starts. */
+static void restore_cni_binary(struct exec_ctx *ctx)
 {
-    if (!files_exists(ctx, CNI_FLANNEL_PLUGIN))
-        cni_restart_flannel(ctx, "upgrade", "to restore " CNI_FLANNEL_PLUGIN);
+    char why[PATH_MAX];
+    snprintf(why, sizeof why, "to restore %s", cni_builtin.binary);
+    if (!files_exists(ctx, cni_builtin.binary))
+        cni_restart(ctx, "upgrade", why);
 }
 
 static int change_packages(struct exec_ctx *ctx, const char *version, struct err *err)
 {
-    bool had_plugin = files_exists(ctx, CNI_FLANNEL_PLUGIN);
+    bool had_plugin = files_exists(ctx, cni_builtin.binary);
     int rc = other_install(ctx, version, err);
     if (had_plugin)
-        restore_flannel_plugin(ctx);
+        restore_cni_binary(ctx);
     if (rc == 0)
         rc = exec_systemctl(ctx, "daemon-reload", NULL, err);
     return rc == 0 ? exec_systemctl(ctx, "restart", "kubelet", err) : rc;
@@ -253,7 +256,7 @@ int upgrade_host(struct exec_ctx *ctx, const struct step *step, struct step_resu
 int upgrade_align(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     char image[PARSE_IMAGE_BYTES], previous[PARSE_IMAGE_BYTES];
-    bool had_plugin = files_exists(ctx, CNI_FLANNEL_PLUGIN);
+    bool had_plugin = files_exists(ctx, cni_builtin.binary);
     (void)result;
     int rc = upgrade_pause_image(ctx, image, err);
     if (rc == 0)
@@ -263,6 +266,6 @@ int upgrade_align(struct exec_ctx *ctx, const struct step *step, struct step_res
     if (rc == 0)
         rc = other_align(ctx, step->kubernetes_version, err);
     if (had_plugin)
-        restore_flannel_plugin(ctx);
+        restore_cni_binary(ctx);
     return rc;
 }
