@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -162,9 +163,9 @@ void aside_look(struct exec_ctx *ctx, struct step_result *result)
     (void)read_note(ctx, k.name[k.count - 1], "why", why);
     result->finding_count = 1;
     result->findings[0] = (struct finding){.level = FINDING_WARN, .check = "etcd-data"};
-    snprintf(result->findings[0].detail, sizeof result->findings[0].detail,
-             ETCD_DATA "/%s, since %s%s; it is deleted automatically after a week", k.name[k.count - 1], why,
-             k.count > 1 ? ", and older ones" : "");
+    mem_clip_text(result->findings[0].detail, sizeof result->findings[0].detail,
+                  TEXTF(ETCD_DATA "/%s, since %s%s; it is deleted automatically after a week",
+                        k.name[k.count - 1], why, k.count > 1 ? ", and older ones" : ""));
 }
 
 void aside_remove_all(struct exec_ctx *ctx)
