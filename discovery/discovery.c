@@ -81,7 +81,9 @@ static int open_parts(struct discovery *d, struct err *err)
     if (!rc && d->cfg.seed_port != d->cfg.multicast_port) {
         rc = multicast_open(&d->seed_net, &d->cfg.group, d->cfg.seed_port, err);
         if (rc)
-            err_hint(err, "find the program that uses the port: ss -ulpn; or set another port in kpeer.yaml");
+            err_hint(
+                err,
+                "find the program that uses the port: `sudo ss -ulpn`; or set another port in kpeer.yaml");
     }
     for (size_t i = 0; !rc && i < d->cfg.seed_count && i < SEEDS_MAX; i++)
         seeds_add(&d->seeds, &d->cfg.seed[i].address, d->cfg.seed[i].port);

@@ -52,8 +52,8 @@ int multicast_open(struct multicast *m, const struct address *group, uint16_t po
     int rc = set_options(fd, err);
     if (!rc && bind(fd, (struct sockaddr *)&any, sizeof any)) {
         rc = err_errno(err, errno, "cannot bind UDP port %u", port);
-        err_hint(err,
-                 "find the program that uses the port: ss -ulpn; or set another multicast.port on all hosts");
+        err_hint(err, "find the program that uses the port: `sudo ss -ulpn`; or set another multicast.port "
+                      "on all hosts");
     }
     if (rc) {
         close(fd);

@@ -44,7 +44,7 @@ static int persist_bytes(struct agent *a, const struct action *act, struct err *
         &a->metrics, act->store,
         (uint64_t)((after.tv_sec - before.tv_sec) * 1000000 + (after.tv_nsec - before.tv_nsec) / 1000));
     if (rc == KPEER_ENOSPC)
-        err_hint(err, "free up space on the disk of %s, then: sudo kpeer up", a->cfg->state_dir);
+        err_hint(err, "free up space on the disk of %s, then: `sudo kpeer up`", a->cfg->state_dir);
     return rc;
 }
 

@@ -14,8 +14,8 @@
 #include "peer/control/frame.h"
 #include "peer/agent/control_state.h"
 #include "protocol/base/clock.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 /* Grows to `need`; the old buffer is wiped, as a kubeconfig may have been in it. */
 static int buffer_reserve(uint8_t **bytes, size_t used, size_t *room, size_t need)
@@ -196,12 +196,12 @@ struct control_call *control_find(struct control_server *s, uint64_t id)
 static void refuse_client(struct control_server *s, struct client *c, bool change)
 {
     if (change)
-        queue_error(s, c, KPEER_EREFUSED, "only root may do this", PHRASE_SUDO_AGAIN);
+        queue_error(s, c, KPEER_EREFUSED, "only root may do this", HINT_AS_ROOT);
     else if (!s->has_group)
-        queue_error(s, c, KPEER_EREFUSED, "only root may ask the agent", PHRASE_SUDO);
+        queue_error(s, c, KPEER_EREFUSED, "only root may ask the agent", HINT_AS_ROOT);
     else
         queue_error(s, c, KPEER_EREFUSED, "only root and members of the group kpeer may ask the agent",
-                    PHRASE_SUDO "; or: sudo usermod -aG kpeer $USER, and log in again");
+                    HINT_AS_ROOT "; or: `sudo usermod -aG kpeer $USER`, and log in again");
 }
 
 /* A whole request is in `c->in`, from byte 4 on. */

@@ -380,7 +380,8 @@ static int listen_at(struct exporter *e, const char *address, uint16_t port, str
         bind(e->listen_fd, (struct sockaddr *)&at, n) || listen(e->listen_fd, EXPORTER_CLIENTS_MAX) ||
         epoll_ctl(e->epoll_fd, EPOLL_CTL_ADD, e->listen_fd, &ev)) {
         err_errno(err, errno, "cannot serve metrics at %s port %u", address, port);
-        err_hint(err, "set another port in kpeer.yaml, as metrics: \"127.0.0.1:7375\", then: sudo kpeer up");
+        err_hint(err,
+                 "set another port in kpeer.yaml, as metrics: \"127.0.0.1:7375\", then: `sudo kpeer up`");
         return KPEER_EIO;
     }
     return 0;

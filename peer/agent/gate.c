@@ -220,7 +220,7 @@ int gate_listen(uint16_t port, int backlog, int *out, struct err *err)
         return 0;
     }
     err_set(err, KPEER_EIO, "cannot listen on TCP port %u: %s", port, strerror(errno));
-    err_hint(err, "find the program that uses the port: ss -tlpn; or set another port in kpeer.yaml");
+    err_hint(err, "find the program that uses the port: `sudo ss -tlpn`; or set another port in kpeer.yaml");
     if (fd >= 0)
         close(fd);
     return KPEER_EIO;

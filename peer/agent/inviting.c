@@ -61,7 +61,7 @@ void agent_invite(struct agent *a, struct control_call *call)
     struct err why = {0};
     if (a->cfg->trust == TRUST_SUBNET) {
         control_fail(call, KPEER_ESTATE, "this group has no key to share: any host on the subnet may join",
-                     "on the other host: sudo kpeer up --trust-subnet");
+                     "on the other host: `sudo kpeer up --trust-subnet`");
         return;
     }
     randombytes_buf(code, sizeof code);

@@ -183,11 +183,10 @@ static int open_node(struct agent *a, struct node_config *cfg, struct err *err)
     if (!rc)
         rc = node_new(&a->node, cfg, a->identity, a->key, stored, a->instance, seed, err);
     if (rc == KPEER_EAUTH)
-        err_hint(
-            err,
-            "copy %.80s from another member (what `kpeer key` replaced here is in %.80s.old), then: sudo "
-            "kpeer up",
-            a->cfg->key_file, a->cfg->key_file);
+        err_hint(err,
+                 "copy %.80s from another member (what kpeer key replaced here is in %.80s.old), then: `sudo "
+                 "kpeer up`",
+                 a->cfg->key_file, a->cfg->key_file);
     sodium_memzero(seed, sizeof seed);
     for (int k = 0; k < STORE_KEY_COUNT; k++)
         mem_free_secret(blob[k], stored[k].n); /* one of them holds keys */

@@ -108,7 +108,7 @@ static int choose_unused(uid_t before, const char *where, struct privilege_user 
         err_set(err, KPEER_EREFUSED,
                 "the agent has no user: there is none called kpeer, and no id from %d to %d is free",
                 PRIVILEGE_FIRST, PRIVILEGE_LAST);
-        return err_hint(err, "useradd --system --no-create-home kpeer");
+        return err_hint(err, "`sudo useradd --system --no-create-home kpeer`");
     }
     snprintf(out->name, sizeof out->name, "%u", id);
     out->uid = (uid_t)id;
@@ -124,7 +124,7 @@ int privilege_choose(const char *wanted, uid_t before, const char *where, struct
     int rc = 0;
     if (geteuid() == 0 && wanted[0] && !find_user(wanted, &user)) {
         err_set(err, KPEER_EINVAL, "there is no user %s for the agent, or it is root", wanted);
-        return err_hint(err, "useradd --system --no-create-home %s, or set another user", wanted);
+        return err_hint(err, "`sudo useradd --system --no-create-home %s`, or set another user", wanted);
     }
     if (geteuid() == 0 && !wanted[0] && !find_user("kpeer", &user))
         rc = choose_unused(before, where, &user, err);

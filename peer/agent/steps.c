@@ -89,7 +89,7 @@ static void executor_ended(struct agent *a)
                 strsignal(WTERMSIG(status)));
     else
         err_set(&e, KPEER_EIO, "the executor (the root side) exited with status %d", WEXITSTATUS(status));
-    err_hint(&e, "to resume: sudo kpeer up");
+    err_hint(&e, "to resume: `sudo kpeer up`");
     agent_fail(a, &e);
 }
 

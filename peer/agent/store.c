@@ -279,19 +279,17 @@ static int check_file(const struct store *s, const char *name, const uint8_t *fi
 void store_hint_damaged(const struct store *s, const char *name, struct err *err)
 {
     if (strcmp(name, store_names[STORE_MEMBERS]) == 0)
-        err_hint(err, "move that file away, then: sudo kpeer up; it is recreated");
+        err_hint(err, "move that file away, then: `sudo kpeer up`; it is recreated");
     else if (strcmp(name, store_names[STORE_CLUSTER]) == 0)
-        err_hint(err, "restore it from a copy; or move that file away, then: sudo kpeer up; the other hosts "
-                      "send it again");
+        err_hint(err, "restore it from a copy; or move that file away, then: `sudo kpeer up`; the other "
+                      "hosts send it again");
     else if (strcmp(name, store_names[STORE_KEYS]) == 0)
-        err_hint(err,
-                 "restore it from a copy; or copy the current key file from another host, move that file "
-                 "away, then: sudo kpeer up");
+        err_hint(err, "restore it from a copy; or copy the current key file from another host, move that "
+                      "file away, then: `sudo kpeer up`");
     else
         err_hint(err,
-                 "restore it from a copy; or, but not on the master, move %s away, then: sudo kpeer up; this "
-                 "host joins "
-                 "again, as a new member",
+                 "restore it from a copy; or, but not on the master, move %s away, then: `sudo kpeer up`; "
+                 "this host joins again, as a new member",
                  s->dir);
 }
 

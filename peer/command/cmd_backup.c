@@ -97,7 +97,7 @@ static int write_file(const char *kept, const char *file, const char *hex, const
 
     if (sodium_hex2bin(key, sizeof key, hex, strlen(hex), NULL, &n, NULL) || n != sizeof key) {
         err_set(err, KPEER_EVERSION, "the agent is an older kpeer, which does not provide the backup's key");
-        return err_hint(err, "restart it: sudo systemctl restart kpeer");
+        return err_hint(err, "restart it: `sudo systemctl restart kpeer`");
     }
     code = backup_lock_close(w->lock, w->text, key, lock, err);
     sodium_memzero(key, sizeof key);
@@ -154,7 +154,7 @@ int cmd_backup(struct call *call, struct err *err)
 
     if (!file && command_flag(call, "passphrase")) {
         err_set(err, KPEER_EINVAL, "--passphrase encrypts a file, but no file was given");
-        return err_hint(err, "kpeer backup --passphrase FILE");
+        return err_hint(err, "`sudo kpeer backup --passphrase FILE`");
     }
     if (file)
         code = choose_words(call, &w, err);

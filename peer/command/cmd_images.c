@@ -167,7 +167,7 @@ int cmd_images(struct call *call, struct err *err)
             verb = &verbs[i];
     if (!verb) {
         err_set(err, KPEER_EINVAL, "images: unknown word \"%.40s\"", call->args[0]);
-        return err_hint(err, "kpeer images list, pull or verify");
+        return err_hint(err, "use list, pull or verify, for example: `kpeer images list`");
     }
     if (!res)
         return err_set(err, KPEER_ENOMEM, "out of memory");

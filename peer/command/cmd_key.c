@@ -82,8 +82,8 @@ static int generate_key(struct call *call, struct err *err)
         return code;
     code = keyfile_write(call->cfg.key_file, key, command_flag(call, "force") != NULL, err);
     if (code == KPEER_EREFUSED)
-        err_hint(err, "sudo kpeer key generate --force makes a new one; hosts that hold the old key stay "
-                      "another group");
+        err_hint(err, "to replace it: `sudo kpeer key generate --force`; hosts with the old key remain a "
+                      "separate group");
     if (!code)
         code = tell_key(call, key, "new key", err);
     if (code || writer_is_data(&call->out))
@@ -130,11 +130,11 @@ static int show_key(struct call *call, struct err *err)
 
     if (geteuid() != 0) {
         err_set(err, KPEER_EREFUSED, "only root may see the group key");
-        return err_hint(err, "sudo kpeer key show");
+        return err_hint(err, "`sudo kpeer key show`");
     }
     code = keyfile_read(call->cfg.key_file, &key, err);
     if (code == KPEER_ENOTFOUND)
-        err_hint(err, "sudo kpeer key generate, or copy the file from a host of the group");
+        err_hint(err, "`sudo kpeer key generate`, or copy the file from a host of the group");
     if (code)
         return code;
     keytext_format(key, text);

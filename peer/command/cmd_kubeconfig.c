@@ -56,10 +56,10 @@ static int tell_from_outside(const struct call *call, struct err *err)
         return KPEER_ENOAGENT;
     return err_hint(
         err, access(own, F_OK) == 0
-                 ? "for a machine that is not a member, on a member: kpeer kubeconfig --install; then here: "
-                   "scp MEMBER:.kube/config kpeer.config; then: export KUBECONFIG=$PWD/kpeer.config"
-                 : "for a machine that is not a member, on a member: kpeer kubeconfig --install; then here: "
-                   "mkdir -p ~/.kube && scp MEMBER:.kube/config ~/.kube/config");
+                 ? "for a machine that is not a member, on a member: `sudo kpeer kubeconfig --install`; then "
+                   "here: `scp MEMBER:.kube/config kpeer.config`; then: `export KUBECONFIG=$PWD/kpeer.config`"
+                 : "for a machine that is not a member, on a member: `sudo kpeer kubeconfig --install`; then "
+                   "here: `mkdir -p ~/.kube && scp MEMBER:.kube/config ~/.kube/config`");
 }
 
 /* Whoever called, also through sudo: their home, and from now on their rights, so that nothing of root's can
@@ -112,7 +112,7 @@ static int install_kubeconfig(struct call *call, const char *text, struct err *e
         return err_errno(err, errno, "%s", folder);
     if (access(path, F_OK) == 0 && !same_text(path, text) && !command_flag(call, "force")) {
         err_set(err, KPEER_EREFUSED, "there is another kubeconfig at %s", path);
-        return err_hint(err, "sudo kpeer kubeconfig --install --force replaces it");
+        return err_hint(err, "to replace it: `sudo kpeer kubeconfig --install --force`");
     }
     snprintf(old, sizeof old, "%s.old", path);
     code = file_put(tmp, text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);

@@ -72,8 +72,8 @@ static int await_answer(struct leaving *l, struct err *err)
             return code;
         if (progress_now_ms() >= l->until_ms) {
             err_set(err, KPEER_ETIMEOUT, "timed out while leaving; the agent continues in the background");
-            return err_hint(err,
-                            "come back with: sudo kpeer leave; or only this host: sudo kpeer leave --force");
+            return err_hint(
+                err, "come back with: `sudo kpeer leave`; or only this host: `sudo kpeer leave --force`");
         }
         show_events(l);
     }
@@ -136,10 +136,11 @@ static int leave_without_agent(struct call *call, struct leaving *l, struct err 
     if (l->unit && daemon_is_set_up(&call->cfg) && has_left(&call->cfg) && !daemon_runs(&call->cfg))
         return 0;
     if (!leave_alone_can(&call->cfg))
-        return err_hint(err, "was `kpeer up` given a --state-dir or --run-dir? Repeat them");
+        return err_hint(err, "was kpeer up given a --state-dir or --run-dir? Repeat them");
     if (!command_flag(call, "force"))
         return err_hint(
-            err, "sudo kpeer up, then: sudo kpeer leave; or, without the group: sudo kpeer leave --force");
+            err,
+            "`sudo kpeer up`, then: `sudo kpeer leave`; or, without the group: `sudo kpeer leave --force`");
     progress_say(&l->progress, TINT_WARN,
                  "no agent is running here: the other hosts are not notified that this host leaves");
     return leave_alone(call, err);
@@ -160,7 +161,7 @@ static int leave_cluster(struct call *call, struct leaving *l, struct err *err)
     if (!command_stopped())
         return code == KPEER_EIO && has_left(&call->cfg) ? 0 : code; /* it stopped before it could answer */
     progress_say(&l->progress, TINT_WARN, "detached: the agent continues leaving");
-    progress_advise(&l->progress, "  ", "to come back, which also removes its unit: sudo kpeer leave");
+    progress_advise(&l->progress, "  ", "to come back, which also removes its unit: `sudo kpeer leave`");
     return COMMAND_DETACHED;
 }
 
@@ -176,9 +177,8 @@ static int refuse_volumes(const struct call *call, struct err *err)
         return 0;
     err_set(err, KPEER_EREFUSED, "this host has the data of %zu claim%s: %s", count, count > 1 ? "s" : "",
             claims);
-    return err_hint(err,
-                    "sudo kpeer volumes lists them; copy what you need and delete them, or leave without "
-                    "them: sudo kpeer leave --abandon-volumes");
+    return err_hint(err, "list them: `sudo kpeer volumes`; copy what you need and delete them, or leave "
+                         "without them: `sudo kpeer leave --abandon-volumes`");
 }
 
 /* What is the user's, or may still be of use: each by its path. */

@@ -86,7 +86,7 @@ static int judge_masters(struct watch *w, const json_t *masters, struct err *err
     if (now < w->until_ms)
         return 0;
     err_set(err, KPEER_ETIMEOUT, "the cluster has %s", text);
-    return err_hint(err, "the agents continue in the background: kpeer status");
+    return err_hint(err, "the agents continue in the background: `kpeer status`");
 }
 
 static bool are_there(const struct watch *w, const json_t *masters)
@@ -140,7 +140,7 @@ int cmd_masters(struct call *call, struct err *err)
     unsigned long wanted = strtoul(call->args[0], &end, 10);
     if (errno || end == call->args[0] || *end || (wanted != 1 && wanted != 3 && wanted != 5)) {
         err_set(err, KPEER_EINVAL, "a cluster has 1, 3 or 5 masters, not \"%s\"", call->args[0]);
-        return err_hint(err, "sudo kpeer masters 3");
+        return err_hint(err, "`sudo kpeer masters 3`");
     }
     if (timeout && config_duration(timeout, &timeout_ms, err))
         return err_wrap(err, "--timeout");

@@ -25,7 +25,7 @@ static int stop_pods(const struct rollout *r, const json_t *plan, struct err *er
     }
     if (code == KPEER_ECANCELED)
         return err_hint(
-            err, "repeat this command, or on each host that is listed above: sudo systemctl start kubelet");
+            err, "repeat this command, or on each host that is listed above: `sudo systemctl start kubelet`");
     if (code)
         undo_stop(r, plan);
     return code;
@@ -40,7 +40,7 @@ static int switch_off(const struct rollout *r, json_t *plan, struct err *err)
     power_put_self_last(order);
     for (size_t i = 0; i < json_array_size(order); i++)
         if (power_ask_host(r, json_array_get(order, i), POWER_TASK_OFF, err) != 0)
-            code = err_hint(err, "on that host: sudo systemctl poweroff");
+            code = err_hint(err, "on that host: `sudo systemctl poweroff`");
     return code;
 }
 

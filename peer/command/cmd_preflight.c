@@ -109,7 +109,7 @@ static int refuse_with_agent(struct call *call, struct err *err)
     if (command_connect(call, &client, &none) != 0)
         return 0;
     err_set(err, KPEER_EREFUSED, "an agent is running on this host");
-    return err_hint(err, "sudo kpeer leave takes this host out of the group and reverts all changes");
+    return err_hint(err, "to leave the group and revert all changes: `sudo kpeer leave`");
 }
 
 static int undo_fixes(struct preflight *f, struct step_result *res, struct err *err)

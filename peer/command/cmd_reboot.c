@@ -34,7 +34,7 @@ static int check_others(struct rollout *r, const json_t *next, struct err *err)
         if (other == find_host(r, next) || is_ready(other))
             continue;
         err_set(err, KPEER_ESTATE, "%s is not ready", writer_text(other, "name"));
-        code = err_hint(err, "on that host: sudo kpeer why; " ROLLOUT_AGAIN);
+        code = err_hint(err, "on that host: `sudo kpeer why`; " ROLLOUT_AGAIN);
     }
     return code;
 }
@@ -66,7 +66,7 @@ static int await_return(struct rollout *r, const json_t *host, uint64_t until_ms
             err_set(err, KPEER_ETIMEOUT, "%s is not %s after its reboot, so no further host is rebooted",
                     name, rollout_is_alive(seen) ? "ready" : "back");
             return err_hint(err, "%s; it is uncordoned when it is ready",
-                            rollout_is_alive(seen) ? "on that host: sudo kpeer why" : "check its console");
+                            rollout_is_alive(seen) ? "on that host: `sudo kpeer why`" : "check its console");
         }
         if (is_ready(seen) && power_check(r, seen, CHECK_MS, &ignored) == 0)
             restarted = strcmp(writer_text(seen, "boot"), writer_text(host, "boot")) != 0;
@@ -85,7 +85,7 @@ static int drain_and_reboot(const struct rollout *r, const json_t *host, struct 
     if (code == 0)
         rollout_say(r, host, "rebooting");
     else if (code == KPEER_ECANCELED || power_ask_master(r, host, POWER_TASK_RELEASE, &ignored) != 0)
-        err_hint(err, "repeat this command, or undo the drain: kubectl uncordon %s",
+        err_hint(err, "repeat this command, or undo the drain: `kubectl uncordon %s`",
                  writer_text(host, "name"));
     return code;
 }

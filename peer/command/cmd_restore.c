@@ -120,7 +120,7 @@ static int look_at_agent(struct call *call, bool *runs, bool *lost, struct err *
         code = err_set(err, KPEER_ESTATE, "this host is not in a cluster");
         err_hint(
             err,
-            "to create the cluster from a file: sudo kpeer leave --force, then kpeer restore FILE again");
+            "to create the cluster from a file: `sudo kpeer leave --force`, then `sudo kpeer restore FILE`");
     }
     return code;
 }
@@ -149,7 +149,7 @@ static int ask_user(const struct call *call, int64_t made_s, const char *questio
           stderr);
     if (!command_flag(call, "yes") && !isatty(STDIN_FILENO)) {
         err_set(err, KPEER_EREFUSED, "cannot ask for confirmation");
-        return err_hint(err, "kpeer restore --yes does it without asking");
+        return err_hint(err, "to skip the question: `sudo kpeer restore --yes`");
     }
     return command_flag(call, "yes") || command_confirm(question)
                ? 0

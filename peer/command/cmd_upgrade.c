@@ -59,7 +59,7 @@ int cmd_upgrade(struct call *call, struct err *err)
 
     if (command_flag(call, "kpeer") && call->arg_count) {
         err_set(err, KPEER_EINVAL, "--kpeer takes no version: the others get the kpeer of this host");
-        return err_hint(err, "sudo kpeer upgrade --kpeer");
+        return err_hint(err, "`sudo kpeer upgrade --kpeer`");
     }
     if (command_flag(call, "kpeer"))
         return upgrade_kpeer(call, err);

@@ -8,8 +8,8 @@
 #include "peer/base/volumes.h"
 #include "peer/command/command.h"
 #include "peer/command/volumes_list.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define PREFIX        "local-"
 #define MOUNTINFO_MAX ((size_t)16 * 1024 * 1024)
@@ -41,7 +41,7 @@ static int open_unbound(struct volume_store *store, const char *id, struct err *
     int code = volumes_open(store, VOLUMES_DIR, err);
     if (code == KPEER_ENOTFOUND || (!code && !volume_find(&store->directories, id))) {
         err_set(err, KPEER_ENOTFOUND, "this host has no volume " PREFIX "%s", id);
-        return err_hint(err, "run this on the host that has it; to find that host: sudo kpeer volumes");
+        return err_hint(err, "run this on the host that has it; to find that host: `sudo kpeer volumes`");
     }
     if (!code)
         code = file_read("/proc/self/mountinfo", MOUNTINFO_MAX, &mounts, &n, err);
@@ -55,7 +55,7 @@ static int open_unbound(struct volume_store *store, const char *id, struct err *
     }
     if (volumes_is_mounted(mounts, id)) {
         err_set(err, KPEER_EREFUSED, PREFIX "%s is still mounted", id);
-        return err_hint(err, "stop the pod that uses it; this shows where: findmnt | grep %s", id);
+        return err_hint(err, "stop the pod that uses it; to find that pod: `findmnt | grep %s`", id);
     }
     if (!record && volumes_is_empty(store, id))
         return err_set(err, KPEER_EREFUSED, PREFIX "%s is unused and holds no data", id);
@@ -103,7 +103,7 @@ static int confirm_removal(const struct call *call, const char *id, struct err *
         return code;
     if (!isatty(STDIN_FILENO)) {
         err_set(err, KPEER_EREFUSED, "cannot ask for confirmation: standard input is not a terminal");
-        return err_hint(err, "sudo kpeer volumes remove --yes " PREFIX "%s", id);
+        return err_hint(err, "`sudo kpeer volumes remove --yes " PREFIX "%s`", id);
     }
     char question[PATH_MAX];
     snprintf(question, sizeof question, "Permanently delete " VOLUMES_DIR "/%s and all data in it?", id);
@@ -149,12 +149,12 @@ int cmd_volumes(struct call *call, struct err *err)
     const char *id = strncmp(name, PREFIX, strlen(PREFIX)) == 0 ? name + strlen(PREFIX) : name;
     if (!apps_is_volume(id)) {
         err_set(err, KPEER_EINVAL, "invalid volume name \"%.100s\"", name);
-        return err_hint(err, "sudo kpeer volumes lists the names");
+        return err_hint(err, "to list the names: `sudo kpeer volumes`");
     }
     int code = gives ? check_claim(call->args[2], err) : 0;
     if (!code && geteuid() != 0) {
         err_set(err, KPEER_EREFUSED, "only root can change volumes");
-        return err_hint(err, PHRASE_SUDO);
+        return err_hint(err, HINT_AS_ROOT);
     }
     if (code)
         return code;

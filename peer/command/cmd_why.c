@@ -15,7 +15,7 @@
 
 #define ANSWER_MS   5000
 #define TITLE_WIDTH 8
-#define LOOK_CLOSER "sudo kpeer preflight: it shows how far it gets"
+#define LOOK_CLOSER "to see how far it gets: `sudo kpeer preflight`"
 
 /* ---- the picture ---- */
 

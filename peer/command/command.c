@@ -12,8 +12,8 @@
 
 #include "peer/base/log.h"
 #include "peer/config/config_load.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 const char *command_flag(const struct call *call, const char *name)
 {
@@ -114,7 +114,7 @@ int command_ending(const struct call *call, struct err *err)
     if (code)
         return code;
     if (!own.hint[0])
-        err_hint(&own, "fix it, then: sudo kpeer up");
+        err_hint(&own, "fix it, then: `sudo kpeer up`");
     own.code = err->code;
     *err = own;
     return 0;
@@ -136,29 +136,21 @@ static void note_typed(struct call *call, int argc, char *const *argv)
     }
 }
 
-/* What to do where only the system's own reason is known; and who lacks rights sees the line to type.
- * Returns the length of that line, which starts the hint, or 0. */
-static size_t complete_hint(const struct call *call, const char *text, char *hint, size_t room)
+/* What to do where only the system's own reason is known; and who lacks rights sees the line to type. */
+static void complete_hint(const struct call *call, const char *text, char *hint, size_t room)
 {
-    static const char *const again[] = {PHRASE_SUDO, PHRASE_SUDO_AGAIN};
     char rest[ERR_HINT_BYTES];
 
     if (!*hint && geteuid() != 0 && strstr(text, strerror(EACCES)))
-        snprintf(hint, room, "%s", PHRASE_SUDO_AGAIN);
+        snprintf(hint, room, HINT_AS_ROOT);
     else if (!*hint && strstr(text, strerror(ENOSPC)))
         snprintf(hint, room, "free up space on that disk, then repeat this command");
     else if (!*hint && strstr(text, strerror(EROFS)))
         snprintf(hint, room, "mount that disk for writing, then repeat this command");
-    for (size_t i = 0; i < COUNT_OF(again) && *call->typed; i++) {
-        size_t n = strlen(again[i]);
-
-        if (strncmp(hint, again[i], n) != 0)
-            continue;
-        snprintf(rest, sizeof rest, "%s", hint + n);
-        snprintf(hint, room, "sudo %s%s", call->typed, rest);
-        return strlen("sudo ") + strlen(call->typed);
+    if (*call->typed && strncmp(hint, HINT_AS_ROOT, strlen(HINT_AS_ROOT)) == 0) {
+        snprintf(rest, sizeof rest, "%s", hint + strlen(HINT_AS_ROOT));
+        snprintf(hint, room, "`sudo %s`%s", call->typed, rest);
     }
-    return 0;
 }
 
 int command_error(const struct call *call, const struct err *e)
@@ -166,13 +158,12 @@ int command_error(const struct call *call, const struct err *e)
     struct writer w = {
         .to = stderr, .format = call->format, .color = writer_wants_color(stderr, call->no_color)};
     char text[ERR_TEXT_BYTES], hint[4 * ERR_HINT_BYTES], raw[sizeof hint];
-    size_t typed;
 
     /* A text may end within a character where it was cut: that is no JSON either. */
     writer_safe(text, sizeof text, e->text);
     folders_text(raw, sizeof raw, e->hint);
     writer_safe(hint, sizeof hint, raw);
-    typed = complete_hint(call, text, hint, sizeof hint);
+    complete_hint(call, text, hint, sizeof hint);
     if (writer_is_data(&w)) {
         json_t *tree = json_pack("{s:{s:s, s:s, s:s}}", "error", "code", err_word(e->code), "message", text,
                                  "hint", hint);
@@ -187,7 +178,7 @@ int command_error(const struct call *call, const struct err *e)
     fprintf(stderr, "%s\n", writer_tint_off(&w, TINT_BAD));
     if (*hint) {
         fprintf(stderr, "  try: ");
-        advice_put_typed(stderr, writer_columns(&w), 7, hint, typed);
+        advice_put(stderr, writer_columns(&w), 7, hint);
         fprintf(stderr, "\n");
     }
     return err_exit_status(e->code);

@@ -20,7 +20,7 @@ static const struct command_flag *find_flag(const struct command_flag *flags, co
 static int hint_usage(const struct command *command, struct err *err)
 {
     if (command)
-        return err_hint(err, "kpeer %s --help", command->name);
+        return err_hint(err, "`kpeer %s --help`", command->name);
     return err_hint(err, "kpeer --help");
 }
 
@@ -29,17 +29,17 @@ static int hint_usage(const struct command *command, struct err *err)
 static const struct {
     const char *words, *hint;
 } habits[] = {
-    {"join add", "on a member: sudo kpeer up --invite; it shows what to type here"},
-    {"start init install create", "sudo kpeer up"},
-    {"invite token", "sudo kpeer up --invite"},
-    {"nodes node hosts list ls ps get", "kpeer members"},
-    {"logs log watch", "kpeer events --since 10m"},
-    {"info health doctor", "sudo kpeer why"},
-    {"stop down", "to stop the agent for a while: sudo systemctl stop kpeer; to take this host out of the "
-                  "cluster: sudo kpeer leave"},
-    {"reset uninstall destroy purge", "to take this host out of the cluster: sudo kpeer leave"},
-    {"remove delete rm kick drain",
-     "this host: sudo kpeer leave; another one that is permanently gone: sudo kpeer evict --keep-key HOST"},
+    {"join add", "on a member: `sudo kpeer up --invite`; it shows what to type here"},
+    {"start init install create", "`sudo kpeer up`"},
+    {"invite token", "`sudo kpeer up --invite`"},
+    {"nodes node hosts list ls ps get", "`kpeer members`"},
+    {"logs log watch", "`kpeer events --since 10m`"},
+    {"info health doctor", "`sudo kpeer why`"},
+    {"stop down", "to stop the agent for a while: `sudo systemctl stop kpeer`; to take this host out of the "
+                  "cluster: `sudo kpeer leave`"},
+    {"reset uninstall destroy purge", "to take this host out of the cluster: `sudo kpeer leave`"},
+    {"remove delete rm kick drain", "this host: `sudo kpeer leave`; another one that is permanently gone: "
+                                    "`sudo kpeer evict --keep-key HOST`"},
 };
 
 static const char *habit_hint(const char *name)

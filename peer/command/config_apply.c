@@ -53,7 +53,7 @@ static int check_hosts(const struct applying *a, struct err *err)
     if (!old[0])
         return 0;
     err_set(err, KPEER_EVERSION, "an older kpeer runs on %s", old);
-    return err_hint(err, "sudo kpeer upgrade --kpeer; " ROLLOUT_AGAIN);
+    return err_hint(err, "`sudo kpeer upgrade --kpeer`; " ROLLOUT_AGAIN);
 }
 
 static int stage_changes(struct applying *a, const char *file, bool dry_run, struct err *err)
@@ -164,7 +164,7 @@ static int apply_changes(struct applying *a, struct err *err)
     if (roll_back(a, &why) != 0) {
         err_wrap(&why, "the rollback failed");
         rollout_say(&a->r, NULL, why.text);
-        return err_hint(err, "sudo kpeer why; fix the cause, " ROLLOUT_AGAIN);
+        return err_hint(err, "`sudo kpeer why`; fix the cause, " ROLLOUT_AGAIN);
     }
     rollout_say(&a->r, NULL, "all hosts have the old configuration");
     if (!err->hint[0])
@@ -197,13 +197,13 @@ int config_apply(struct call *call, struct err *err)
     call->cfg.dry_run = false; /* the agent's setting has the same flag */
     if (geteuid() != 0) {
         err_set(err, KPEER_EREFUSED, "only root can change the cluster's configuration");
-        return err_hint(err, "sudo kpeer config apply");
+        return err_hint(err, "`sudo kpeer config apply`");
     }
     if (call->arg_count > 1 && !realpath(call->args[1], file))
         return err_errno(err, errno, "cannot read %s", call->args[1]);
     int code = rollout_list(&a.r, err);
     if (code == KPEER_ESTATE)
-        return err_hint(err, "a new cluster takes /etc/kpeer/kubeadm.yaml: sudo kpeer up");
+        return err_hint(err, "a new cluster takes /etc/kpeer/kubeadm.yaml: `sudo kpeer up`");
     if (code == 0)
         code = rollout_need_all(&a.r, err);
     if (code == 0)

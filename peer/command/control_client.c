@@ -37,7 +37,7 @@ int control_connect(struct control_client **out, const char *path, struct err *e
     }
     if (errno == ENOENT || errno == ECONNREFUSED || errno == ENOTDIR) {
         err_set(err, KPEER_ENOAGENT, "no agent is running on this host (no response at %s)", path);
-        err_hint(err, "start it: sudo kpeer up");
+        err_hint(err, "start it: `sudo kpeer up`");
         control_close(c);
         return KPEER_ENOAGENT;
     }
@@ -59,7 +59,7 @@ void control_close(struct control_client *c)
 static int tell_gone(struct err *err)
 {
     err_set(err, KPEER_EIO, "lost the connection to the agent");
-    return err_hint(err, "repeat this command; if it fails again: sudo kpeer why");
+    return err_hint(err, "repeat this command; if it fails again: `sudo kpeer why`");
 }
 
 int control_request(struct control_client *c, const char *cmd, json_t *args, struct err *err)

@@ -385,7 +385,7 @@ static int start_unit(const struct call *call, char *how, size_t how_bytes, stru
          * member whose disk is full comes back by itself once there is room. */
         if (!stood)
             daemon_remove(&call->cfg, NULL);
-        return err_hint(err, "journalctl -u kpeer");
+        return err_hint(err, "`sudo journalctl -u kpeer`");
     }
     snprintf(how, how_bytes, "systemd unit %s", DAEMON_UNIT);
     return 0;

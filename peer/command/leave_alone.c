@@ -69,7 +69,7 @@ int leave_alone(struct call *call, struct err *err)
     snprintf(folder, sizeof folder, "%s/agent", call->cfg.state_dir);
     code = store_open(&store, folder, err); /* and none starts meanwhile */
     if (code == KPEER_ESTATE)
-        return err_hint(err, "was `kpeer up` given a --run-dir? Repeat it");
+        return err_hint(err, "was kpeer up given a --run-dir? Repeat it");
     if (code)
         return code;
     code = put_back(call, err);
@@ -78,6 +78,6 @@ int leave_alone(struct call *call, struct err *err)
     store_close(store);
     if (code)
         err_hint(err,
-                 "fix it, then again: sudo kpeer leave --force; files only: sudo kpeer preflight --undo");
+                 "fix it, then again: `sudo kpeer leave --force`; files only: `sudo kpeer preflight --undo`");
     return code;
 }

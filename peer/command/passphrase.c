@@ -140,8 +140,8 @@ int passphrase_clear(const char *text, struct err *err)
     if (!odd)
         return 0;
     err_set(err, KPEER_EINVAL, "the passphrase has %s: typed on another host, it may give another key", odd);
-    return err_hint(err, "leave it out; or, for a group whose key was made with it: "
-                         "kpeer key generate --passphrase --exact");
+    return err_hint(err, "leave it out; or, for a group whose key was made with it: `sudo kpeer key generate "
+                         "--passphrase --exact`");
 }
 
 int passphrase_check(const char *text, struct err *err)
@@ -153,8 +153,9 @@ int passphrase_check(const char *text, struct err *err)
     err_set(err, KPEER_EREFUSED,
             "the passphrase is too simple: about %u bits by kpeer's estimate, and %d are needed", bits,
             PASSPHRASE_BITS);
-    return err_hint(err, "five or more words drawn by dice from a list, or let kpeer make a key: "
-                         "kpeer key generate");
+    return err_hint(
+        err,
+        "five or more words drawn by dice from a list, or let kpeer make a key: `sudo kpeer key generate`");
 }
 
 static int ask_again(const char *first, struct err *err)

@@ -11,7 +11,7 @@ int power_begin(struct rollout *r, struct err *err)
     if (geteuid() == 0)
         return rollout_list(r, err);
     err_set(err, KPEER_EREFUSED, "only root can do that");
-    return err_hint(err, "sudo kpeer %s", r->call->command->name);
+    return err_hint(err, "`sudo kpeer %s`", r->call->command->name);
 }
 
 int power_check(const struct rollout *r, json_t *host, uint32_t timeout_ms, struct err *err)
@@ -22,7 +22,7 @@ int power_check(const struct rollout *r, json_t *host, uint32_t timeout_ms, stru
 
     if (code == KPEER_EVERSION || (code == 0 && strlen(text) < POWER_BOOT_DIGITS)) {
         err_set(err, KPEER_EVERSION, "an older kpeer runs on %s", writer_text(host, "name"));
-        return err_hint(err, "sudo kpeer upgrade --kpeer; " ROLLOUT_AGAIN);
+        return err_hint(err, "`sudo kpeer upgrade --kpeer`; " ROLLOUT_AGAIN);
     }
     if (code)
         return code;

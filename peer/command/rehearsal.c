@@ -80,9 +80,9 @@ int rehearsal_same(const struct config *cfg, const json_t *status, struct err *e
         return 0;
     if (cfg->dry_run) {
         err_set(err, KPEER_EREFUSED, "this host's agent is not a dry run, and is left alone");
-        return err_hint(err, "a dry run beside it needs its own directories: kpeer up --dry-run --state-dir "
-                             "/tmp/rehearsal --run-dir /tmp/rehearsal");
+        return err_hint(err, "a dry run beside it needs its own directories: `kpeer up --dry-run --state-dir "
+                             "/tmp/rehearsal --run-dir /tmp/rehearsal`");
     }
     err_set(err, KPEER_EREFUSED, "the agent that runs here is a dry run: it changes nothing");
-    return err_hint(err, "end the dry run first: sudo kpeer leave --force; then: sudo kpeer up");
+    return err_hint(err, "end the dry run first: `sudo kpeer leave --force`; then: `sudo kpeer up`");
 }

@@ -85,7 +85,8 @@ static int choose_interface(const struct config *cfg, const struct address *old,
     if (code || count == 1 || fit == 1)
         return code;
     err_set(err, KPEER_EINVAL, "this host has %zu networks, and one of them leads to the other hosts", count);
-    return err_hint(err, "name it: sudo kpeer restore --interface NAME FILE; ip -br address shows them");
+    return err_hint(
+        err, "name it: `sudo kpeer restore --interface NAME FILE`; to list the interfaces: `ip -br address`");
 }
 
 static int run_up(const struct call *call, const char *program, const char *interface, struct err *err)

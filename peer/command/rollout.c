@@ -37,7 +37,7 @@ int rollout_list(struct rollout *r, struct err *err)
     if (r->masters)
         return 0;
     err_set(err, KPEER_ESTATE, "there is no cluster yet");
-    return err_hint(err, "sudo kpeer up");
+    return err_hint(err, "`sudo kpeer up`");
 }
 
 bool rollout_is_alive(const json_t *host)
@@ -51,7 +51,7 @@ int rollout_need_all(const struct rollout *r, struct err *err)
         if (rollout_is_alive(json_array_get(r->hosts, i)))
             continue;
         err_set(err, KPEER_ESTATE, "%s does not respond", writer_text(json_array_get(r->hosts, i), "name"));
-        return err_hint(err, "switch it on, or remove it: sudo kpeer evict HOST; " ROLLOUT_AGAIN);
+        return err_hint(err, "switch it on, or remove it: `sudo kpeer evict HOST`; " ROLLOUT_AGAIN);
     }
     return 0;
 }

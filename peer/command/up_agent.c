@@ -89,7 +89,7 @@ int up_stop_for_new_key(struct up *up, struct err *err)
         return code;
     if (is_member(up)) {
         err_set(err, KPEER_EREFUSED, "this host is already a member: it needs no code");
-        return err_hint(err, "for another group: sudo kpeer leave; then repeat this command");
+        return err_hint(err, "for another group: `sudo kpeer leave`; then repeat this command");
     }
     code = control_ask(up->status.client, "settings", NULL, UP_ANSWER_MS, &runs, err);
     return code ? code : end_agent(up, runs, &change, err);
@@ -218,9 +218,8 @@ int up_start(struct up *up, struct err *err)
 
     if (geteuid() != 0 && !up->call->cfg.dry_run) {
         err_set(err, KPEER_EREFUSED, "only root can make this host a member");
-        return err_hint(
-            err,
-            "sudo kpeer up; or do a dry run without root: kpeer up --dry-run --state-dir DIR --run-dir DIR");
+        return err_hint(err, "`sudo kpeer up`; or do a dry run without root: `kpeer up --dry-run --state-dir "
+                             "DIR --run-dir DIR`");
     }
     turn = daemon_take_turn(&up->call->cfg, err);
     if (turn < 0)

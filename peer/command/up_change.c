@@ -92,10 +92,10 @@ static void compare_setting(const struct config *now, const struct config_key *k
                      *value ? value : "as it is",
                      is_fixed(key, false) ? "this agent runs" : "this host is part of its cluster");
             if (strcmp(key->key, "masters") == 0 && told)
-                snprintf(out->next, sizeof out->next, "for the cluster that is here: sudo kpeer masters %s",
+                snprintf(out->next, sizeof out->next, "for the cluster that is here: `sudo kpeer masters %s`",
                          json_string_value(mine));
             else
-                snprintf(out->next, sizeof out->next, "sudo kpeer leave, then sudo kpeer up with it");
+                snprintf(out->next, sizeof out->next, "`sudo kpeer leave`, then repeat this command");
         }
     }
 }
@@ -170,7 +170,7 @@ static void compare_key(const struct config *now, const json_t *runs, const json
              file);
     if (*at)
         snprintf(out->next, sizeof out->next,
-                 "get the right one from a member: sudo scp root@%s:%.100s %.100s", at, file, file);
+                 "get the right one from a member: `sudo scp root@%s:%.100s %.100s`", at, file, file);
     else
         snprintf(out->next, sizeof out->next, "copy %.150s from another member of the group", file);
 }

@@ -21,8 +21,9 @@ int up_failed(struct up *up, struct err *err)
         err_set(err, code, "%s (host %s is not ready)", error, name);
     else
         err_set(err, code, "host %s failed%s%s: %s", name, *up->failed_step ? " in " : "", up->failed_step,
-                *error ? error : "see kpeer events --since 10m");
-    return err_hint(err, "%s", *hint ? hint : "kpeer status shows more; when it is fixed: sudo kpeer up");
+                *error ? error : "see `kpeer events --since 10m`");
+    return err_hint(err, "%s",
+                    *hint ? hint : "for details: `kpeer status`; when it is fixed: `sudo kpeer up`");
 }
 
 int up_timed_out(struct up *up, struct err *err)
@@ -35,7 +36,7 @@ int up_timed_out(struct up *up, struct err *err)
     if (up->silent) {
         err_set(err, KPEER_ETIMEOUT, "the agent of this host did not answer within %u s",
                 up->call->cfg.timeout_ms / 1000);
-        return err_hint(err, "is its disk full or slow? See journalctl -u kpeer, or %s/agent.log",
+        return err_hint(err, "is its disk full or slow? See `sudo journalctl -u kpeer`, or %s/agent.log",
                         up->call->cfg.state_dir);
     }
     err_set(err, KPEER_ETIMEOUT, "host %s is not ready after %u s: phase %s%s%s",
@@ -47,7 +48,8 @@ int up_timed_out(struct up *up, struct err *err)
     if (*writer_text(cause, "next"))
         return err_hint(err, "%s", writer_text(cause, "next"));
     return err_hint(
-        err, "the agent continues; check again with: kpeer up, kpeer status, kpeer events --since 10m");
+        err,
+        "the agent continues; check again with: `sudo kpeer up`, `kpeer status`, `kpeer events --since 10m`");
 }
 
 static void tell_notes(struct up *up, const json_t *members)
@@ -106,12 +108,12 @@ int up_unwell(struct up *up, struct err *err)
 
     err_set(err, KPEER_EIO, "host %s is ready, but: %s", writer_text(up->status.last, "name"),
             *text ? text : "no other host can reach it now");
-    return err_hint(err, "%s", *text ? writer_text(cause, "next") : "sudo kpeer why");
+    return err_hint(err, "%s", *text ? writer_text(cause, "next") : "`sudo kpeer why`");
 }
 
 int up_detached(struct up *up)
 {
     progress_say(&up->progress, TINT_WARN, "detached: the agent continues");
-    progress_advise(&up->progress, "  ", "to come back: sudo kpeer up; to end it: sudo kpeer leave");
+    progress_advise(&up->progress, "  ", "to come back: `sudo kpeer up`; to end it: `sudo kpeer leave`");
     return COMMAND_DETACHED;
 }

@@ -74,18 +74,16 @@ static int refuse_keyless(const struct listen_result *heard, struct err *err)
             err_set(err, KPEER_EREFUSED,
                     "this host has no group key, and %zu groups already exist here (seen from %s)",
                     heard->group_count, groups);
-        return err_hint(
-            err,
-            "to join it, on %s: sudo kpeer up --invite; or, if it was started so, here: sudo kpeer "
-            "up --trust-subnet; for a group of your own, here: sudo kpeer key generate",
-            from);
+        return err_hint(err,
+                        "to join it, on %s: `sudo kpeer up --invite`; or, if it was started so, here: `sudo "
+                        "kpeer up --trust-subnet`; for a group of your own, here: `sudo kpeer key generate`",
+                        from);
     }
     address_text(&heard->newcomer[0], from);
     err_set(err, KPEER_EREFUSED,
             "this host has no group key, and another host without one is starting too (%s)", from);
-    return err_hint(err,
-                    "on one of them: sudo kpeer key generate; and then: sudo kpeer up --invite; or, on an "
-                    "isolated network, on all: sudo kpeer up --trust-subnet");
+    return err_hint(err, "on one of them: `sudo kpeer key generate`; and then: `sudo kpeer up --invite`; or, "
+                         "on an isolated network, on all: `sudo kpeer up --trust-subnet`");
 }
 
 static int make_key(struct call *call, struct progress *p, struct err *err)
@@ -129,9 +127,8 @@ static int key_may_come(const struct config *cfg, struct err *err)
     if (code)
         return code;
     err_set(err, KPEER_EREFUSED, "this host already has a group key, %s", cfg->key_file);
-    return err_hint(
-        err,
-        "for that key's group: sudo kpeer up; for another one: sudo kpeer leave; then repeat this command");
+    return err_hint(err, "for that key's group: `sudo kpeer up`; for another one: `sudo kpeer leave`; then "
+                         "repeat this command");
 }
 
 static int take_invitation(struct call *call, struct progress *p, const char *text, struct secret **key,
@@ -143,20 +140,19 @@ static int take_invitation(struct call *call, struct progress *p, const char *te
     int code = invite_code_parse(text, invited_by, err);
 
     if (code)
-        return err_hint(err, "it is shown by: sudo kpeer up --invite, on a host of the group");
+        return err_hint(err, "to get a code, on a host of the group: `sudo kpeer up --invite`");
     code = key_may_come(&call->cfg, err);
     if (code)
         return code;
     progress_say(p, TINT_NONE, "looking for the host that shows this code, for %d s …", MEET_MS / 1000);
     code = meet_group(&call->cfg, invited_by, key, &from, err);
     if (code == KPEER_ENOTFOUND)
-        return err_hint(err, "a code is valid for ten minutes; a new one is shown there by: sudo kpeer up "
-                             "--invite; if the code is still valid, add --seed with that host's address, and "
-                             "let UDP and TCP 7373 through any firewall");
+        return err_hint(err, "a code is valid for ten minutes; a new one is shown there by: `sudo kpeer up "
+                             "--invite`; if the code is still valid, add --seed with that host's address, "
+                             "and let UDP and TCP 7373 through any firewall");
     if (code == KPEER_EAUTH)
-        return err_hint(
-            err, "a code is valid for ten minutes, on one subnet; a new one is shown there by: sudo kpeer "
-                 "up --invite");
+        return err_hint(err, "a code is valid for ten minutes, on one subnet; a new one is shown there by: "
+                             "`sudo kpeer up --invite`");
     if (!code) {
         address_text(&from, at);
         progress_say(p, TINT_GOOD, "the host %s gave the group's key, %s", at, call->cfg.key_file);

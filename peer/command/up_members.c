@@ -74,5 +74,5 @@ int up_check_members(struct up *up, const json_t *runs, struct err *err)
     if (!names[0])
         return 0;
     err_set(err, KPEER_EVERSION, "cannot use the setting %s: an older kpeer runs on %s", key, names);
-    return err_hint(err, "sudo kpeer upgrade --kpeer; then repeat this command");
+    return err_hint(err, "`sudo kpeer upgrade --kpeer`; then repeat this command");
 }

@@ -8,6 +8,7 @@
 #include "peer/command/awaited.h"
 #include "peer/command/kubeconfig.h"
 #include "peer/command/local.h"
+#include "peer/report/advice.h"
 #include "protocol/base/mem.h"
 
 #define ANSWER_MS     5000
@@ -128,7 +129,7 @@ static int look_at_all(struct call *call, const char *order, const json_t *membe
             json_array_append_new(hosts, host);
             if (strcmp(writer_text(m, "state"), "alive") != 0)
                 leave_out(host, "it does not answer",
-                          "switch it on, or remove it: sudo kpeer evict HOST; then repeat this command");
+                          "switch it on, or remove it: `sudo kpeer evict HOST`; then repeat this command");
             else
                 code = look_at(call, order, host, err);
         }
@@ -139,7 +140,7 @@ static int look_at_all(struct call *call, const char *order, const json_t *membe
                    ? err_set(err, KPEER_ESTATE, "this host: %s", writer_text(own, "why"))
                    : err_set(err, KPEER_ESTATE, "the agent of this host runs another kpeer");
         err_hint(err, "%s",
-                 has_state(own, LEFT_OUT) ? writer_text(own, "next") : "sudo systemctl restart kpeer");
+                 has_state(own, LEFT_OUT) ? writer_text(own, "next") : "`sudo systemctl restart kpeer`");
     }
     return code;
 }
@@ -190,13 +191,17 @@ static int tell_left_out(const struct call *call, const json_t *hosts, struct er
         if (used < sizeof names)
             used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "",
                                      writer_text(host, "name"));
-        if (!writer_is_data(&call->out))
-            fprintf(call->out.to, "%s cannot be upgraded: %s\n  try: %s\n", writer_text(host, "name"),
-                    writer_text(host, "why"), writer_text(host, "next"));
+        if (writer_is_data(&call->out))
+            continue;
+        fprintf(call->out.to, "%s cannot be upgraded: %s\n", writer_text(host, "name"),
+                writer_text(host, "why"));
+        fputs("  try: ", call->out.to);
+        advice_put(call->out.to, writer_columns(&call->out), 7, writer_text(host, "next"));
+        fputc('\n', call->out.to);
     }
     if (used) {
         err_set(err, KPEER_EVERSION, "some hosts cannot be upgraded: %s", names);
-        return err_hint(err, "follow the hints above on those hosts, then: sudo kpeer upgrade --kpeer");
+        return err_hint(err, "follow the hints above on those hosts, then: `sudo kpeer upgrade --kpeer`");
     }
     if (!wait && !writer_is_data(&call->out))
         fprintf(call->out.to, "all hosts have the kpeer of this host (" KPEER_VERSION ")\n");
@@ -214,7 +219,7 @@ int upgrade_kpeer(struct call *call, struct err *err)
 
     if (geteuid() != 0) {
         err_set(err, KPEER_EREFUSED, "only root can give this host's kpeer to others");
-        return err_hint(err, "sudo kpeer upgrade --kpeer");
+        return err_hint(err, "`sudo kpeer upgrade --kpeer`");
     }
     code = prepare_order(call, &members, &order, err);
     if (code == 0)

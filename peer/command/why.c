@@ -85,9 +85,9 @@ static int choose_subject(struct why *w, const char *about, struct err *err)
     if (about && !w->subject && (w->members || strcmp(about, host) != 0)) {
         err_set(err, KPEER_ENOTFOUND,
                 w->members ? "there is no member %.80s" : "nothing is known about %.80s", about);
-        return err_hint(err, w->members  ? "kpeer members lists them"
-                             : w->silent ? "the agent here does not answer: sudo kpeer why"
-                                         : "start the agent here: sudo kpeer up");
+        return err_hint(err, w->members  ? "to list them: `kpeer members`"
+                             : w->silent ? "the agent here does not answer: `sudo kpeer why`"
+                                         : "start the agent here: `sudo kpeer up`");
     }
     w->own = w->subject == w->self;
     w->ready = w->subject && is_well(w, w->subject);

@@ -5,7 +5,7 @@
 #include "peer/command/why_state.h"
 #include "peer/report/writer.h"
 
-#define GO_OVER "sudo kpeer leave --force, then " UP_AGAIN
+#define GO_OVER "`sudo kpeer leave --force`, then " UP_AGAIN
 
 static bool is_only_self(const struct why *w, const json_t *hosts)
 {
@@ -110,8 +110,8 @@ void why_find_clusters(struct why *w)
                 "the hosts are in two clusters, and the masters of both are gone");
     } else {
         snprintf(next, sizeof next,
-                 "choose one; on each host of the other, its master last: sudo kpeer leave --force, then "
-                 "there: %s (kpeer members shows who is where)",
+                 "choose one; on each host of the other, its master last: `sudo kpeer leave --force`, then "
+                 "there: %s; to see who is where: `kpeer members`",
                  UP_AGAIN);
         why_add(w, "cluster", json_array(), next,
                 "there are two clusters in this group: %.8s with the master %s at %s, and %.8s with the "
@@ -132,15 +132,15 @@ static void add_absent(struct why *w, const char *kind, const json_t *member)
 
     why_member_text(w, member, text, sizeof text);
     if (!w->cluster)
-        snprintf(next, sizeof next, "see that it is on and connected; there: sudo kpeer why, " UP_AGAIN);
+        snprintf(next, sizeof next, "see that it is on and connected; there: `sudo kpeer why`, " UP_AGAIN);
     else if (is_master)
         snprintf(next, sizeof next,
-                 "see that it is on and connected; there: sudo kpeer why, " UP_AGAIN
-                 "; if it is lost, on a worker: sudo kpeer restore");
+                 "see that it is on and connected; there: `sudo kpeer why`, " UP_AGAIN
+                 "; if it is lost, on a worker: `sudo kpeer restore`");
     else
         snprintf(next, sizeof next,
-                 "see that it is on and connected; there: sudo kpeer why, " UP_AGAIN
-                 "; if it is permanently gone: sudo kpeer evict --keep-key %.70s",
+                 "see that it is on and connected; there: `sudo kpeer why`, " UP_AGAIN
+                 "; if it is permanently gone: `sudo kpeer evict --keep-key %.70s`",
                  name);
     why_add(w, kind, why_hosts(member), next, "%s: it is off or disconnected, or its agent has exited", text);
 }
@@ -161,9 +161,10 @@ void why_find_left(struct why *w)
     if (w->own || w->subject == w->master || !why_left(w->subject))
         return;
     if (why_evicted(w->subject)) {
-        snprintf(next, sizeof next,
-                 "to use it again: on %.80s: sudo kpeer leave --force; with the current key file: " UP_AGAIN,
-                 name);
+        snprintf(
+            next, sizeof next,
+            "to use it again: on %.80s: `sudo kpeer leave --force`; with the current key file: " UP_AGAIN,
+            name);
         why_add(w, "evicted", why_hosts(w->subject), next, "%s is no longer a member: a user ran kpeer evict",
                 name);
     } else {
@@ -213,8 +214,8 @@ void why_find_master(struct why *w)
         add_leftover(w, w->cluster, foreign_cluster(w), "");
     else if (heir)
         why_add(w, "master", why_hosts(heir),
-                "if its state directory was moved or replaced: restore it; if it is lost, on a worker: sudo "
-                "kpeer restore; without a backup: " FORM_ANEW,
+                "if its state directory was moved or replaced: restore it; if it is lost, on a worker: `sudo "
+                "kpeer restore`; without a backup: " FORM_ANEW,
                 "the master %s is here as a new host: this cluster has no control plane any more", name);
     else if (w->master && why_left(w->master))
         why_add(w, "master", why_hosts(w->master), FORM_ANEW,

@@ -7,7 +7,7 @@
 
 /* What multicast does not bring has been tried by datagrams to that very host. */
 #define OPEN_PORT                                                                                            \
-    "let UDP 7373 through %s; to see what drops it: sudo nft list ruleset, sudo iptables -S INPUT"
+    "let UDP 7373 through %s; to see what drops it: `sudo nft list ruleset`, `sudo iptables -S INPUT`"
 
 /* Whoever is at an address: the members that are known there, else the address alone. */
 static json_t *hosts_at(const struct why *w, const char *address)
@@ -60,7 +60,8 @@ void why_find_lone(struct why *w)
     if (!w->lone)
         return;
     snprintf(next, sizeof next,
-             "name the interface that other hosts are to reach it by: " UP_AGAIN " --interface %.16s", name);
+             "name the interface that other hosts are to reach it by: `sudo kpeer up --interface %.16s`",
+             name);
     why_add(w, "interface", why_this_host(w), next,
             "this host is a single-host cluster, and has several addresses: %s", list_places(w, where));
 }
@@ -86,7 +87,7 @@ static void find_changed_key(struct why *w, const char *at)
         return;
     w->cut_off = true;
     why_add(w, "key", why_this_host(w),
-            "copy the key file from there (sudo kpeer key show compares), then here: " UP_AGAIN,
+            "copy the key file from there (to compare keys: `sudo kpeer key show`), then here: " UP_AGAIN,
             "the host at %s, a member of this host's cluster, has another key now: it was changed while this "
             "host was away",
             at);
@@ -106,12 +107,12 @@ void why_find_other_key(struct why *w)
     }
     if (why_count_alive(w) > 1)
         why_add(w, "key", hosts_at(w, at),
-                "if it is to belong here, this shows what to type there: sudo kpeer up --invite",
+                "if it is to belong here, this shows what to type there: `sudo kpeer up --invite`",
                 "the host at %s has a different key than this group", at);
     else {
         snprintf(next, sizeof next,
-                 "to join it, on %.45s: sudo kpeer up --invite; for a group of your own, here: sudo kpeer up "
-                 "--invite",
+                 "to join it, on %.45s: `sudo kpeer up --invite`; for a group of your own, here: `sudo kpeer "
+                 "up --invite`",
                  at);
         why_add(
             w, "key", why_this_host(w), next,
@@ -254,7 +255,7 @@ static bool find_other_number(struct why *w, json_int_t most, size_t here)
     }
     if (!odd || !others)
         return false;
-    snprintf(next, sizeof next, "if there are no more than %lld, on %.80s: " UP_AGAIN " --expect %lld",
+    snprintf(next, sizeof next, "if there are no more than %lld, on %.80s: `sudo kpeer up --expect %lld`",
              (long long)others, writer_text(odd, "name"), (long long)others);
     why_add(w, "hosts", why_hosts(odd), next, "%s expects %lld hosts, and others %lld: %zu are here",
             why_name(odd, name), (long long)most, (long long)others, here);
@@ -286,18 +287,18 @@ void why_find_too_few(struct why *w)
 
     /* In a cloud, and wherever multicast and broadcast do not pass, one address is enough for all. */
     snprintf(next, sizeof next,
-             "on the others: " UP_AGAIN
-             "%s --seed %.45s%s%s; a firewall between them has to let UDP and TCP 7373 "
+             "on the others: `sudo kpeer up%s --seed %.45s`%s%s; a firewall between them has to let UDP and "
+             "TCP 7373 "
              "through",
              inviting ? " --code CODE" : "", reached_at(w),
-             keyed ? "; if they lack the group's key, here: sudo kpeer up --invite" : "",
-             expect > 1 ? "; if there are no more, on all: " UP_AGAIN " --expect NUMBER" : "");
+             keyed ? "; if they lack the group's key, here: `sudo kpeer up --invite`" : "",
+             expect > 1 ? "; if there are no more, on all: `sudo kpeer up --expect NUMBER`" : "");
     if (!w->status || w->cluster || w->ready || (expect <= (json_int_t)here && (here != 1 || expect == 1)))
         return;
     if (json_is_array(json_object_get(w->status, "listens")) &&
         json_array_size(json_object_get(w->status, "listens")) == 0)
         why_add(w, "interface", why_this_host(w),
-                "ip address shows what is there; name another one: sudo kpeer up --interface NAME",
+                "list the interfaces: `ip address`; name another one: `sudo kpeer up --interface NAME`",
                 "no interface of this host can be used: none is up with an address%s",
                 *why_sign(w, "interface") ? " and matches the settings" : "");
     else if (is_behind_own_nat(w))
@@ -347,8 +348,8 @@ void why_find_notes(struct why *w)
             "runs kpeer so is in the same group",
             here, (long long)expect);
         add_note(w, "crowd",
-                 "for a group of your own, on each of your hosts: sudo kpeer leave --force; then on one: "
-                 "sudo kpeer key generate, which shows how the others get the key; then on each: " UP_AGAIN,
+                 "for a group of your own, on each of your hosts: `sudo kpeer leave --force`; then on one: "
+                 "`sudo kpeer key generate`; copy the key as it explains; then on each: " UP_AGAIN,
                  text);
     }
     if (*at && json_array_size(w->causes) == 0 && !is_member_at(w, at)) {

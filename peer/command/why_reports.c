@@ -4,7 +4,7 @@
 
 #include "peer/command/why_state.h"
 #include "peer/report/writer.h"
-#include "protocol/base/phrases.h"
+#include "protocol/base/hint.h"
 #include "protocol/check/probe.h"
 
 static const json_t *report_of(const json_t *member)
@@ -78,10 +78,10 @@ static void add_affected(struct why *w, const struct affected *a)
         snprintf(scope, sizeof scope, "%zu hosts are affected: ", json_array_size(a->hosts));
     if (!own && !*cause) /* a cause names its host */
         snprintf(from, sizeof from, "%.80s reports: ", name);
-    if (own || strncmp(step, PHRASE_ON, strlen(PHRASE_ON)) == 0)
+    if (own || hint_names_host(step))
         snprintf(next, sizeof next, "%s", step);
     else
-        snprintf(next, sizeof next, "on %.80s: %s", name, step);
+        snprintf(next, sizeof next, HINT_ON "%.80s: %s", name, step);
     why_add(w, "health", json_incref(a->hosts), next, "%s%s%s", scope, from,
             *cause ? cause : writer_text(report, "text"));
 }

@@ -54,14 +54,14 @@ static void find_ending(struct why *w)
 static void find_silent(struct why *w)
 {
     if (w->silent)
-        why_add(
-            w, "agent", why_this_host(w),
-            *writer_text(w->picture, "log")
-                ? "the end of agent.log in its state directory shows what it was doing; if it stays so: sudo "
-                  "pkill -KILL -x kpeer, then: sudo kpeer up"
-                : "journalctl -u kpeer shows what it was doing; if it stays so: sudo systemctl restart kpeer",
-            "the agent of %s runs and does not answer: it is stopped or stuck",
-            writer_text(w->picture, "host"));
+        why_add(w, "agent", why_this_host(w),
+                *writer_text(w->picture, "log")
+                    ? "the end of agent.log in its state directory shows what it was doing; if it stays so: "
+                      "`sudo pkill -KILL -x kpeer`, then: `sudo kpeer up`"
+                    : "to see what it was doing: `sudo journalctl -u kpeer`; if it stays so: `sudo systemctl "
+                      "restart kpeer`",
+                "the agent of %s runs and does not answer: it is stopped or stuck",
+                writer_text(w->picture, "host"));
 }
 
 static void find_no_agent(struct why *w)
@@ -183,7 +183,7 @@ static void add_told(struct why *w, const json_t *member, const char *kind, cons
 {
     char name[WHY_HOST_BYTES], next[WHY_HOST_BYTES + 64];
 
-    snprintf(next, sizeof next, "on %.80s: sudo kpeer why", writer_text(member, "name"));
+    snprintf(next, sizeof next, "on %.80s: `sudo kpeer why`", writer_text(member, "name"));
     if (member == w->self)
         why_add(w, kind, why_hosts(member), writer_text(w->status, "hint"), "%s", text);
     else
@@ -282,17 +282,18 @@ static const char *step_hint(const char *step)
     static const struct {
         const char *step, *next;
     } looks[] = {
-        {"kubeadm-init", "journalctl -u kubelet -n 30 shows why the kubelet fails"},
-        {"kubeadm-join", "journalctl -u kubelet -n 30 shows why the kubelet fails"},
-        {"prepare", "sudo kpeer images list shows what is missing"},
-        {"fix", "kpeer events --since 10m, and whether another apt or dpkg runs: ps -C apt,apt-get,dpkg"},
-        {"prove-node", "on the master: sudo kubectl --kubeconfig /etc/kubernetes/admin.conf get pods -A"},
+        {"kubeadm-init", "to see why the kubelet fails: `sudo journalctl -u kubelet -n 30`"},
+        {"kubeadm-join", "to see why the kubelet fails: `sudo journalctl -u kubelet -n 30`"},
+        {"prepare", "to see what is missing: `sudo kpeer images list`"},
+        {"fix",
+         "`kpeer events --since 10m`; check whether another apt or dpkg runs: `ps -C apt,apt-get,dpkg`"},
+        {"prove-node", "on the master: `sudo kubectl --kubeconfig /etc/kubernetes/admin.conf get pods -A`"},
     };
 
     for (size_t i = 0; i < COUNT_OF(looks); i++)
         if (strcmp(looks[i].step, step) == 0)
             return looks[i].next;
-    return "kpeer events --since 10m shows what it did";
+    return "to see what it did: `kpeer events --since 10m`";
 }
 
 static void find_stuck(struct why *w)
@@ -348,7 +349,7 @@ static void find_waiting(struct why *w)
         return;
     writer_duration(took, sizeof took, for_ms);
     why_add(w, "waiting", why_this_host(w),
-            *hint ? hint : "see on the other hosts what they wait for: sudo kpeer why",
+            *hint ? hint : "see on the other hosts what they wait for: `sudo kpeer why`",
             "%s has waited for %s for %s", writer_text(w->subject, "name"), waits_for(w), took);
 }
 

@@ -33,9 +33,9 @@ struct why {
 #define WHY_TEXT_BYTES 600
 #define WHY_HOST_BYTES 128
 
-#define UP_AGAIN "sudo kpeer up"
+#define UP_AGAIN "`sudo kpeer up`"
 /* Whoever comes up while another still has the old cluster gets that from it. */
-#define FORM_ANEW "on each host: sudo kpeer leave --force; when all have left, on each host: " UP_AGAIN
+#define FORM_ANEW "on each host: `sudo kpeer leave --force`; when all have left, on each host: " UP_AGAIN
 
 /* What the subject says is wrong with it; empty: nothing. */
 const char *why_error(const struct why *w);

@@ -26,15 +26,15 @@ static int judge_file(int fd, const char *path, struct err *err)
     if (st.st_uid != 0 && st.st_uid != geteuid()) {
         err_set(err, KPEER_EREFUSED, "key file %s belongs to user %u, who can replace it", path,
                 (unsigned)st.st_uid);
-        return err_hint(err, "chown root:root %s && chmod 600 %s", path, path);
+        return err_hint(err, "`sudo chown root:root %s && sudo chmod 600 %s`", path, path);
     }
     if (st.st_mode & 077) {
         err_set(err, KPEER_EREFUSED, "key file %s is accessible to other users (mode %04o)", path,
                 (unsigned)(st.st_mode & 07777));
-        return err_hint(
-            err,
-            "chmod 600 %s; if another user may have read it, generate a new key: kpeer key generate --force",
-            path);
+        return err_hint(err,
+                        "`sudo chmod 600 %s`; if another user may have read it, generate a new key: `sudo "
+                        "kpeer key generate --force`",
+                        path);
     }
     return 0;
 }

@@ -271,8 +271,9 @@ int keysource_keep(const char *path, const struct secret *key, bool replace, str
         return 0;
     if (!same && !replace) {
         err_set(err, KPEER_EREFUSED, "there is the key of another group at %s", path);
-        return err_hint(err,
-                        "to move this host to another group: kpeer leave, then kpeer key import --force");
+        return err_hint(
+            err,
+            "to move this host to another group: `sudo kpeer leave`, then `sudo kpeer key import --force`");
     }
     return keyfile_write(path, key, true, err);
 }

@@ -25,7 +25,7 @@ static int read_present(const char *path, struct secret **out, struct err *err)
     err_wrap(err, "key file %s", path);
     err_set(err, KPEER_EREFUSED, "key file %s contains no key: it is left as it is", path);
     return err_hint(
-        err, "copy the key file from another member, or type its key into: sudo kpeer key import --force");
+        err, "copy the key file from another member, or type its key into: `sudo kpeer key import --force`");
 }
 
 static bool same_group(const struct secret *a, const struct secret *b)

@@ -67,7 +67,7 @@ static int refuse_node(const struct exec_ctx *ctx, struct err *err)
     err_set(err, state->init_begun ? KPEER_EREFUSED : KPEER_ESTATE,
             "this host is or becomes %s under its current name",
             state->init_begun ? "a control plane" : "a Node");
-    return err_hint(err, "reset it first: kpeer leave --force");
+    return err_hint(err, "reset it first: `sudo kpeer leave --force`");
 }
 
 static int run_rename(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
@@ -157,7 +157,7 @@ static int run_undo(struct exec_ctx *ctx, const struct step *step, struct step_r
     }
     if (state->init_begun || state->join_begun) {
         err_set(err, KPEER_ESTATE, "Kubernetes is still on this host");
-        return err_hint(err, "reset it first: kpeer leave --force");
+        return err_hint(err, "reset it first: `sudo kpeer leave --force`");
     }
     shared_prune(ctx, true);
     bool had_registries = host_has_registries(ctx);
@@ -169,7 +169,7 @@ static int refuse_state(const struct journal_state *s, struct err *err)
 {
     err_set(err, KPEER_ESTATE, "kubeadm %s was started on this host before%s%s",
             s->init_begun ? "init" : "join", s->cluster_id[0] ? ", for cluster " : "", s->cluster_id);
-    return err_hint(err, "reset this host first: kpeer leave --force");
+    return err_hint(err, "reset this host first: `sudo kpeer leave --force`");
 }
 
 /* What a majority signed is still text from outside. */

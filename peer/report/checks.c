@@ -70,7 +70,7 @@ static void show_cures(const struct writer *w, const json_t *checks)
 
     for (size_t i = 0; i < json_array_size(checks); i++) {
         const json_t *x = json_array_get(checks, i);
-        char safe[200], check[64];
+        char safe[4 * ERR_HINT_BYTES], check[64];
 
         if (strcmp(writer_text(x, "level"), "ok") == 0 || !*writer_text(x, "next"))
             continue;

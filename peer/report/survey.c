@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define WRAP_BYTES 96 /* of a line of text in the table */
@@ -121,13 +122,15 @@ static void add_fault(struct rows *rows, const json_t *fault)
 {
     bool red = strcmp(writer_text(fault, "level"), "red") == 0;
     struct writer_cell *row = add_row(rows);
+    char next[4 * ERR_HINT_BYTES];
     if (!row)
         return;
     writer_safe(row[0].text, sizeof row[0].text, writer_text(fault, "check"));
     row[0].tint = red ? TINT_BAD : TINT_WARN;
     name_hosts(&row[1], fault);
     wrap_text(rows, row, writer_text(fault, "text"), TINT_NONE);
-    wrap_text(rows, NULL, writer_text(fault, "next"), TINT_DIM);
+    hint_plain(next, sizeof next, writer_text(fault, "next"));
+    wrap_text(rows, NULL, next, TINT_DIM);
 }
 
 int report_survey_show(const struct writer *w, const json_t *survey, struct err *err)

@@ -70,11 +70,11 @@ static void look_at_clocks(struct look *l)
         int64_t off = l->host[i].clock_offset_ms - median;
         write_span(much, sizeof much, off);
         if (l->host[i].has_offset && (off > CHECK_CLOCK_MS || off < -CHECK_CLOCK_MS))
-            check_add(l->list, FINDING_RED, "clock", &who, 1,
-                      "set its clock (kpeer preflight there shows how, or date -s), then kpeer continues "
-                      "automatically",
-                      "the clock of %s (%s) is %s %s the group's", look_at(l, i)->name,
-                      look_at(l, i)->address, much, off < 0 ? "behind" : "ahead of");
+            check_add(
+                l->list, FINDING_RED, "clock", &who, 1,
+                "set its clock (to see how, there: `kpeer preflight`), then kpeer continues automatically",
+                "the clock of %s (%s) is %s %s the group's", look_at(l, i)->name, look_at(l, i)->address,
+                much, off < 0 ? "behind" : "ahead of");
     }
 }
 
@@ -96,7 +96,7 @@ uint32_t check_pod_ranges(const char *pod_cidr)
 
 #define RANGES_HINT                                                                                          \
     "choose other values for pod_cidr or service_cidr in kpeer.yaml, the same on every host, then on each: " \
-    "sudo kpeer up"
+    "`sudo kpeer up`"
 
 static void look_at_own_ranges(struct look *l, size_t i, const char *pod, const char *service)
 {
@@ -113,10 +113,9 @@ static void look_at_room(struct look *l, const char *pod)
     uint32_t room = check_pod_ranges(pod);
     if (l->count > room)
         check_add(l->list, FINDING_RED, "pod-range", &who, 1,
-                  l->founded
-                      ? "let another host leave first; or recreate the cluster, with a larger pod_cidr"
-                      : "choose a larger pod_cidr in kpeer.yaml, the same on every host, then on each: "
-                        "sudo kpeer up",
+                  l->founded ? "let another host leave first; or recreate the cluster, with a larger pod_cidr"
+                             : "choose a larger pod_cidr in kpeer.yaml, the same on every host, then on "
+                               "each: `sudo kpeer up`",
                   "the pod range %s has room for %u, and there are %zu hosts: each takes a /%d", pod, room,
                   l->count, CHECK_POD_PREFIX);
 }
@@ -196,7 +195,7 @@ static void look_at_configuration(struct look *l)
         if (digest > 1 && held > 1 && (digest | 1) != (held | 1)) {
             const uint16_t who[] = {(uint16_t)holder, (uint16_t)i};
             check_add(l->list, FINDING_RED, "kubeadm-config", who, 2,
-                      "keep them on one host only, or make them the same; then: sudo kpeer up",
+                      "keep them on one host only, or make them the same; then: `sudo kpeer up`",
                       "%s and %s have different /etc/kpeer/kubeadm.yaml or /etc/kpeer/patches",
                       look_at(l, holder)->name, p->name);
             return;
@@ -210,13 +209,13 @@ static void look_at_configuration(struct look *l)
     const uint16_t who = (uint16_t)holder;
     if (pinned < l->count)
         check_add(l->list, FINDING_RED, "kubeadm-config", &who, 1,
-                  "copy the files and the setting to the host with role: master; then there: sudo kpeer up",
+                  "copy the files and the setting to the host with role: master; then there: `sudo kpeer up`",
                   "%s has role: master, but lacks the kubeadm.yaml, patches or encrypt_secrets of %s",
                   look_at(l, pinned)->name, look_at(l, holder)->name);
     else
         check_add(l->list, FINDING_RED, "kubeadm-config", &who, 1,
                   "put all of them on one host that has 2 CPUs, 1700 MB and no role: worker; then there: "
-                  "sudo kpeer up",
+                  "`sudo kpeer up`",
                   "%s has kubeadm.yaml, patches or encrypt_secrets, but no host that can be the master has "
                   "all of them",
                   look_at(l, holder)->name);
@@ -268,7 +267,7 @@ static void look_at_record(struct look *l, const struct record *record)
     const uint16_t who = 0;
     if (!version_same_minor(me->facts.kubernetes_version, record->kubernetes_version))
         check_add(l->list, FINDING_RED, "kubernetes", &who, 1,
-                  "set kubernetes to the cluster's version in kpeer.yaml here, then: sudo kpeer up",
+                  "set kubernetes to the cluster's version in kpeer.yaml here, then: `sudo kpeer up`",
                   "%s has Kubernetes %s, the cluster has %s", me->name,
                   me->facts.kubernetes_version[0] ? me->facts.kubernetes_version : "(no kubeadm)",
                   record->kubernetes_version);

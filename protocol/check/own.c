@@ -83,9 +83,9 @@ struct mark {
 
 static const struct mark marks[OWN_COUNT] = {
     [OWN_NAME] = {"name", same_name, NULL,
-                  "on %s: sudo kpeer preflight --fix; or: sudo hostnamectl set-hostname NAME"},
+                  "on %s: `sudo kpeer preflight --fix`; or: `sudo hostnamectl set-hostname NAME`"},
     [OWN_MACHINE_ID] = {"machine-id", same_machine_id, "the same machine-id",
-                        "for a new machine-id, on %s: sudo kpeer preflight --fix"},
+                        "for a new machine-id, on %s: `sudo kpeer preflight --fix`"},
     [OWN_PRODUCT_UUID] = {"product-uuid", same_product_uuid, "the same product UUID",
                           "give the cloned VM a hardware UUID of its own in its hypervisor"},
     [OWN_MACS] = {"hardware", same_all_macs, "the same hardware addresses",
@@ -199,9 +199,9 @@ struct trait {
 
 static const struct trait traits[] = {
     {"kubernetes", has_version, like_version, say_version,
-     "set the same kubernetes in kpeer.yaml on all hosts, then on each: sudo kpeer up"},
+     "set the same kubernetes in kpeer.yaml on all hosts, then on each: `sudo kpeer up`"},
     {"ranges", has_ranges, like_ranges, say_ranges,
-     "use the same kpeer.yaml on all hosts, then on each: sudo kpeer up"},
+     "use the same kpeer.yaml on all hosts, then on each: `sudo kpeer up`"},
 };
 
 static size_t count_like(const struct look *l, const struct trait *t, size_t as)
@@ -248,7 +248,7 @@ static bool advise_upgrade(const struct look *l, const uint16_t *who, size_t cou
         }
     }
     if (differs && newest)
-        snprintf(hint, ERR_HINT_BYTES, "finish the upgrade: sudo kpeer upgrade %s", newest);
+        snprintf(hint, ERR_HINT_BYTES, "finish the upgrade: `sudo kpeer upgrade %s`", newest);
     return differs && newest;
 }
 

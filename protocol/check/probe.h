@@ -56,7 +56,7 @@ struct probe {
 
 #define PROBE_NO_NETWORK "no pod network is installed: the Node is not Ready, and pods cannot start"
 #define PROBE_INSTALL_NETWORK                                                                                \
-    "install one, such as Cilium or Calico (see docs/networking.md), then: sudo kpeer up"
+    "install one, such as Cilium or Calico (see docs/networking.md), then: `sudo kpeer up`"
 
 extern const struct probe probes[PROBE_COUNT];
 

@@ -218,7 +218,8 @@ static unsigned find_longest_packet(const struct judge *j, size_t i, bool in)
 }
 
 #define FIREWALL_HINT                                                                                        \
-    "open it there (nft list ruleset, iptables -S, ufw status), and in any firewall in between"
+    "open it there (`sudo nft list ruleset`, `sudo iptables -S`, `sudo ufw status`), and in any firewall "   \
+    "in between"
 #define PATH_HINT                                                                                            \
     "check the MTU of the network in between (virtual switch, VPN, tunnel), or set the same smaller one on " \
     "all "                                                                                                   \
@@ -344,7 +345,7 @@ static void judge_answers(struct judge *j)
                       "not checked, a step runs there: %s", names);
         else
             check_add(j->list, FINDING_RED, "answer", who, count,
-                      "see `kpeer members`; on each of them: kpeer status", "no answer in time from %s",
+                      "see `kpeer members`; on each of them: `kpeer status`", "no answer in time from %s",
                       names);
     }
 }

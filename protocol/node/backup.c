@@ -195,9 +195,9 @@ void backup_request(struct node *n, uint64_t request, bool with_key)
     char hint[ERR_HINT_BYTES];
     if (!n->committed || !n->work.joined[0] || n->work.leaving) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
-                  "kpeer status shows what it is waiting for");
+                  "to see what it is waiting for: `kpeer status`");
     } else if (!node_is_acting(n) && with_key) {
-        snprintf(hint, sizeof hint, "on %s: sudo kpeer backup FILE", n->acting.name);
+        snprintf(hint, sizeof hint, "on %s: `sudo kpeer backup FILE`", n->acting.name);
         out_reply(n, request, KPEER_ESTATE, "only the master can write a backup to a file", hint);
     } else if (!node_is_acting(n)) {
         masters_ask_for(n, request, MASTERS_BACK_UP, NULL);

@@ -105,7 +105,7 @@ void former_show(const struct node *n, struct node_status *out)
              "this disk was the master's at %s, or is a copy of it, and that master is unreachable", address);
     snprintf(out->hint, sizeof out->hint,
              "if this is a copy: switch the master on; if this is the master: give it the address %s again; "
-             "if that cluster is gone: sudo kpeer leave --force, then sudo kpeer up",
+             "if that cluster is gone: `sudo kpeer leave --force`, then `sudo kpeer up`",
              address);
 }
 

@@ -257,7 +257,7 @@ static bool may_lead(struct node *n, uint64_t request)
     if (!n->committed)
         out_reply(n, request, KPEER_ESTATE,
                   "there is no cluster yet, so no host is allowed to rotate the key or to evict a host",
-                  "kpeer status shows what it is waiting for");
+                  "to see what it is waiting for: `kpeer status`");
     else if (masters_speak_apart(n) && older_agent(n)) {
         snprintf(hint, sizeof hint, "install this kpeer on %s, or start %s again and type it there",
                  older_agent(n)->name, node_name_of(n, &n->masters.base.master));
@@ -274,7 +274,7 @@ static bool may_rotate(struct node *n, uint64_t request)
 {
     if (n->cfg.key_fixed)
         out_reply(n, request, KPEER_EREFUSED, "this group trusts its subnet: its key is public",
-                  "on each host: sudo kpeer leave --force; then recreate the group, with a key");
+                  "on each host: `sudo kpeer leave --force`; then recreate the group, with a key");
     else if (!may_lead(n, request))
         return false;
     else if (n->keys.request || n->keys.taken_ms)
@@ -346,9 +346,9 @@ static void forget_member(struct node *n, uint64_t request, struct member *m)
     static const uint8_t none[GROUP_KEY_BYTES];
     char text[160];
     if (node_lives(m)) {
-        out_reply(
-            n, request, KPEER_ESTATE, "this member is here",
-            "there: sudo kpeer leave; or, where it is not trusted: sudo kpeer evict, without --keep-key");
+        out_reply(n, request, KPEER_ESTATE, "this member is here",
+                  "there: `sudo kpeer leave`; or, if it is not trusted: `sudo kpeer evict HOST`, without "
+                  "--keep-key");
         return;
     }
     m->evicted = m->forgotten = true;
@@ -371,9 +371,9 @@ void key_evict(struct node *n, uint64_t request, const char *who, bool keep_key)
     if (found != 1)
         out_reply(n, request, found ? KPEER_EINVAL : KPEER_ENOTFOUND,
                   found ? "several members have this name" : "there is no such member",
-                  "kpeer members -o wide shows names and ids, and either will do");
+                  "use a name or an id from: `kpeer members -o wide`");
     else if (m->self || peer_id_equal(&m->id, &n->acting.id)) {
-        snprintf(hint, sizeof hint, "on %s: sudo kpeer leave", m->name);
+        snprintf(hint, sizeof hint, "on %s: `sudo kpeer leave`", m->name);
         out_reply(n, request, KPEER_EREFUSED,
                   m->self && elsewhere ? "this host cannot evict itself" : "the master cannot be evicted",
                   hint);
@@ -536,13 +536,13 @@ void key_show(const struct node *n, struct node_status *out)
     if (n->keys.forgotten) {
         snprintf(out->error, sizeof out->error,
                  "this host was declared permanently gone: the master %s has forgotten it", n->acting.name);
-        snprintf(out->hint, sizeof out->hint, "sudo kpeer leave --force, then sudo kpeer up");
+        snprintf(out->hint, sizeof out->hint, "`sudo kpeer leave --force`, then `sudo kpeer up`");
         return;
     }
     snprintf(out->error, sizeof out->error, "this host was evicted from the group by its master %s",
              n->acting.name);
     snprintf(out->hint, sizeof out->hint,
-             "kpeer leave --force puts the host back; to rejoin it needs the group's current key");
+             "to revert this host: `sudo kpeer leave --force`; to rejoin it needs the group's current key");
 }
 
 const struct part part_key = {

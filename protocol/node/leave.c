@@ -39,7 +39,7 @@ void work_leave_removal(struct node *n)
     out_text(a, "the master %s to drain and delete this host's Node, for %d s at most", n->acting.name,
              REMOVAL_MS / 1000);
     if (!master || !node_lives(master))
-        snprintf(a->hint, sizeof a->hint, "it is unreachable; without it: sudo kpeer leave --force");
+        snprintf(a->hint, sizeof a->hint, "it is unreachable; without it: `sudo kpeer leave --force`");
 }
 
 /* With three hosts the cluster can do without this one, as soon as others are masters, too. */
@@ -51,12 +51,12 @@ void work_leave_hint(const struct node *n, char hint[static ERR_HINT_BYTES])
         here += m->self || (node_lives(m) && strcmp(m->profile.cluster_id, n->record.cluster_id) == 0);
     }
     if (here == 1)
-        snprintf(hint, ERR_HINT_BYTES, "to delete the cluster permanently: sudo kpeer leave --force");
+        snprintf(hint, ERR_HINT_BYTES, "to delete the cluster permanently: `sudo kpeer leave --force`");
     else
         snprintf(
             hint, ERR_HINT_BYTES,
-            "to keep the cluster: %ssudo kpeer masters 3; once kpeer members shows three masters: sudo "
-            "kpeer leave; to delete it permanently, when the workers have left: sudo kpeer leave --force",
+            "to keep the cluster: %s`sudo kpeer masters 3`; once kpeer members shows three masters: `sudo "
+            "kpeer leave`; to delete it permanently, when the workers have left: `sudo kpeer leave --force`",
             here < 3 ? "add a third host, then: " : "");
 }
 
@@ -108,11 +108,10 @@ void work_leave_tick(struct node *n)
 {
     struct work *w = &n->work;
     if (w->leaving == LEAVE_REMOVAL && n->now_ms >= w->leave_until_ms) {
-        out_reply(
-            n, w->leave_request, KPEER_ETIMEOUT,
-            "the master did not drain and delete this host's Node in time",
-            "is the master alive (kpeer members)? kpeer leave --force does only the local part; to stay "
-            "after all: kubectl uncordon this host's Node");
+        out_reply(n, w->leave_request, KPEER_ETIMEOUT,
+                  "the master did not drain and delete this host's Node in time",
+                  "is the master alive? `kpeer members`; for the local part only: `sudo kpeer leave "
+                  "--force`; to stay after all: `kubectl uncordon NODE`");
         w->leaving = LEAVE_NONE;
         w->proved = false; /* its Node may be gone */
         node_persist_promises(n);
@@ -133,7 +132,7 @@ bool work_leave_failed(struct node *n, const struct step_result *r)
         return true; /* it was under way for another reason, and begins anew */
     if (w->leave_request)
         out_reply(n, w->leave_request, r->code, r->text,
-                  r->hint[0] ? r->hint : "kpeer retries; kpeer leave --force goes on without it");
+                  r->hint[0] ? r->hint : "kpeer retries; to continue without it: `sudo kpeer leave --force`");
     w->leave_request = 0;
     w->reset_ms = n->now_ms + RETRY_MS;
     mem_clip_text(w->error, sizeof w->error, r->text);

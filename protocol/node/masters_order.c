@@ -55,7 +55,7 @@ static void set_wanted(struct node *n, uint8_t wanted, struct masters_news *out)
         snprintf(out->text, sizeof out->text, "%u master%s wanted, and %u %s there now", wanted,
                  wanted == 1 ? " is" : "s are", l->count, l->count == 1 ? "is" : "are");
     if (l->count != wanted)
-        mem_copy_text(out->hint, sizeof out->hint, "kpeer members shows the progress");
+        mem_copy_text(out->hint, sizeof out->hint, "to see the progress: `kpeer members`");
 }
 
 static void answer_user(struct node *n, const struct masters_news *news)
@@ -71,7 +71,7 @@ static void begin_wish(struct node *n, uint64_t request, const struct masters_or
     struct masters_wish *w = &n->masters_wish;
     if (!n->committed || !n->work.joined[0] || n->work.leaving || n->cfg.dry_run) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
-                  "kpeer status shows what it is waiting for");
+                  "to see what it is waiting for: `kpeer status`");
         return;
     }
     if (w->ask.request)
@@ -114,9 +114,9 @@ static void give_up_wish(struct node *n)
 {
     struct masters_news news = {.code = KPEER_ETIMEOUT};
     snprintf(news.text, sizeof news.text, "the master %s does not answer", n->acting.name);
-    snprintf(news.hint, sizeof news.hint,
-             "see whether it is alive: kpeer members; if it has an older kpeer, run "
-             "the same command there");
+    snprintf(
+        news.hint, sizeof news.hint,
+        "see whether it is alive: `kpeer members`; if it has an older kpeer, run the same command there");
     answer_user(n, &news);
 }
 

@@ -22,7 +22,7 @@
 #define RETRY_MAX 8
 #define TIDY_MS   30000
 #define LIMIT_MS  ((uint64_t)30 * 60 * 1000) /* for all of one promotion, whatever is said of it */
-#define TOO_OLD   "its kpeer is too old for this cluster's configuration; run sudo kpeer upgrade --kpeer"
+#define TOO_OLD   "its kpeer is too old for this cluster's configuration; run `sudo kpeer upgrade --kpeer`"
 
 /* ---- who is fit, and who is gone ---- */
 
@@ -434,7 +434,7 @@ static void tell_unfit(const struct node *n, struct masters_news *out)
             snprintf(out->text + used, sizeof out->text - used, "; %s", each);
     }
     snprintf(out->hint, sizeof out->hint,
-             "let another host join that has %d CPUs and %d MB: sudo kpeer up; or: sudo kpeer masters 1",
+             "let another host join that has %d CPUs and %d MB: `sudo kpeer up`; or: `sudo kpeer masters 1`",
              CHECK_MASTER_CPUS, CHECK_MASTER_MEMORY_MB);
     out->code = KPEER_ESTATE;
 }
@@ -449,14 +449,15 @@ void masters_plan_word(const struct node *n, struct masters_news *out)
     if (masters_are_final(n)) {
         out->code = KPEER_ELIMIT;
         mem_copy_text(out->text, sizeof out->text, MASTERS_FINAL);
-        mem_copy_text(out->hint, sizeof out->hint, "sudo kpeer restore on a worker starts over");
+        mem_copy_text(out->hint, sizeof out->hint, "to start over, on a worker: `sudo kpeer restore`");
     } else if (who) {
         snprintf(out->text, sizeof out->text, "%s becomes one%s%s", who->name, p->said[0] ? ": " : "",
                  p->said);
     } else if (p->error[0] && n->now_ms < p->retry_ms) {
         out->code = KPEER_EIO;
         mem_copy_text(out->text, sizeof out->text, p->error);
-        snprintf(out->hint, sizeof out->hint, "it is retried in %llu min; on %s: journalctl -u kpeer -n 50",
+        snprintf(out->hint, sizeof out->hint,
+                 "it is retried in %llu min; on %s: `sudo journalctl -u kpeer -n 50`",
                  (unsigned long long)(p->retry_ms - n->now_ms) / 60000 + 1, n->cfg.name);
     } else if (n->upgrade_run.stage != UPGRADE_IDLE) {
         mem_copy_text(out->text, sizeof out->text, "after the upgrade that is in progress");

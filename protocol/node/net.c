@@ -316,8 +316,9 @@ static void on_config(struct node *n, struct member *m, enum message type, struc
         return;
     }
     if (code == KPEER_EREFUSED) {
-        out_reply(n, request, code, "the master gives its admin kubeconfig only to other hosts",
-                  "name this host under roles.console in the master's kpeer.yaml, then there: sudo kpeer up");
+        out_reply(
+            n, request, code, "the master gives its admin kubeconfig only to other hosts",
+            "name this host under roles.console in the master's kpeer.yaml, then there: `sudo kpeer up`");
         return;
     }
     struct action *a =

@@ -99,8 +99,8 @@ bool network_check(const struct node *n, struct check_fault *fault)
     snprintf(fault->text, sizeof fault->text, "cni: none needs a newer kpeer on %s", names);
     mem_clip_text(fault->hint, sizeof fault->hint,
                   n->committed
-                      ? "upgrade the cluster's hosts: sudo kpeer upgrade --kpeer; or remove cni: none"
-                      : "install this version of kpeer there, then: sudo kpeer up");
+                      ? "upgrade the cluster's hosts: `sudo kpeer upgrade --kpeer`; or remove cni: none"
+                      : "install this version of kpeer there, then: `sudo kpeer up`");
     return false;
 }
 

@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "protocol/base/fault.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/node/state.h"
 
@@ -177,15 +178,17 @@ static void take_rival(struct node *n, const struct step_result *r)
     }
 }
 
-/* "iptables -I … && netfilter-persistent save": the first command, to be typed by whoever is not root. */
+/* Appends the first command of `next`, if it fits. Of "iptables -I … && netfilter-persistent save", the part
+ * that opens the port is enough. */
 static void add_command(char hint[static ERR_HINT_BYTES], const char *next)
 {
-    const char *end = strstr(next, " && ");
-    size_t used = strlen(hint), n;
-    end = end ? end : strstr(next, "  #");
-    n = end ? (size_t)(end - next) : strlen(next);
-    if (used + n + sizeof "; sudo " <= ERR_HINT_BYTES)
-        snprintf(hint + used, ERR_HINT_BYTES - used, "%ssudo %.*s", used ? "; " : "", (int)n, next);
+    struct hint_step step;
+    if (!hint_next(&next, &step) || !step.command)
+        return;
+    const char *more = strstr(step.command, " && ");
+    size_t used = strlen(hint), n = more && more < next ? (size_t)(more - step.command) : step.command_bytes;
+    if (used + n + sizeof "; ``" <= ERR_HINT_BYTES)
+        snprintf(hint + used, ERR_HINT_BYTES - used, "%s`%.*s`", used ? "; " : "", (int)n, step.command);
 }
 
 /* Rules that no program manages are left alone, and matter where they may be why nobody is heard. */

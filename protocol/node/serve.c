@@ -224,7 +224,7 @@ static void await_master(struct node *n)
         enum question_turn turn = question_next(q, n->now_ms, MASTER_AGAIN_MS);
         if (turn == QUESTION_GIVE_UP) {
             out_reply(n, q->request, KPEER_ETIMEOUT, "the master did not answer in time",
-                      "see `kpeer members`: is the master alive?");
+                      "is the master alive? `kpeer members`");
             q->request = 0;
         } else if (turn == QUESTION_ASK && master) {
             net_send(n, master, MSG_CONFIG_ASK, SEND_UINT(q->request));
@@ -446,7 +446,7 @@ void serve_kubeconfig(struct node *n, uint64_t request, const struct peer_id *as
     if (!n->committed) {
         if (!asker)
             out_reply(n, request, KPEER_ESTATE, "there is no cluster yet",
-                      "kpeer status shows what it is waiting for");
+                      "to see what it is waiting for: `kpeer status`");
         return;
     }
     if (!node_is_acting(n)) {

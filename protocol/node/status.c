@@ -189,12 +189,12 @@ static void waiting_for(const struct node *n, struct node_status *out)
         /* Whoever starts alone, after a power cut perhaps, is heard by nobody. */
         say_waiting(out, MATTER_ADDRESS, "an address on which another host reaches this one");
     if (out->waiting_for == MATTER_ADDRESS)
-        mem_copy_text(out->hint, sizeof out->hint,
-                      n->cfg.pinned
-                          ? "see what there is: ip -br address; then name another one: sudo kpeer up "
-                            "--interface NAME"
-                          : "on another host of the group: sudo kpeer up; or here: sudo kpeer up "
-                            "--interface NAME");
+        mem_copy_text(
+            out->hint, sizeof out->hint,
+            n->cfg.pinned
+                ? "see what there is: `ip -br address`; then name another one: `sudo kpeer up --interface "
+                  "NAME`"
+                : "on another host of the group: `sudo kpeer up`; or here: `sudo kpeer up --interface NAME`");
 }
 
 /* ---- errors ---- */
@@ -229,7 +229,7 @@ static void show_conflict(const struct node *n, struct node_status *out)
             continue;
         out->other = &n->other;
         say_error(
-            out, MATTER_CLUSTERS, "sudo kpeer why shows which hosts must leave",
+            out, MATTER_CLUSTERS, "to see which hosts must leave: `sudo kpeer why`",
             "two clusters in one group: %.8s, whose master is %s at %s, and %.8s, whose master is %s at %s",
             ours->cluster_id, master, ours->endpoint, n->other.cluster_id, n->other.founder_name,
             n->other.endpoint);
@@ -258,15 +258,16 @@ static void show_moved(const struct node *n, struct node_status *out)
     if (n->master.number || !peer_id_equal(&master->id, &n->decided.founder) || led)
         return; /* each host's own rule leads to it, or will in a moment */
     if ((master->self || (is_here(master) && master->has_profile && at[0])) && !is_at(n->record.endpoint, at))
-        say_error(
-            out, MATTER_MOVED,
-            "give the master its address again, and a fixed one; where that cannot be, as on another "
-            "network, recreate it: on each host: sudo kpeer leave --force; when all have left: sudo kpeer up",
-            "the master %s is at %s now, but the cluster's endpoint is %s", n->acting.name, at,
-            n->record.endpoint);
+        say_error(out, MATTER_MOVED,
+                  "give the master its address again, and a fixed one; where that cannot be, as on another "
+                  "network, recreate it: on each host: `sudo kpeer leave --force`; when all have left: `sudo "
+                  "kpeer up`",
+                  "the master %s is at %s now, but the cluster's endpoint is %s", n->acting.name, at,
+                  n->record.endpoint);
     else if (!master->self && !home_has_moved(n) && n->work.proved &&
              strcmp(n->work.proven_address, n->address) != 0)
-        say_error(out, MATTER_MOVED, "give it that address again; or: sudo kpeer leave, then sudo kpeer up",
+        say_error(out, MATTER_MOVED,
+                  "give it that address again; or: `sudo kpeer leave`, then `sudo kpeer up`",
                   "this host is at %s now, but its Node is at %s", n->address, n->work.proven_address);
 }
 
@@ -279,12 +280,12 @@ static void show_masters(const struct node *n, struct node_status *out)
         return;
     if (l->count == 1) {
         say_error(out, MATTER_MASTER,
-                  "switch it on; if it is permanently lost: sudo kpeer restore on a worker",
+                  "switch it on; if it is permanently lost, on a worker: `sudo kpeer restore`",
                   "the master is unreachable"); /* short: `members` has it in each row */
         return;
     }
     say_error(out, MATTER_MASTER,
-              "switch the others on; if they are permanently lost: sudo kpeer restore on a worker",
+              "switch the others on; if they are permanently lost, on a worker: `sudo kpeer restore`",
               "%zu of the %u masters %s reachable, which is not a majority: the API does not answer", here,
               l->count, here == 1 ? "is" : "are");
 }
@@ -293,7 +294,7 @@ static void show_masters(const struct node *n, struct node_status *out)
 static void show_former_master(const struct node *n, struct node_status *out)
 {
     if (n->masters.demote_error[0] && !masters_has(n, &n->me->id))
-        say_error(out, MATTER_MASTER, "kpeer retries; are the masters well? on one of them: sudo kpeer why",
+        say_error(out, MATTER_MASTER, "kpeer retries; are the masters well? on one of them: `sudo kpeer why`",
                   "this host is no longer a master, and keeps its control plane: %.180s",
                   n->masters.demote_error);
 }
@@ -303,7 +304,7 @@ static void show_lost(const struct node *n, struct node_status *out)
     char hint[ERR_HINT_BYTES];
     if (n->address[0] || !n->lost_address[0] || !n->work.joined[0])
         return;
-    snprintf(hint, sizeof hint, "give %s its address %s again; check with: ip address show %s",
+    snprintf(hint, sizeof hint, "give %s its address %s again; check with: `ip address show %s`",
              n->lost_interface, n->lost_address, n->lost_interface);
     say_error(out, MATTER_ADDRESS, hint, "this host has lost its address %s on %s", n->lost_address,
               n->lost_interface);
@@ -324,31 +325,28 @@ static void show_twin(const struct node *n, struct node_status *out)
 static void show_full(const struct node *n, struct node_status *out)
 {
     if (n->member_count == MEMBERS_MAX && n->alive_count < MEMBERS_MAX)
-        say_error(
-            out, MATTER_FULL,
-            "on all hosts: sudo systemctl stop kpeer; then on each: remove agent/members from its state "
-            "directory "
-            "(/var/lib/kpeer), sudo kpeer up",
-            "%d members are known, those that are gone included: no other host is let in", MEMBERS_MAX);
+        say_error(out, MATTER_FULL,
+                  "on all hosts: `sudo systemctl stop kpeer`; then on each: remove agent/members from its "
+                  "state directory (/var/lib/kpeer), `sudo kpeer up`",
+                  "%d members are known, those that are gone included: no other host is let in", MEMBERS_MAX);
 }
 
 static void show_replaced(const struct node *n, struct node_status *out)
 {
     char text[sizeof out->error];
     if (succeed_error(n, text, sizeof text))
-        say_error(out, MATTER_REPLACED, "sudo kpeer leave --force; then, to be a worker: sudo kpeer up", "%s",
-                  text);
+        say_error(out, MATTER_REPLACED, "`sudo kpeer leave --force`; then, to be a worker: `sudo kpeer up`",
+                  "%s", text);
 }
 
 static void show_backup(const struct node *n, struct node_status *out)
 {
     if (backup_is_alone(n))
-        say_error(
-            out, MATTER_BACKUP,
-            "see why on another member: kpeer events --since 1h; until then: sudo kpeer backup FILE, and "
-            "take "
-            "FILE away from here",
-            "no other member has had a copy of the cluster's backup for %d hours", BACKUP_ALONE_MS / 3600000);
+        say_error(out, MATTER_BACKUP,
+                  "see why on another member: `kpeer events --since 1h`; until then: `sudo kpeer backup "
+                  "FILE`, and take FILE away from here",
+                  "no other member has had a copy of the cluster's backup for %d hours",
+                  BACKUP_ALONE_MS / 3600000);
 }
 
 static void show_step_error(const struct node *n, struct node_status *out)

@@ -79,7 +79,7 @@ static void succeed_free(struct node *n)
 
 const char *succeed_why_not(const struct node *n, char hint[static ERR_HINT_BYTES])
 {
-    snprintf(hint, ERR_HINT_BYTES, "kpeer status shows what it is waiting for");
+    snprintf(hint, ERR_HINT_BYTES, "to see what it is waiting for: `kpeer status`");
     if (!n->committed || !n->work.joined[0] || n->work.leaving)
         return "this host is not part of a cluster";
     if (!n->address[0])
@@ -95,7 +95,7 @@ const char *succeed_why_not(const struct node *n, char hint[static ERR_HINT_BYTE
         return n->masters.list.count > 1 ? "a majority of the masters is alive" : "the master is alive";
     }
     if (succeed_rival(n)) {
-        snprintf(hint, ERR_HINT_BYTES, "kpeer members shows when %.64s is the master",
+        snprintf(hint, ERR_HINT_BYTES, "to see when %.64s is the master: `kpeer members`",
                  succeed_rival(n)->name);
         return "another member is restoring the cluster";
     }

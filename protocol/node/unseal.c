@@ -164,7 +164,7 @@ static void tell_keeper(struct node *n, const struct step_result *r)
     memcpy(hint, r->hint, sizeof hint);
     for (size_t i = 0; i < n->member_count; i++)
         if (backup_is_kept_by(n, n->member[i])) {
-            snprintf(hint, sizeof hint, "on %s, which has one: sudo kpeer restore", n->member[i]->name);
+            snprintf(hint, sizeof hint, "on %s, which has one: `sudo kpeer restore`", n->member[i]->name);
             break;
         }
     end_request(n, r->code, r->text, hint);
@@ -237,7 +237,7 @@ static void give_up(struct node *n)
     char text[ERR_TEXT_BYTES];
     snprintf(text, sizeof text, "%u of %zu members have to agree to open this backup, and %zu did%s%s",
              o->list->needed, o->list->count, o->have, o->why[0] ? ": " : "", o->why);
-    end_request(n, KPEER_EREFUSED, text, "kpeer members shows who is missing: switch more of them on");
+    end_request(n, KPEER_EREFUSED, text, "switch more hosts on; to see which are missing: `kpeer members`");
 }
 
 /* The user who waits learns for what, and how long that may take. */

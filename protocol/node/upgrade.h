@@ -20,7 +20,7 @@
 #include "protocol/trust/identity.h"
 
 /* The end of a hint for a blocked upgrade. It is also looked for in the hints of older agents: keep it. */
-#define GO_ON "then: sudo kpeer upgrade"
+#define GO_ON "then: `sudo kpeer upgrade`"
 
 /* What may be asked for. */
 enum upgrade_kind {

@@ -40,7 +40,7 @@ static bool begin_request(struct node *n, uint64_t request, enum upgrade_kind ki
     struct upgrade_ask *a = &n->upgrade_ask;
     if (!n->committed || !n->work.joined[0] || n->work.leaving || n->cfg.dry_run) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
-                  "kpeer status shows what it is waiting for");
+                  "to see what it is waiting for: `kpeer status`");
         return false;
     }
     if (a->ask.request)
@@ -63,7 +63,7 @@ void upgrade_request(struct node *n, uint64_t request, const char *wanted, bool 
 static void address_host(struct node *n, const char *who)
 {
     if (peer_id_parse(who, &n->upgrade_ask.host) || !node_member(n, &n->upgrade_ask.host))
-        give_up(n, KPEER_ENOTFOUND, "there is no such member", "kpeer members shows who is there");
+        give_up(n, KPEER_ENOTFOUND, "there is no such member", "to see who is there: `kpeer members`");
 }
 
 static bool asks_host(const struct upgrade_ask *a)
@@ -128,13 +128,12 @@ static void check_host(struct node *n, const struct member *host)
 {
     const struct upgrade_ask *a = &n->upgrade_ask;
     if (!a->heard_ms && host && net_reachable(host) && n->now_ms > a->begun_ms + OLD_MS)
-        give_up(
-            n, KPEER_EVERSION, "its kpeer is too old to be upgraded from here",
-            "install the new one there: sudo apt install ./kpeer_VERSION.deb, or copy the program of this "
-            "host and restart the agent; until then old and new work together");
+        give_up(n, KPEER_EVERSION, "its kpeer is too old to be upgraded from here",
+                "install the new one there: `sudo apt install ./kpeer_VERSION.deb`, or copy the program of "
+                "this host and restart the agent; until then old and new work together");
     else if (n->now_ms > (a->heard_ms ? a->heard_ms : a->begun_ms) + TAKES_MS)
         give_up(n, KPEER_ETIMEOUT, "it does not answer any more",
-                "see there: sudo kpeer status; then repeat this command: it resumes where it stopped");
+                "see there: `sudo kpeer status`; then repeat this command: it resumes where it stopped");
 }
 
 static void check_silence(struct node *n, const struct member *master)
@@ -146,7 +145,7 @@ static void check_silence(struct node *n, const struct member *master)
         give_up(n, KPEER_EVERSION, text, "install this kpeer there too, then repeat this command");
     } else if (n->now_ms > (a->heard_ms ? a->heard_ms : a->begun_ms) + SILENT_MS) {
         snprintf(text, sizeof text, "the master %s does not answer any more", n->acting.name);
-        give_up(n, KPEER_ETIMEOUT, text, "check that the master is alive: kpeer members; " GO_ON);
+        give_up(n, KPEER_ETIMEOUT, text, "check that the master is alive: `kpeer members`; " GO_ON);
     }
 }
 

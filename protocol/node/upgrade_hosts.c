@@ -81,7 +81,7 @@ static bool are_old(struct node *n)
                                      m->profile.name);
     }
     if (names[0])
-        upgrade_fail(n, KPEER_EVERSION, "install this kpeer there too, restart it (sudo kpeer up), " GO_ON,
+        upgrade_fail(n, KPEER_EVERSION, "install this kpeer there too, restart it (`sudo kpeer up`), " GO_ON,
                      "an older kpeer, which cannot upgrade, runs on %s", names);
     return names[0];
 }
@@ -93,7 +93,7 @@ static bool ask_host(struct node *n, struct member *m)
     uint64_t silent_ms = n->now_ms - m->upgrade.heard_ms;
     bool gone = !m->self && !node_lives(m);
     if ((gone && r->task.kind == UPGRADE_GREET) || silent_ms > SILENT_MS) {
-        upgrade_fail(n, KPEER_ETIMEOUT, "switch it on, or remove it: sudo kpeer evict HOST; " GO_ON,
+        upgrade_fail(n, KPEER_ETIMEOUT, "switch it on, or remove it: `sudo kpeer evict HOST`; " GO_ON,
                      "%s does not answer", m->profile.name);
         return false;
     }

@@ -59,13 +59,15 @@ static void advise_resuming(struct upgrade_run *r, const char *hint)
     char command[sizeof GO_ON + STEP_VERSION_BYTES + sizeof " --dry-run"],
         first[ERR_HINT_BYTES - sizeof command - 2];
     const char *resume = strstr(hint, "; " GO_ON);
+    if (!resume)
+        resume = strstr(hint, "; then: sudo kpeer upgrade"); /* from an older member */
     if (!resume && strstr(hint, "kpeer upgrade"))
         return; /* it advises another upgrade */
     mem_clip_text(first, sizeof first, hint[0] ? hint : "fix the cause");
     if (resume && (size_t)(resume - hint) < sizeof first)
         first[resume - hint] = '\0';
-    snprintf(command, sizeof command, GO_ON "%s%s%s", r->order.version[0] ? " " : "", r->order.version,
-             r->order.kind == UPGRADE_PLAN ? " --dry-run" : "");
+    snprintf(command, sizeof command, "then: `sudo kpeer upgrade%s%s%s`", r->order.version[0] ? " " : "",
+             r->order.version, r->order.kind == UPGRADE_PLAN ? " --dry-run" : "");
     snprintf(r->news.hint, sizeof r->news.hint, "%s; %s", first, command);
 }
 
@@ -128,15 +130,15 @@ static bool check_nodes(struct node *n)
         const struct node_at *a = &nodes->node[i];
         const struct member *m = member_named(n, a->name);
         if (!m)
-            upgrade_fail(n, KPEER_EREFUSED, "kubectl delete node NAME, if that host is gone; " GO_ON,
+            upgrade_fail(n, KPEER_EREFUSED, "if that host is gone: `kubectl delete node NAME`; " GO_ON,
                          "the Node %s is not a member of this group", a->name);
         else if ((!a->ready || m->upgrade.unfit[0]) && !a->begun[0]) /* that is what the upgrade mends */
-            upgrade_fail(n, KPEER_EREFUSED, "sudo kpeer why on that host shows what to do; " GO_ON,
+            upgrade_fail(n, KPEER_EREFUSED, "on that host: `sudo kpeer why`; " GO_ON,
                          "%s is not eligible: %s", a->name,
                          m->upgrade.unfit[0] ? m->upgrade.unfit : "its Node is not Ready");
         else if (!wanted_fits(m->profile.wanted_version, target))
             upgrade_fail(n, KPEER_EREFUSED,
-                         "set kubernetes there to the new version, then: sudo kpeer up; " GO_ON,
+                         "set kubernetes there to the new version, then: `sudo kpeer up`; " GO_ON,
                          "the configuration of %s asks for Kubernetes %s, not %s", a->name,
                          m->profile.wanted_version, target);
         else

@@ -103,7 +103,8 @@ static void check_fitness(struct node *n, struct upgrade_news *news)
     if (now.error[0] && now.wrong != MATTER_UPGRADE && !of_apps)
         set_news(news, KPEER_EPREFLIGHT, now.error, now.hint);
     else if (!n->work.ready_told || n->work.leaving)
-        set_news(news, KPEER_ESTATE, "it is not ready", "kpeer status there shows what it is waiting for");
+        set_news(news, KPEER_ESTATE, "it is not ready",
+                 "to see what it is waiting for, there: `kpeer status`");
     else
         set_news(news, 0, "", "");
 }
@@ -167,13 +168,13 @@ static void begin_configure(struct node *n, struct upgrade_task *t)
     }
     if (strncmp(t->order.version, POWER_TASK, strlen(POWER_TASK)) == 0 &&
         !adapt_to_power(n, t->order.version, &s)) {
-        set_news(&t->news, KPEER_ENOTFOUND, "there is no such member", "kpeer members");
+        set_news(&t->news, KPEER_ENOTFOUND, "there is no such member", "`kpeer members`");
         return;
     }
     if (n->address[0] && n->work.joined[0] && !n->work.leaving)
         t->step = out_run(n, &part_upgrade_task, &s, &n->me->id, 0);
     if (!t->step)
-        set_news(&t->news, KPEER_ESTATE, "it is not ready", "on that host: sudo kpeer why");
+        set_news(&t->news, KPEER_ESTATE, "it is not ready", "on that host: `sudo kpeer why`");
 }
 
 static void begin_task(struct node *n, struct upgrade_task *t)

@@ -134,7 +134,7 @@ static void begin_trial(struct node *n, struct member *asker, uint64_t request, 
     }
     if (!n->work.proved) {
         refuse_asker(n, asker, request, KPEER_ESTATE, "the master is not ready yet",
-                     "kpeer members shows the progress");
+                     "to see the progress: `kpeer members`");
         return;
     }
     if (network_is_awaited(n)) {
@@ -288,7 +288,7 @@ void verify_request(struct node *n, uint64_t request, uint32_t timeout_ms)
     if (!n->committed || n->work.joined[0] == '\0' || n->work.leaving)
         out_reply(n, request, KPEER_ESTATE,
                   n->committed ? "this host is not part of the cluster" : "there is no cluster yet",
-                  "kpeer status shows what it is waiting for");
+                  "to see what it is waiting for: `kpeer status`");
     else if (node_is_acting(n))
         begin_trial(n, n->self, request, timeout_ms);
     else
@@ -329,10 +329,10 @@ static void await_master(struct node *n)
         out_reply(n, request, KPEER_ESTATE, "this host is leaving the group", "");
     else if (away)
         out_reply(n, request, KPEER_EIO, "lost the connection to the master",
-                  "what is left of the test pod goes with the next kpeer verify");
+                  "what is left of the test pod goes with the next `sudo kpeer verify`");
     else
         out_reply(n, request, KPEER_ETIMEOUT, "the master did not answer in time",
-                  "see `kpeer members`: is the master alive?");
+                  "is the master alive? `kpeer members`");
 }
 
 static void verify_tick(struct node *n)

@@ -36,12 +36,12 @@ struct work {
     unsigned new_ids;               /* machine-ids that were made in this run … */
     uint64_t new_id_ms;             /* … and no other one before */
     uint8_t rehearsed_id[FACTS_ID_BYTES];
-    uint64_t look_ms;     /* look again then whether the user changed what is shared */
-    bool unique;          /* name and machine-id were found to be so, and no member has changed since */
-    bool fixed;           /* what could be mended was, since the last look that was red */
-    char rival[160];      /* another machine has an address of this host, as it was seen; empty: none */
-    char rival_hint[160]; /* … and what to do */
-    char shut[160];       /* a chain of the firewall that keeps beacons out, as it was seen; empty: none */
+    uint64_t look_ms; /* look again then whether the user changed what is shared */
+    bool unique;      /* name and machine-id were found to be so, and no member has changed since */
+    bool fixed;       /* what could be mended was, since the last look that was red */
+    char rival[160];  /* another machine has an address of this host, as it was seen; empty: none */
+    char rival_hint[ERR_HINT_BYTES]; /* … and what to do */
+    char shut[160]; /* a chain of the firewall that keeps beacons out, as it was seen; empty: none */
     char shut_hint[ERR_HINT_BYTES]; /* … and the commands that open it */
     uint64_t alone_ms;              /* look again then, if nobody is heard */
     enum preflight preflight;

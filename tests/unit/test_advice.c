@@ -1,4 +1,4 @@
-/* Advice as it is shown: whatever is to be typed stands alone on its line, and works as it stands. */
+/* Hints as they are shown: each command is alone on its line, exactly as its author marked it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +10,8 @@
 #include <cmocka.h>
 
 #include "peer/report/advice.h"
+#include "peer/report/writer.h"
+#include "protocol/base/hint.h"
 
 static void shows(size_t columns, const char *advice, const char *wanted)
 {
@@ -26,97 +28,70 @@ static void shows(size_t columns, const char *advice, const char *wanted)
 
 static void test_each_command_on_a_line(void **state)
 {
-    shows(80, "sudo kpeer up", "sudo kpeer up");
-    shows(80, "sudo kpeer leave --force, then: sudo kpeer up", "sudo kpeer leave --force\n  sudo kpeer up");
-    shows(80, "on the others: sudo kpeer up; if they run, there: sudo kpeer why",
+    shows(80, "`sudo kpeer up`", "sudo kpeer up");
+    shows(80, "`sudo kpeer leave --force`; `sudo kpeer up`", "sudo kpeer leave --force\n  sudo kpeer up");
+    shows(80, "on the others: `sudo kpeer up`; if they run, there: `sudo kpeer why`",
           "on the others:\n    sudo kpeer up\n  if they run, there:\n    sudo kpeer why");
-    shows(80, "look at the kubelet (journalctl -u kubelet -n 50) and at the way to the master",
-          "look at the kubelet:\n    sudo journalctl -u kubelet -n 50\n  and at the way to the master");
-    shows(80, "kpeer status tells more; when it is mended: sudo kpeer up",
-          "this tells more:\n    kpeer status\n  when it is mended:\n    sudo kpeer up");
-    shows(80, "once kpeer members shows three masters: sudo kpeer leave",
-          "once this shows three masters:\n    kpeer members\n    sudo kpeer leave");
-    shows(80, "see `kpeer members`: is the master alive?", "see `kpeer members`: is the master alive?");
+    shows(80, "check the kubelet (`sudo journalctl -u kubelet -n 50`) and the connection",
+          "check the kubelet:\n    sudo journalctl -u kubelet -n 50\n  and the connection");
+    shows(80, "is the master alive? `kpeer members`", "is the master alive?\n    kpeer members");
 }
 
 /* However narrow the terminal is: a command that goes on below would be two when it is copied. */
 static void test_no_command_is_broken(void **state)
 {
-    shows(40,
-          "let it pass: nft insert rule inet filter input tcp dport 6443 accept  # and in /etc/nftables.conf",
-          "let it pass:\n    sudo nft insert rule inet filter input tcp dport 6443 accept\n  and in "
-          "/etc/nftables.conf");
+    shows(
+        40, "let it pass: `sudo nft insert rule inet filter input tcp dport 6443 accept`  # and in the file",
+        "let it pass:\n    sudo nft insert rule inet filter input tcp dport 6443 accept\n  and in the file");
     shows(30, "choose one of these two words here", "choose one of these two\n  words here");
 }
 
-static void test_sudo_where_it_is_needed(void **state)
+static void test_only_the_marks_make_a_command(void **state)
 {
-    static const char *const lines[][2] = {
-        {"chmod 600 /etc/kpeer/group.key", "sudo chmod 600 /etc/kpeer/group.key"},
-        {"chown root:root X && chmod 600 X", "sudo chown root:root X && sudo chmod 600 X"},
-        {"sysctl -w net.ipv4.ip_forward=1", "sudo sysctl -w net.ipv4.ip_forward=1"},
-        {"kpeer preflight --fix", "sudo kpeer preflight --fix"},
-        {"kpeer up --dry-run --state-dir DIR", "kpeer up --dry-run --state-dir DIR"},
-        {"kpeer preflight; kubectl get nodes", "kpeer preflight; kubectl get nodes"},
-        {"echo 127.0.0.1 localhost >>/etc/hosts", "echo 127.0.0.1 localhost | sudo tee -a /etc/hosts"},
-        {"install the package kubelet", "install the package kubelet"},
-        {"type sudo before it", "type sudo before it"},
-    };
-    char out[200];
-
-    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
-        advice_line(out, sizeof out, lines[i][0]);
-        assert_string_equal(out, lines[i][1]);
-    }
-    advice_line(out, 12, "kpeer leave --force");
-    assert_string_equal(out, "sudo kpeer ");
+    shows(80, "reboot the host, or sudo kpeer up", "reboot the host, or sudo kpeer up");
+    shows(80, "try `any program, with; any words` here", "try:\n    any program, with; any words\n  here");
+    shows(80, "cut off: `sudo kpeer leave --fo", "cut off: sudo kpeer leave --fo");
+    assert_true(hint_has_command("first: `kpeer status`; then: `sudo kpeer up --invite`", "sudo kpeer up"));
+    assert_false(hint_has_command("`kpeer status`, before sudo kpeer up", "sudo kpeer up"));
 }
 
-/* Whatever words a hint uses around a command, the command is the same. */
-static void test_prose_does_not_change_a_command(void **state)
+static void test_hint_of_an_older_member(void **state)
 {
-    shows(80, "kpeer status prints the reason", "this prints the reason:\n    kpeer status");
-    shows(80, "kpeer members -o wide prints the IDs", "this prints the IDs:\n    kpeer members -o wide");
-    shows(80, "kpeer leave --force once more", "once more:\n    sudo kpeer leave --force");
-    shows(80, "journalctl -u kubelet explains it", "this explains it:\n    sudo journalctl -u kubelet");
-    shows(80, "reboot the host, or export the data", "reboot the host, or export the data");
-    shows(80, "put sudo first", "put sudo first");
+    static const char hint[] = "on the master: sudo kpeer why; kubectl get pods -A";
+
+    shows(80, hint, hint);
+    shows(0, hint, hint);
+    assert_true(hint_names_host(hint));
+    assert_false(hint_names_host("once more: `sudo kpeer up`"));
 }
 
-static void test_plain_words_in_a_command(void **state)
+static void test_no_marks_without_a_terminal(void **state)
 {
-    static const char *const commands[] = {
-        "sudo kpeer up --role worker --name alpha", "sudo kpeer key --state-dir /srv/kpeer generate --force",
-        "sudo kpeer evict --keep-key alpha",        "sudo kpeer volumes give local-1 default/data",
-        "sudo snap stop --disable microk8s",        "ip address show lo",
-    };
-
-    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
-        shows(80, commands[i], commands[i]);
+    shows(0, "`sudo kpeer leave`, then: `sudo kpeer up`", "sudo kpeer leave, then: sudo kpeer up");
 }
 
-static void test_typed_command_stays_whole(void **state)
+static void test_no_marks_in_json(void **state)
 {
+    json_auto_t *tree =
+        json_pack("{s:s, s:[{s:s, s:s}]}", "hint", "`kpeer status`", "also", "text", "`a`", "next", "do `b`");
     char *text = NULL;
     size_t n;
-    FILE *to = open_memstream(&text, &n);
+    struct writer w = {.to = open_memstream(&text, &n), .format = WRITE_JSON};
 
-    assert_non_null(to);
-    advice_put_typed(to, 80, 2, "sudo kpeer why alpha; or: kpeer status", strlen("sudo kpeer why alpha"));
-    fclose(to);
-    assert_string_equal(text, "sudo kpeer why alpha\n  or:\n    kpeer status");
+    assert_int_equal(writer_line(&w, tree, NULL), 0);
+    fclose(w.to);
+    assert_string_equal(text,
+                        "{\"hint\":\"kpeer status\",\"also\":[{\"text\":\"`a`\",\"next\":\"do b\"}]}\n");
+    assert_string_equal(writer_text(tree, "hint"), "`kpeer status`");
     free(text);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_command_on_a_line),
-        cmocka_unit_test(test_no_command_is_broken),
-        cmocka_unit_test(test_sudo_where_it_is_needed),
-        cmocka_unit_test(test_prose_does_not_change_a_command),
-        cmocka_unit_test(test_plain_words_in_a_command),
-        cmocka_unit_test(test_typed_command_stays_whole),
+        cmocka_unit_test(test_each_command_on_a_line),        cmocka_unit_test(test_no_command_is_broken),
+        cmocka_unit_test(test_only_the_marks_make_a_command), cmocka_unit_test(test_hint_of_an_older_member),
+        cmocka_unit_test(test_no_marks_without_a_terminal),   cmocka_unit_test(test_no_marks_in_json),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,7 +14,7 @@
 
 #define EARLIER "'2020-01-01T00:00:00Z'"
 #define LINE    "2026-12-31T23:59:00.000000000Z stderr F "
-#define KUBECTL CAUSE_KUBECTL " -n edge "
+#define KUBECTL "`" CAUSE_KUBECTL " -n edge "
 
 /* A pod's role: its owner, and the rest of its spec. No name here is CoreDNS's or kube-proxy's. */
 #define DAEMON(path)                                                                                         \
@@ -87,7 +87,7 @@ static void expect(const char *text, const char *next)
 static void test_dns_server(void **state)
 {
     const char *edit =
-        "on a master: " KUBECTL "edit configmap cm; then: " KUBECTL "rollout restart deployment/names";
+        "on a master: " KUBECTL "edit configmap cm`; then: " KUBECTL "rollout restart deployment/names";
 
     explain("cluster-dns", POD(DNS, CRASHING("Error")),
             LINE "/etc/coredns/Corefile:2 - Error during parsing: Unknown directive 'forwrad'\n");
@@ -130,7 +130,7 @@ static void test_service_proxy(void **state)
     explain("service", POD(PROXY, RUNNING), rules);
     expect("cannot write its packet filter rules; last error: \"Failed to execute iptables-restore\": exit "
            "status 2: Ext",
-           "sudo kpeer preflight --fix; then on a master: " KUBECTL "delete pod p");
+           "`sudo kpeer preflight --fix`; then on a master: " KUBECTL "delete pod p");
     explain("", POD(PROXY, RUNNING), rules); /* it has recovered */
     expect("", "");
     explain("service", POD(PROXY, RUNNING), LINE "E1226 17:00:00.000000 1 server.go:1] may be incomplete\n");

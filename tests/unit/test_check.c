@@ -259,15 +259,15 @@ static void test_who_is_to_change(void **state)
         profile[i].facts.machine_id[0] = 1;
     }
     assert_false(check_group(host, HOSTS, true, &fault));
-    assert_hint("on all of them but one: sudo kpeer preflight --fix");
+    assert_hint("on all of them but one: `sudo kpeer preflight --fix`");
     assert_false(check_newcomer(host, HOSTS, &r, &fault));
-    assert_hint("on 192.168.56.11: sudo kpeer preflight --fix");
+    assert_hint("on 192.168.56.11: `sudo kpeer preflight --fix`");
     strcpy(profile[1].cluster_id, "c1");
     assert_int_equal(look(FINDING_RED), 2);
     fault = found[0];
-    assert_hint("on 192.168.56.11 and 192.168.56.13: sudo kpeer preflight --fix");
+    assert_hint("on 192.168.56.11 and 192.168.56.13: `sudo kpeer preflight --fix`");
     fault = found[1];
-    assert_hint("for a new machine-id, on 192.168.56.11 and 192.168.56.13: sudo");
+    assert_hint("for a new machine-id, on 192.168.56.11 and 192.168.56.13: `sudo");
 }
 
 static void test_ranges_overlap(void **state)

@@ -13,6 +13,7 @@
 #include "peer/command/command.h"
 #include "peer/command/daemon.h"
 #include "peer/config/config_load.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 /* Splits at blanks and parses; the words live until the next call. */
@@ -326,7 +327,7 @@ static void test_each_error_has_a_next_step(void **state)
     const struct call call = {.typed = "kpeer up --invite"};
     struct err e = {.code = KPEER_EREFUSED, .text = "only root may ask the agent"};
 
-    err_hint(&e, "run it with sudo; or: sudo usermod -aG kpeer $USER, and log in again");
+    err_hint(&e, HINT_AS_ROOT "; or: `sudo usermod -aG kpeer $USER`, and log in again");
     tells(&call, &e, "try: sudo kpeer up --invite; or: sudo usermod -aG kpeer $USER");
     e = (struct err){.code = 0};
     err_errno(&e, EROFS, "key file /etc/kpeer/group.key");

@@ -310,7 +310,7 @@ static void test_programs_that_fail(void **state)
     assert_non_null(strstr(world_finding(w, "firewall")->next, "fix this first: "));
     world_tool(w, TOOL_UFW, "[ $1 = status ] && echo Status: active");
     assert_int_equal(world_fix(w), 0);
-    assert_string_equal(world_finding(w, "firewall")->next, "check its output: ufw show added");
+    assert_string_equal(world_finding(w, "firewall")->next, "check its output: `sudo ufw show added`");
     world_make_programs(w);
     assert_green(w);
 }
@@ -390,7 +390,7 @@ static void test_a_runtime_that_refuses_its_settings(void **state)
     assert_int_equal(world_fix(w), 0);
     assert_restarts(w,
                     "docker.service\ndocker.service\ncontainerd.service\ndocker.service\ndocker.service\n");
-    assert_non_null(strstr(w->said, "see why: journalctl -u docker.service"));
+    assert_non_null(strstr(w->said, "see why: `sudo journalctl -u docker.service`"));
     world_write(w, "/tools/refuses", "", 0644);
     world_write(w, "/etc/docker/daemon.json", "{ }", 0640);
     assert_green(w);
@@ -415,7 +415,7 @@ static void test_firewall_that_is_only_told(void **state)
     w->cfg.tell_firewall = true;
     assert_int_equal(world_fix(w), 0);
     assert_int_equal(world_finding(w, "firewall")->level, FINDING_RED);
-    assert_true(has_next(w, "firewall", "ufw allow 7373/tcp; ufw allow 7373/udp; "));
+    assert_true(has_next(w, "firewall", "`sudo ufw allow 7373/tcp`; `sudo ufw allow 7373/udp`; "));
     assert_true(has_next(w, "firewall", "ufw allow 8472/udp"));
     assert_true(has_next(w, "firewall", "ufw route allow out on flannel.1"));
     assert_false(world_has(w, "/etc/ufw/added", "8472"));
@@ -558,7 +558,7 @@ static void test_a_kernel_without_vxlan(void **state)
     assert_int_equal(world_fix(w), 0);
     assert_int_equal(world_finding(w, "modules")->level, FINDING_RED);
     assert_non_null(strstr(world_finding(w, "modules")->next,
-                           "apt-get install linux-modules-extra-$(uname -r); or on all hosts set flannel: "
+                           "apt-get install linux-modules-extra-$(uname -r)`; or on all hosts set flannel: "
                            "{backend: host-gw}"));
     strcpy(w->cfg.flannel_backend, "host-gw");
     assert_int_equal(world_fix(w), 0);

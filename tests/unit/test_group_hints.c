@@ -98,7 +98,7 @@ static void test_a_copy(void **state)
 static void test_a_clock(void **state)
 {
     host[1].check.clock_offset_ms = 420000;
-    is_told("set its clock (kpeer preflight");
+    is_told("set its clock (to see how, there: `kpeer preflight`");
     host[1].check.clock_offset_ms = 10;
     all_is_well();
 }
@@ -192,7 +192,7 @@ static void test_a_firewall(void **state)
         for (size_t d = 0; d < survey_spread(HOSTS); d++)
             if ((i + d + 1) % HOSTS == 1)
                 host[i].seen.tcp[d][0] = REACH_FILTERED;
-    is_told("open it there (nft list ruleset, iptables -S, ufw status)");
+    is_told("open it there (`sudo nft list ruleset`, `sudo iptables -S`, `sudo ufw status`)");
     for (size_t i = 0; i < HOSTS; i++)
         for (size_t d = 0; d < survey_spread(HOSTS); d++)
             host[i].seen.tcp[d][0] = REACH_OK;

@@ -12,6 +12,7 @@
 
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/host.h"
+#include "protocol/base/hint.h"
 #include "tests/unit/host_world.h"
 
 #define ROUNDS 8 /* a check may tell one thing after the other */
@@ -82,13 +83,14 @@ static bool is_path(const char *text, const char *at)
     return false;
 }
 
-static void type(const char *hint)
+static void type(const char *marked)
 {
-    char *script = NULL;
+    char hint[1024], *script = NULL;
     size_t n;
     FILE *to = open_memstream(&script, &n);
 
-    if (strncmp(hint, "kpeer preflight --fix", 21) == 0) {
+    hint_plain(hint, sizeof hint, marked);
+    if (strstr(hint, "sudo kpeer preflight --fix") == hint) {
         fclose(to);
         free(script);
         assert_int_equal(world_fix(&w), 0);
@@ -185,14 +187,14 @@ static void test_one_by_one(void **state)
         {&check_sysctl_boot, "/etc/sysctl.d/zz.conf", "net.ipv4.ip_forward = 0\n",
          "remove the line from that file", "sed -i /ip_forward/d /etc/sysctl.d/zz.conf"},
         {&check_hostname, "/etc/hostname", "localhost\n", "hostnamectl set-hostname NAME", NULL},
-        {&check_hostname, "/etc/hostname", "my_pc\n", "hostnamectl set-hostname NAME  # of a-z", NULL},
+        {&check_hostname, "/etc/hostname", "my_pc\n", "`sudo hostnamectl set-hostname NAME`  # of a-z", NULL},
         {&check_resolves, "/etc/hostname", "my_pc\n", "hostnamectl set-hostname NAME", NULL},
         {&check_cgroups, "/etc/default/grub", "GRUB_CMDLINE_LINUX=\"cgroup_disable=memory\"\n",
-         "take cgroup_disable=memory out of /etc/default/grub, update-grub", NULL},
+         "take cgroup_disable=memory out of /etc/default/grub, `sudo update-grub`", NULL},
         {&check_cgroups, "/boot/firmware/cmdline.txt", "root=PARTUUID=1-02 rootwait\n",
-         "sed -i '1s/$/ cgroup_enable=memory/' /boot/firmware/cmdline.txt && reboot", NULL},
+         "sed -i '1s/$/ cgroup_enable=memory/' /boot/firmware/cmdline.txt && sudo reboot`", NULL},
         {&check_cgroups, "/boot/firmware/cmdline.txt", "root=PARTUUID=1-02 cgroup_enable=memory\n",
-         "reboot  # cgroup_enable=memory is in /boot/firmware/cmdline.txt already", NULL},
+         "`sudo reboot`  # cgroup_enable=memory is in /boot/firmware/cmdline.txt already", NULL},
         {&check_kubelet_flags, "/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--allow-privileged\n",
          "remove --allow-privileged from /etc/default/kubelet", NULL},
         {&check_kubelet_flags, "/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--cgroup-driver=cgroupfs\n",
@@ -203,7 +205,7 @@ static void test_one_by_one(void **state)
         {&check_kubelet_flags, "/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--hostname-override=other\n",
          "remove --hostname-override from /etc/default/kubelet", NULL},
         {&check_kubelet_flags, "/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--odd\n",
-         "see what the kubelet is started with: systemctl cat kubelet", "rm /etc/default/kubelet"},
+         "see what the kubelet is started with: `systemctl cat kubelet`", "rm /etc/default/kubelet"},
         {&check_kubelet_enabled, "/units/kubelet.service", "", "install the package kubelet",
          "echo disabled inactive >$R/units/kubelet.service"},
         {&check_proxy, "/etc/environment", "https_proxy=http://p:3128\n",
@@ -212,9 +214,11 @@ static void test_one_by_one(void **state)
         {&check_docker, "/etc/docker/daemon.json", "{ \"debug\": }", "fix /etc/docker/daemon.json by hand",
          "echo '{}' >/etc/docker/daemon.json"},
         {&check_containerd, "/etc/containerd/config.toml", "[plugins.cri]\nsandbox_image = \"x\"\n",
-         "containerd config dump >/root/new.toml && mv /root/new.toml /etc/containerd/config.toml", NULL},
+         "containerd config dump >/root/new.toml && sudo mv /root/new.toml /etc/containerd/config.toml",
+         NULL},
         {&check_containerd, "/etc/containerd/config.toml", "version = [\n",
-         "see what it means with: containerd config dump", "echo 'version = 2' >/etc/containerd/config.toml"},
+         "see what it means with: `sudo containerd config dump`",
+         "echo 'version = 2' >/etc/containerd/config.toml"},
         {&check_containerd, "/etc/containerd/config.toml", "version = 2\nimports = [\"/etc/own.toml\"]\n",
          "remove that file from imports, or create it", "echo 'version = 2' >/etc/own.toml"},
         {&check_containerd, "/etc/containerd/config.toml",
@@ -397,7 +401,7 @@ static void test_cri_must_answer(void **state)
     assert_non_null(strstr(look(&check_runtime, false)->detail, "invalid plugin config: no such runtime"));
     world_tool(&w, TOOL_CRICTL,
                "echo '{\"config\":{\"containerd\":{\"runtimes\":{\"runc\":{\"options\":{}}}}}}'");
-    assert_string_equal(look(&check_containerd, false)->next, "systemctl restart containerd");
+    assert_string_equal(look(&check_containerd, false)->next, "`sudo systemctl restart containerd`");
 }
 
 static void test_an_edit_that_breaks_cri_is_reverted(void **state)

@@ -350,7 +350,7 @@ static void test_settings_that_are_not_read(void **state)
     expect(h, STEP_ROLE_WORKER, "sysctl-boot", FINDING_WARN);
     write_file(h, "/usr/local/lib/sysctl.d/own.conf", "net.ipv4.ip_forward=1\n", 0644);
     expect(h, STEP_ROLE_WORKER, "sysctl-boot", FINDING_WARN);
-    assert_non_null(strstr(finding(h, "sysctl-boot")->next, "bridge-nf-call-iptables=1 >>"));
+    assert_non_null(strstr(finding(h, "sysctl-boot")->next, "bridge-nf-call-iptables=1 | sudo tee -a "));
 }
 
 #define V1(memory)                                                                                           \
@@ -411,18 +411,18 @@ static void test_memory_controller(void **state)
     write_file(h, "/boot/cmdline.txt", "console=tty1 root=PARTUUID=1-02 rootwait\n", 0755);
     expect_cgroup_hint(h, "sed -i '1s/$/ cgroup_enable=memory/' /boot/cmdline.txt");
     write_file(h, "/boot/firmware/cmdline.txt", "console=tty1 root=PARTUUID=1-02 rootwait\n", 0755);
-    expect_cgroup_hint(h, "/boot/firmware/cmdline.txt && reboot");
+    expect_cgroup_hint(h, "/boot/firmware/cmdline.txt && sudo reboot`");
     write_file(h, "/boot/firmware/cmdline.txt", "root=PARTUUID=1-02 cgroup_enable=memory\n", 0755);
-    expect_cgroup_hint(h, "reboot  # cgroup_enable=memory is in");
+    expect_cgroup_hint(h, "`sudo reboot`  # cgroup_enable=memory is in");
     write_file(h, "/boot/firmware/current/cmdline.txt", "root=LABEL=writable rootwait\n", 0755);
-    expect_cgroup_hint(h, "/boot/firmware/current/cmdline.txt && reboot"); /* Ubuntu 25.10 */
+    expect_cgroup_hint(h, "/boot/firmware/current/cmdline.txt && sudo reboot`"); /* Ubuntu 25.10 */
     write_file(h, "/boot/firmware/current/cmdline.txt", "root=LABEL=writable cgroup_enable=memory\n", 0755);
-    expect_cgroup_hint(h, "reboot  # cgroup_enable=memory is in /boot/firmware/current/");
+    expect_cgroup_hint(h, "`sudo reboot`  # cgroup_enable=memory is in /boot/firmware/current/");
     write_file(h, "/proc/stat", "cpu 1 2\nbtime 9999999999\nprocesses 1\n", 0444); /* restarted since */
     write_file(h, "/boot/cmdline.txt", "root=PARTUUID=1-02 cgroup_enable=memory\n", 0755);
     expect_cgroup_hint(h, "to the file that the firmware reads: not /boot/");
     write_file(h, "/etc/default/grub", "GRUB_CMDLINE_LINUX=\"cgroup_disable=memory\"\n", 0644);
-    expect_cgroup_hint(h, "take cgroup_disable=memory out of /etc/default/grub, update-grub");
+    expect_cgroup_hint(h, "take cgroup_disable=memory out of /etc/default/grub, `sudo update-grub`");
 }
 
 /* Both versions are mounted, and the older one has the controllers. */
@@ -537,11 +537,11 @@ static void test_other_kubernetes(void **state)
     expect(h, STEP_ROLE_WORKER, "ports", FINDING_RED);
     assert_string_equal(
         finding(h, "ports")->next,
-        "if its pods may be stopped: sudo systemctl disable k3s-agent && sudo k3s-killall.sh");
+        "if its pods may be stopped: `sudo systemctl disable k3s-agent && sudo k3s-killall.sh`");
     write_file(h, "/snap/bin/microk8s", "", 0755);
     expect(h, STEP_ROLE_WORKER, "ports", FINDING_RED);
     assert_string_equal(finding(h, "ports")->next,
-                        "if its pods may be stopped: sudo snap stop --disable microk8s");
+                        "if its pods may be stopped: `sudo snap stop --disable microk8s`");
     assert_non_null(strstr(finding(h, "ports")->detail, "MicroK8s"));
 }
 
@@ -570,8 +570,8 @@ static void test_leftovers(void **state)
     write_file(h, "/etc/kubernetes/manifests/etcd.yaml", "", 0600);
     expect(h, STEP_ROLE_WORKER, "leftovers", FINDING_RED);
     assert_string_equal(finding(h, "leftovers")->next,
-                        "if that cluster is gone: sudo tar cf /root/k8s-$(date +%s).tar /etc/kubernetes && "
-                        "sudo kubeadm reset");
+                        "if that cluster is gone: `sudo tar cf /root/k8s-$(date +%s).tar /etc/kubernetes && "
+                        "sudo kubeadm reset`");
     remove_path(h, "/etc/kubernetes/manifests/etcd.yaml");
     write_file(h, "/etc/kubernetes/kubelet.conf", "",
                0600); /* it may well be there, and does without a worker */

@@ -442,7 +442,7 @@ static void test_a_containerd_that_is_too_old(void **state)
     is_told("set packages.runtime: containerd.io");
     world_write(&w, socket, "", 0600);
     w.ctx.newest = kubernetes_newest_for("containerd 1.4.13~ds1");
-    is_told("apt-get remove containerd runc, set packages.runtime: containerd.io");
+    is_told("apt-get remove containerd runc`, set packages.runtime: containerd.io");
     snprintf(path, sizeof(path), "%s%s", w.root, socket);
     assert_int_equal(unlink(path), 0);
     w.ctx.newest = 0;
@@ -782,7 +782,7 @@ static void test_what_somebody_holds(void **state)
 {
     world_write(&w, "/packages", "kubectl\t1.34.2-1.1\thold ok installed\n", 0644);
     strcpy(w.cfg.kubernetes_version, "v1.36");
-    is_told("or: apt-mark unhold kubectl");
+    is_told("or: `sudo apt-mark unhold kubectl`");
     world_write(&w, "/packages", "kubectl\t1.34.2-1.1\tinstall ok installed\n", 0644);
     install();
     assert_true(installed("kubectl", "1.36.2-1.1"));
@@ -809,10 +809,10 @@ static void test_after_what_apt_told_is_mended(void **state)
          "check this host's apt sources, or set"},
         {"install", "The package x needs to be reinstalled",
          "dpkg --remove --force-remove-reinstreq PACKAGE"},
-        {"install", "you have held broken packages", "see which packages are held: apt-mark showhold"},
+        {"install", "you have held broken packages", "see which packages are held: `apt-mark showhold`"},
         {"install", "dpkg: error processing package x", "see /var/log/apt/term.log"},
         {"install", "Packages need to be removed but remove is disabled.\nREMOVING:\n  x\n",
-         "apt-get remove them"},
+         "`sudo apt-get remove PACKAGE`"},
     };
     char script[sizeof(get) + 128];
 
@@ -862,7 +862,7 @@ static void test_what_dpkg_left_half_done(void **state)
     assert_int_equal(look()->level, FINDING_GREEN);
     whole = world_read(&w, "/packages");
     world_write(&w, "/packages", "kubelet\t1.37.2-1.1\tinstall ok half-configured\n", 0644);
-    assert_string_equal(look()->next, "dpkg --configure -a");
+    assert_string_equal(look()->next, "`sudo dpkg --configure -a`");
     world_write(&w, "/packages", whole, 0644);
     assert_int_equal(look()->level, FINDING_GREEN);
 }

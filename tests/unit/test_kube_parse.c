@@ -221,8 +221,8 @@ static void test_cause(void **state)
     assert_string_equal(cause, "[ERROR NumCPU]: the number of available CPUs 1 is less than the required 2; "
                                "[ERROR Swap]: running with swap on is not supported");
     assert_non_null(strstr(parse_hint(cause), "preflight --fix"));
-    assert_non_null(
-        strstr(parse_hint("x509: certificate has expired or is not yet valid"), "kpeer preflight shows how"));
+    assert_non_null(strstr(parse_hint("x509: certificate has expired or is not yet valid"),
+                           "on each: `kpeer preflight`"));
     parse_cause("error execution phase wait-control-plane: couldn't initialize a Kubernetes cluster\n"
                 "To see the stack trace of this error execute with --v=5 or higher\n",
                 "", cause, sizeof cause);

@@ -208,7 +208,7 @@ static void test_other_host(void **state)
 {
     put_node(OTHER, "True", "192.168.56.12", "192.168.56.12");
     not_proven("is another host's");
-    proven_when_mended("two hosts have this name: give one another");
+    proven_when_mended("two hosts have this name; rename one");
 }
 
 /* Without a product UUID kubelet reports the machine-id. */
@@ -274,7 +274,7 @@ static void test_wrong_flannel(void **state)
 {
     put_node(UUID, "True", "192.168.56.12", "10.0.2.15");
     not_proven("Flannel's address on this Node is 10.0.2.15");
-    proven_when_mended("check Flannel: kubectl get pods -A -o wide");
+    proven_when_mended("check Flannel: `kubectl get pods -A -o wide`");
 }
 
 static void run_flannel(void)
@@ -326,7 +326,7 @@ static void test_pod(void **state)
     proven_when_mended("journalctl -u kubelet");
     put_pod("Running", "True", "127.88.0.2");
     not_proven("127.88.0.2 is not in this Node's range 127.10.1.0/24");
-    proven_when_mended("run 'kpeer leave', then 'kpeer up'");
+    proven_when_mended("`sudo kpeer leave`, then `sudo kpeer up`");
     put_program("/pods", "{\"items\": []}");
     not_proven("no probe pod");
     proven_when_mended("describe daemonset kpeer-probe");
@@ -420,7 +420,7 @@ static void test_no_api_server(void **state)
     not_proven("the API server at 127.0.0.1:9 does not answer: Connection refused");
     assert_non_null(strstr(err.text, "; etcd exited 4 times: "));
     assert_non_null(strstr(err.text, "cannot assign requested address"));
-    proven_when_mended("on the master: sudo kpeer why");
+    proven_when_mended("on the master: `sudo kpeer why`");
 }
 
 static void test_no_node(void **state)

@@ -387,7 +387,7 @@ static void test_one_that_was_forgotten(void **state)
         world_run(w, 20000);
         node_status_view(w->peer[away].node, w->now_ms, &st);
         assert_non_null(strstr(st.error, "was declared permanently gone"));
-        assert_string_equal(st.hint, "sudo kpeer leave --force, then sudo kpeer up");
+        assert_string_equal(st.hint, "`sudo kpeer leave --force`, then `sudo kpeer up`");
         world_stop(w, away);
     }
     assert_int_equal(newest(w, m), 0);

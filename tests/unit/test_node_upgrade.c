@@ -286,7 +286,7 @@ static void test_a_failure_stops_it_and_typed_again_it_goes_on(void **state)
             assert_int_equal(c->code[who], KPEER_EIO);
             assert_non_null(strstr(c->text[who], "the disk is full"));
             assert_non_null(strstr(c->text[who], w->peer[c->fails_at].cfg.name));
-            assert_string_equal(c->hint[who], "free up space; then: sudo kpeer upgrade v1.22.2");
+            assert_string_equal(c->hint[who], "free up space; then: `sudo kpeer upgrade v1.22.2`");
             node_status_view(w->peer[master].node, w->now_ms, &status);
             assert_int_equal(status.wrong == MATTER_UPGRADE, kinds[k] >= STEP_UPGRADE_OPEN);
             type(w, master, "v1.22.2", true); /* a plan mends nothing */

@@ -162,7 +162,7 @@ static void test_other_flags_in_a_cluster(void **state)
     struct up_change c = change_of(NO_WORDS, WORDS("--name=other"), true);
 
     holds(c.kept, "name stays");
-    holds(c.next, "sudo kpeer leave, then sudo kpeer up");
+    holds(c.next, "`sudo kpeer leave`, then repeat this command");
     setenv("KPEER_POD_CIDR", "10.9.0.0/16", 1);
     holds(change_of(NO_WORDS, NO_WORDS, true).kept, "pod_cidr stays 10.244.0.0/16");
     clear_environment();

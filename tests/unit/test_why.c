@@ -205,7 +205,8 @@ static void test_wrong_key_here(void **state)
 {
     struct found f = look(NULL, SIGNS("'other-group': '192.168.56.12'") MEMBERS(SELF("looking")));
     is(&f, "key", "node1", "192.168.56.12 has a different key",
-       "to join it, on 192.168.56.12: sudo kpeer up --invite; for a group of your own, here: sudo kpeer up "
+       "to join it, on 192.168.56.12: `sudo kpeer up --invite`; for a group of your own, here: `sudo kpeer "
+       "up "
        "--invite");
 }
 
@@ -214,7 +215,7 @@ static void test_wrong_key_there(void **state)
     struct found f = look(NULL, SIGNS("'other-group': '192.168.56.13'") MEMBERS(SELF("settling") NODE2));
     assert_string_equal(f.address, "192.168.56.13");
     is(&f, "key", "", "the host at 192.168.56.13 has a different key",
-       "this shows what to type there: sudo kpeer up --invite");
+       "this shows what to type there: `sudo kpeer up --invite`");
 }
 
 /* A member that was away while the key was changed: the master is not off, as it may seem. */
@@ -287,7 +288,7 @@ static void test_runtime_dead_there(void **state)
              HEALTHY CLUSTER("node1", SELF("ready") NODE2 FAILING("node3", "13", "preflight", "preflight-red",
                                                                   "no socket of containerd")));
     holds(f.symptom, "node3 is not ready (failed, for 7.0 s)");
-    is(&f, "preflight", "node3", "no socket of containerd", "on node3: sudo kpeer why");
+    is(&f, "preflight", "node3", "no socket of containerd", "on node3: `sudo kpeer why`");
 }
 
 static void test_image_missing_where_the_group_waits(void **state)
@@ -313,7 +314,7 @@ static void test_master_down(void **state)
 {
     struct found f = look(NULL, STATUS("'waiting': 'the master node2, which is unreachable'")
                                     CLUSTER("node2", SELF("joining") GONE2));
-    is(&f, "master", "node2", "was last seen 40.0 s ago", "there: sudo kpeer why");
+    is(&f, "master", "node2", "was last seen 40.0 s ago", "there: `sudo kpeer why`");
     f = look(NULL, HEALTHY CLUSTER("node2", SELF("ready") GONE2));
     holds(f.symptom, "node2 is unreachable");
     is(&f, "master", "node2", "the master, was last seen 40.0 s ago", "sudo kpeer up");
@@ -325,14 +326,14 @@ static void test_master_has_left(void **state)
     struct found f =
         look(NULL, HEALTHY CLUSTER("node2", SELF("ready") MEMBER("node2", "12", "left", "left", "null")));
     is(&f, "master", "node2", "the master node2 has left: this cluster has no control plane",
-       "on each host: sudo kpeer leave --force");
+       "on each host: `sudo kpeer leave --force`");
     f = look(NULL,
              HEALTHY "'members': {'cluster': {'id': 'c1', 'founder': 'id-before', 'founder_name': 'node2'}, "
                      "'members': [" SELF("ready") MEMBER("node2", "12", "alive", "joining", "null") "]},");
     holds(f.symptom, "node2 is not ready");
     is(&f, "master", "node2",
        "the master node2 is here as a new host: this cluster has no control plane any more",
-       "on each host: sudo kpeer leave --force");
+       "on each host: `sudo kpeer leave --force`");
     f = look(NULL,
              HEALTHY "'members': {'cluster': {'id': 'c1', 'founder': 'id-before', 'founder_name': 'node2'}, "
                      "'members': [" SELF("ready") "]},");
@@ -451,11 +452,11 @@ static void test_who_has_left(void **state)
         HEALTHY CLUSTER("node1", SELF("ready") NODE2 MEMBER("node3", "13", "left", "left", "'join failed'")));
     assert_string_equal(f.symptom, "node3 has left the group");
     assert_int_equal(json_array_size(json_object_get(f.answer, "chain")), 0);
-    is(&f, "left", "node3", "a user ran kpeer leave", "on node3: sudo kpeer up");
+    is(&f, "left", "node3", "a user ran kpeer leave", "on node3: `sudo kpeer up`");
     f = look("node3", HEALTHY CLUSTER(
                           "node1", SELF("ready") NODE2 MEMBER("node3", "13", "left", "ready", "'evicted'")));
     assert_string_equal(f.symptom, "node3 was evicted from the group");
-    is(&f, "evicted", "node3", "a user ran kpeer evict", "on node3: sudo kpeer leave --force");
+    is(&f, "evicted", "node3", "a user ran kpeer evict", "on node3: `sudo kpeer leave --force`");
 }
 
 #define LISTENS(list)             "'listens': [" list "]"
@@ -472,7 +473,7 @@ static void test_where_nobody_can_be_heard(void **state)
     f = look(NULL, STATUS("'election': {'expect': 1}, 'address': null," LISTENS(
                        PLACE("eth0", "10.0.2.15") PLACE("eth1", "192.168.56.11"))) MEMBERS(SELF("looking")));
     is(&f, "interface", "node1", "eth0 (10.0.2.15) and eth1 (192.168.56.11)",
-       "sudo kpeer up --interface eth1");
+       "`sudo kpeer up --interface eth1`");
 }
 
 /* What a rehearsal does not need is not what it waits for. */
@@ -510,7 +511,7 @@ static void test_another_number(void **state)
     struct found f = look(NULL, STATUS("'election': {'expect': 4}")
                                     MEMBERS(EXPECTING("node1", "11", "true", "3") EXPECTING(
                                         "node2", "12", "false", "3") EXPECTING("node3", "13", "false", "4")));
-    holds(f.next, "on node3: sudo kpeer up --expect 3");
+    holds(f.next, "on node3: `sudo kpeer up --expect 3`");
     is(&f, "hosts", "node3", "node3 (192.168.56.13) expects 4 hosts, and others 3: 3 are here",
        "if there are no more than 3");
 }
@@ -614,7 +615,7 @@ static void test_one_that_was_left_behind(void **state)
     struct found f = look(NULL, STATUS("'waiting': 'the master node2, which is unreachable'")
                                     CLUSTER("old", SELF("joining") IN("node2", "12", "alive", "c2")));
     assert_int_equal(json_array_size(json_object_get(f.answer, "also")), 0);
-    is(&f, "cluster", "node1", "whose master is gone", "on this host only: sudo kpeer leave --force");
+    is(&f, "cluster", "node1", "whose master is gone", "on this host only: `sudo kpeer leave --force`");
 }
 
 /* What a step of this host works on is no cause until it tells nothing new. */
@@ -697,7 +698,7 @@ static void test_whom_it_is_about(void **state)
     json_decref(picture);
     picture = parse("{'host': 'node1', 'silent': true, " NO_AGENT "}");
     assert_int_equal(why_judge(picture, "node2", &answer, &err), KPEER_ENOTFOUND);
-    holds(err.hint, "does not answer: sudo kpeer why");
+    holds(err.hint, "does not answer: `sudo kpeer why`");
     assert_int_equal(why_judge(picture, NULL, &answer, &err), 0);
     assert_string_equal(writer_text(json_object_get(answer, "cause"), "kind"), "agent");
     json_decref(answer);

@@ -212,7 +212,7 @@ static void explain_failure(const struct attempts *a, struct err *why)
     err_hint(why, "%s, then run the command again",
              forbidden ? "check the user's RBAC bindings (for kubernetes-admin: the ClusterRoleBinding "
                          "kubeadm:cluster-admins, with /etc/kubernetes/super-admin.conf)"
-                       : "check the API server (on a master: sudo kpeer why)");
+                       : "check the API server (on a master: `sudo kpeer why`)");
 }
 
 int api_retry(struct exec_ctx *ctx, const struct api_retry *how, struct spawn_result *res, struct err *err)

@@ -91,7 +91,7 @@ int keep_find(const struct exec_ctx *ctx, struct step_backup *b, char out[static
         return keep_path(ctx, b, out, err);
     }
     err_set(err, KPEER_ENOTFOUND, any ? "this host keeps no backup" : "this host does not keep that backup");
-    return err_hint(err, "on another worker, up to five have copies: sudo kpeer restore; or name a file");
+    return err_hint(err, "on another worker, up to five have copies: `sudo kpeer restore`; or name a file");
 }
 
 void keep_prune(struct exec_ctx *ctx)

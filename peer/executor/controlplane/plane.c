@@ -113,7 +113,7 @@ int plane_phase(struct exec_ctx *ctx, const struct plane_phase *p, const char *s
     int rc = custom_run(ctx, (const char *const[]){"init", "phase", p->phase, p->part, NULL}, step, document,
                         p->extra, err);
     /* kubeadm's own errors are those of a host that has no cluster yet, which may be reset. */
-    return rc == KPEER_EIO ? err_hint(err, "nothing: it is tried again; kpeer events has the whole output")
+    return rc == KPEER_EIO ? err_hint(err, "nothing: it is retried; for the whole output: `kpeer events`")
                            : rc;
 }
 
@@ -202,7 +202,7 @@ int plane_await_api(struct exec_ctx *ctx, const char *address, struct err *err)
             return rc;
     }
     err_set(err, KPEER_ETIMEOUT, "the new control plane does not answer: %.200s", last.text);
-    return err_hint(err, "journalctl -u kubelet -n 50 shows why");
+    return err_hint(err, "to see why: `sudo journalctl -u kubelet -n 50`");
 }
 
 static void remove_file(const struct exec_ctx *ctx, const char *path)

@@ -89,7 +89,7 @@ static int refuse_edited_config_map(struct exec_ctx *ctx, const json_t *known, s
             continue;
         err_set(err, KPEER_EREFUSED, "the ConfigMap kubeadm-config has an edit that would be lost: %s", line);
         return err_hint(err, "add it to " CUSTOM_FILE
-                             ", or remove it: kubectl -n kube-system edit configmap kubeadm-config");
+                             ", or remove it: `kubectl -n kube-system edit configmap kubeadm-config`");
     }
     return rc;
 }
@@ -198,7 +198,7 @@ int plane_reconfigure(struct exec_ctx *ctx, const struct step *step, const json_
     exec_say(ctx, "config", -1, "rolling back");
     patience_begin(ctx, 0);
     if (regenerate_plane(ctx, step, before, new_names, true, &why) != 0) {
-        err_hint(err, "on that host: sudo kpeer why");
+        err_hint(err, "on that host: `sudo kpeer why`");
         return err_wrap(err, "the rollback failed (%.80s)", why.text);
     }
     err_hint(err, "correct the configuration, then repeat this command");

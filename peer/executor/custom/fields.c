@@ -32,10 +32,10 @@ static const struct rule {
 } rules[] = {
     {INIT, "bootstrapTokens", "*\"abcdef.0123456789abcdef\"*", 0,
      REMOVE "; kpeer creates a token for each host"},
-    {INIT, "certificateKey", "", 0, REMOVE "; sudo kpeer masters 3 adds masters"},
-    {INIT, "dryRun", "false", 0, REMOVE "; use: kpeer up --dry-run"},
+    {INIT, "certificateKey", "", 0, REMOVE "; `sudo kpeer masters 3` adds masters"},
+    {INIT, "dryRun", "false", 0, REMOVE "; use: `kpeer up --dry-run`"},
     {INIT, "localAPIEndpoint.advertiseAddress", "1.2.3.4 0.0.0.0", FIXED(fixed.address),
-     REMOVE "; to choose an address: sudo kpeer up --interface NAME"},
+     REMOVE "; to choose an address: `sudo kpeer up --interface NAME`"},
     {INIT, "localAPIEndpoint.bindPort", "6443", 0, REMOVE "; the port is always 6443"},
     {"*", "nodeRegistration.name", "node", FIXED(fixed.name), REMOVE "; a Node has the name of its host"},
     {"*", "nodeRegistration.criSocket", "*/run/containerd/containerd.sock */run/dockershim.sock",

@@ -8,8 +8,8 @@
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/kubeadm/kubeadm.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 #include "protocol/check/probe.h"
 
 #define DEPLOYMENTS "/apis/apps/v1/namespaces/kube-system/deployments?resourceVersion=0"
@@ -84,14 +84,14 @@ static void explain_silent_proxy(struct health *h, const json_t *pods)
     if (proxy) {
         cause_name_pod(proxy, &f);
         snprintf(r->hint, sizeof r->hint,
-                 PHRASE_ON "a master, restart the Service proxy: " CAUSE_KUBECTL " -n %.63s delete pod %.80s",
+                 HINT_ON "a master, restart the Service proxy: `" CAUSE_KUBECTL " -n %.63s delete pod %.80s`",
                  f.space, f.name);
     } else if (!next_pod(pods, POD_AGENT, &any)) {
         snprintf(r->text, sizeof r->text,
                  "no Service proxy pod is on %s, unless the pod network includes one", h->step->node_name);
         snprintf(r->hint, sizeof r->hint,
-                 PHRASE_ON "a master, check that its DaemonSet exists and selects this host: " CAUSE_KUBECTL
-                           " get daemonsets -A");
+                 HINT_ON "a master, check that its DaemonSet exists and selects this host: `" CAUSE_KUBECTL
+                         " get daemonsets -A`");
     }
 }
 
@@ -170,7 +170,7 @@ bool cause_explain_dns(struct health *h, const json_t *deployments, const json_t
              is_off ? "is scaled to zero" : "cannot create pods: ",
              is_off ? "" : apps_text(failure, "message", NULL));
     snprintf(r->hint, sizeof r->hint,
-             PHRASE_ON "a master: " CAUSE_KUBECTL " -n kube-system %s deployment/%.63s%s",
+             HINT_ON "a master: `" CAUSE_KUBECTL " -n kube-system %s deployment/%.63s%s`",
              is_off ? "scale" : "describe", name, is_off ? " --replicas=2" : "");
     return true;
 }

@@ -5,8 +5,8 @@
 
 #include "peer/executor/health/cause.h"
 #include "peer/executor/kube/parse.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 enum remedy {
     READ_LOG,
@@ -156,10 +156,10 @@ static void word_static_step(const struct pod_failure *f, enum remedy remedy,
                              char next[static ERR_HINT_BYTES])
 {
     if (remedy == PULL_IMAGE)
-        snprintf(next, ERR_HINT_BYTES, "sudo kpeer images pull; if the image name is wrong: sudoedit %s",
+        snprintf(next, ERR_HINT_BYTES, "`sudo kpeer images pull`; if the image name is wrong: `sudoedit %s`",
                  f->manifest);
     else
-        snprintf(next, ERR_HINT_BYTES, "%ssudoedit %s",
+        snprintf(next, ERR_HINT_BYTES, "%s`sudoedit %s`",
                  remedy == READ_LOG ? "if the error is in the pod's manifest: " : "", f->manifest);
 }
 
@@ -172,9 +172,9 @@ static int word_memory_step(const struct pod_failure *f, const char *kubectl,
 
     if (limit <= 0)
         return snprintf(next, ERR_HINT_BYTES,
-                        "free memory on that host; its users: ps aux --sort=-rss | head");
+                        "free memory on that host; its users: `ps aux --sort=-rss | head`");
     return snprintf(next, ERR_HINT_BYTES,
-                    PHRASE_ON "a master: %s set resources %s -c %s --limits=memory=%.15g%s", kubectl,
+                    HINT_ON "a master: `%s set resources %s -c %s --limits=memory=%.15g%s`", kubectl,
                     f->owner, f->container, 2 * limit, unit);
 }
 
@@ -186,28 +186,30 @@ static int word_step(const struct pod_failure *f, enum remedy remedy, const char
     switch (remedy) {
     case EDIT_CONFIG:
         return snprintf(next, ERR_HINT_BYTES,
-                        PHRASE_ON "a master: %s edit configmap %s; then: %s rollout restart %s", kubectl,
+                        HINT_ON "a master: `%s edit configmap %s`; then: `%s rollout restart %s`", kubectl,
                         f->config_map, kubectl, f->owner);
     case EDIT_SPEC:
         return snprintf(next, ERR_HINT_BYTES,
-                        PHRASE_ON "a master, revert the last change: %s rollout undo %s; or: %s edit %s",
+                        HINT_ON "a master, revert the last change: `%s rollout undo %s`; or: `%s edit %s`",
                         kubectl, f->owner, kubectl, f->owner);
     case PULL_IMAGE:
-        return snprintf(next, ERR_HINT_BYTES,
-                        "sudo kpeer images pull; if the image name is wrong, on a master: %s rollout undo %s",
-                        kubectl, f->owner);
+        return snprintf(
+            next, ERR_HINT_BYTES,
+            "`sudo kpeer images pull`; if the image name is wrong, on a master: `%s rollout undo %s`",
+            kubectl, f->owner);
     case FIX_HOST:
         return snprintf(next, ERR_HINT_BYTES,
-                        "sudo kpeer preflight --fix; then on a master: %s delete pod %s", kubectl, f->name);
+                        "`sudo kpeer preflight --fix`; then on a master: `%s delete pod %s`", kubectl,
+                        f->name);
     case RAISE_MEMORY:
         return word_memory_step(f, kubectl, next);
     case CHECK_NODES:
         return snprintf(next, ERR_HINT_BYTES,
-                        PHRASE_ON "a master, change the hosts or the pod: %s describe nodes; %s edit %s",
+                        HINT_ON "a master, change the hosts or the pod: `%s describe nodes`; `%s edit %s`",
                         kubectl, kubectl, f->owner);
     default:
         return snprintf(next, ERR_HINT_BYTES,
-                        PHRASE_ON "a master: %s describe pod %s; after a fix: %s delete pod %s", kubectl,
+                        HINT_ON "a master: `%s describe pod %s`; after a fix: `%s delete pod %s`", kubectl,
                         f->name, kubectl, f->name);
     }
 }
@@ -221,14 +223,14 @@ static void word_next(const struct pod_failure *f, char next[static ERR_HINT_BYT
         remedy = EDIT_SPEC;
     snprintf(kubectl, sizeof kubectl, CAUSE_KUBECTL " -n %.63s", f->space);
     if (remedy == FIND_PORT)
-        snprintf(next, ERR_HINT_BYTES, "find the program that has the port, and stop it: sudo ss -ltunp");
+        snprintf(next, ERR_HINT_BYTES, "find the program that has the port, and stop it: `sudo ss -ltunp`");
     else if (remedy == CHECK_LOAD)
         snprintf(next, ERR_HINT_BYTES,
-                 "it restarts automatically; if this recurs, check the CPU and disk load: top");
+                 "it restarts automatically; if this recurs, check the CPU and disk load: `top`");
     else if (f->manifest[0])
         word_static_step(f, remedy, next);
     else if (!f->owner[0] || word_step(f, remedy, kubectl, next) >= ERR_HINT_BYTES) /* never half a command */
-        snprintf(next, ERR_HINT_BYTES, PHRASE_ON "a master: %s %s %.90s", kubectl,
+        snprintf(next, ERR_HINT_BYTES, HINT_ON "a master: `%s %s %.90s`", kubectl,
                  f->owner[0] && remedy == EDIT_CONFIG ? "edit configmap" : "describe pod",
                  f->owner[0] && remedy == EDIT_CONFIG ? f->config_map : f->name);
 }

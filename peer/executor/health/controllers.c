@@ -39,8 +39,8 @@ void health_controllers(struct health *h)
     for (size_t i = 0; i < COUNT_OF(parts); i++) {
         if (health_listens(h->ctx, parts[i].port))
             continue;
-        health_tell(h, "controllers", "journalctl -u kubelet -n 50; ls /etc/kubernetes/manifests", "%s",
-                    parts[i].text);
+        health_tell(h, "controllers", "`sudo journalctl -u kubelet -n 50`; `ls /etc/kubernetes/manifests`",
+                    "%s", parts[i].text);
         return;
     }
 }

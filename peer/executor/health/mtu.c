@@ -61,8 +61,8 @@ static enum outcome report_loss(struct probing *p, const char *peer, int bytes, 
                              "packets of %d bytes are lost between pods here and on %s: an MTU on the way is "
                              "too small",
                              bytes, peer);
-    snprintf(p->next, sizeof p->next, "sudo ip link set dev %s mtu %d  # or the MTU of the other hosts", name,
-             usual);
+    snprintf(p->next, sizeof p->next, "`sudo ip link set dev %s mtu %d`  # or the MTU of the other hosts",
+             name, usual);
     return probes_report(p, OUTCOME_FAILED,
                          "packets of %d bytes are lost between pods here and on %s: the MTU of %s is %d",
                          bytes, peer, name, own);

@@ -20,7 +20,7 @@ void health_names(struct health *h)
     for (size_t i = 0; i < r.servers && !answered; i++)
         answered = dial_name(&(struct dial){DIAL_HOST, r.server[i], WAIT_MS, WAIT_MS}, NULL, NULL) == 0;
     snprintf(next, sizeof(next),
-             "start that name server, or replace it in /etc/resolv.conf; check the route: ip route get %s",
+             "start that name server, or replace it in /etc/resolv.conf; check the route: `ip route get %s`",
              r.server[0]);
     health_tell(h, "dns", next,
                 r.servers == 1 ? "the name server %s does not answer"

@@ -17,14 +17,14 @@
 #include "peer/executor/pki/x509.h"
 #include "protocol/base/mem.h"
 
-#define REJOIN "sudo kpeer leave --force; then: sudo kpeer up"
+#define REJOIN "`sudo kpeer leave --force`; then: `sudo kpeer up`"
 #define TUNNEL "flannel." /* and the number of the VXLAN */
 
 static const struct {
     const char *condition, *check, *text, *next;
 } pressures[] = {
     {"DiskPressure", "disk", "the kubelet reports that the disk is nearly full, and evicts pods",
-     "see what fills it: sudo du -xh --max-depth=3 / | sort -h | tail"},
+     "see what fills it: `sudo du -xh --max-depth=3 / | sort -h | tail`"},
     {"MemoryPressure", "memory", "the kubelet reports that memory is short, and evicts pods",
      "see what uses it: ps aux --sort=-rss | head"},
     {"PIDPressure", "processes", "the kubelet reports that there are too many processes, and evicts pods",
@@ -44,7 +44,8 @@ bool health_certificate(struct health *h)
         return false; /* it has not joined yet */
     h->result->until_s = life.until_s > 0 ? (uint64_t)life.until_s : 0;
     if (now < life.from_s) {
-        health_tell(h, "clock", "set it: sudo timedatectl set-ntp true; or: sudo date -s 'YYYY-MM-DD HH:MM'",
+        health_tell(h, "clock",
+                    "set it: `sudo timedatectl set-ntp true`; or: `sudo date -s 'YYYY-MM-DD HH:MM'`",
                     "the clock of this host is behind: its kubelet's certificate is not valid yet");
         return false;
     }
@@ -52,7 +53,7 @@ bool health_certificate(struct health *h)
         return true;
     until = (time_t)life.until_s;
     strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&until, &tm));
-    health_tell(h, "kubelet-certificate", "sudo kpeer up has it renewed",
+    health_tell(h, "kubelet-certificate", "to renew it: `sudo kpeer up`",
                 "the kubelet's certificate expired on %s", date);
     return false;
 }
@@ -133,7 +134,7 @@ bool health_read_node(struct health *h)
     if (code) {
         tell_api(h, code, &why);
     } else if (h->node_missing) {
-        health_tell(h, "node", "sudo systemctl restart kubelet  # it makes its Node when it starts",
+        health_tell(h, "node", "`sudo systemctl restart kubelet`  # it makes its Node when it starts",
                     "the cluster has no Node %s%s", name,
                     maintenance_node_is_deleted(h->ctx) ? " any more: it was deleted" : "");
     } else if (a.status == 401 || a.status == 403) {

@@ -14,7 +14,7 @@
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/node/sandboxes.h"
-#include "protocol/base/phrases.h"
+#include "protocol/base/hint.h"
 
 #define BRIDGE      "/sys/class/net/cni0"
 #define CLOSED_PORT 9 /* nothing listens in the pod: to be refused by it is its answer */
@@ -63,7 +63,7 @@ static bool check_bridge_range(struct health *h)
         return true;
     suggest_remedy(h, REMEDY_RESTART_PODS);
     health_tell(
-        h, HEALTH_PODS, "sudo kpeer up  # it gives the pods on this host other addresses",
+        h, HEALTH_PODS, "`sudo kpeer up`  # it gives the pods on this host other addresses",
         "this host's Node has another range of pods than before: the pods that run here are unreachable");
     return false;
 }
@@ -73,7 +73,7 @@ static bool report_silent_pod(struct health *h, const char *address)
     if (!cni_is_flannel(h->ctx)) {
         health_tell(h, HEALTH_PODS,
                     "check the pod network's own pods; after replacing it, recreate all other pods, also: "
-                    "kubectl -n " PROBE_NAMESPACE " delete pods --all",
+                    "`kubectl -n " PROBE_NAMESPACE " delete pods --all`",
                     "pods on this host do not answer: %s is the probe's", address);
         return false;
     }
@@ -97,8 +97,8 @@ bool health_probe_pod(struct health *h, struct parse_pod *pod)
                     pod->state);
     else
         health_tell(h, HEALTH_PODS,
-                    PHRASE_ON "the master: sudo kpeer kubeconfig --install; kubectl -n " PROBE_NAMESPACE
-                              " describe daemonset " PROBE_NAME,
+                    HINT_ON "the master: `sudo kpeer kubeconfig --install`; `kubectl -n " PROBE_NAMESPACE
+                            " describe daemonset " PROBE_NAME "`",
                     "there is no probe pod on this host");
     return false;
 }

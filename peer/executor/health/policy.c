@@ -16,12 +16,12 @@
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/verify/trial.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define CANARY       PROBE_PATH "/services/" PROBE_NAME
 #define NOT_ENFORCED "NetworkPolicy is not enforced on this host: "
-#define UPGRADE      "upgrade the cluster's hosts: sudo kpeer upgrade --kpeer"
+#define UPGRADE      "upgrade the cluster's hosts: `sudo kpeer upgrade --kpeer`"
 #define DENIED_PORT  10
 #define ATTEMPT_MS   600
 #define START_MS     15000 /* for a controller that has just been scheduled */
@@ -114,16 +114,15 @@ enum outcome policy_judge(struct probing *p, const char *label, const json_t *ca
     }
     if (!own && !policy_is_noted(canary, POLICY_INSTALLED)) {
         mem_clip_text(p->next, sizeof p->next,
-                      PHRASE_ON
-                      "the masters, set network_policy: true in kpeer.yaml and run sudo kpeer up; see "
-                      "docs/networking.md");
+                      HINT_ON "the masters, set network_policy: true in kpeer.yaml and run `sudo kpeer up`; "
+                              "see docs/networking.md");
         return probes_report(p, OUTCOME_WARNED, NOT_ENFORCED "the cluster has no controller for it");
     }
     if (parse_pod_named(pods, apps_text(own, "metadata", "name", NULL), &pod) && pod.running)
         return OUTCOME_PASSED;
     mem_clip_text(p->next, sizeof p->next,
-                  "if its image is missing: sudo kpeer images pull; else: kubectl -n kube-system describe "
-                  "daemonset " POLICY_NAME);
+                  "if its image is missing: `sudo kpeer images pull`; else: `kubectl -n kube-system describe "
+                  "daemonset " POLICY_NAME "`");
     return probes_report(p, OUTCOME_FAILED, NOT_ENFORCED "the controller does not run: %s",
                          pod.found ? pod.state : "it has no pod here");
 }

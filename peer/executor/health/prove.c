@@ -102,22 +102,22 @@ static bool check_identity(const struct proof *p, struct health *h)
     const struct parse_node *node = &h->node;
 
     if (!is_own(&p->self, node))
-        health_tell(h, "identity", "two hosts have this name: give one another (kpeer up --name)",
+        health_tell(h, "identity", "two hosts have this name; rename one: `sudo kpeer up --name NAME`",
                     "the Node %s is another host's (system UUID %.40s, here %.40s)", node->name,
                     node->system_uuid, p->self.product_uuid[0] ? p->self.product_uuid : p->self.machine_id);
     else if (node->internal_ips != 1 || strcmp(node->internal_ip, p->step->address) != 0)
-        health_tell(h, "identity",
-                    "if this host had that address before: give it back, or kpeer leave, then kpeer up; else "
-                    "kubelet runs without --node-ip: look for KUBELET_EXTRA_ARGS in /etc/default/kubelet",
-                    "the Node's InternalIP is %s (%zu of them), it must be only %s",
-                    node->internal_ip[0] ? node->internal_ip : "not set", node->internal_ips,
-                    p->step->address);
-    else if (!node->pod_cidr[0] && cni_is_flannel(p->ctx))
         health_tell(
             h, "identity",
-            "on the master: kubectl get events -A --field-selector reason=CIDRNotAvailable; a cluster "
-            "has one /24 of pod_cidr for each host, and gets no more later",
-            "no pod range is left for the Node %s, or the controller manager does not run", node->name);
+            "if this host had that address before: give it back, or `sudo kpeer leave`, then `sudo kpeer "
+            "up`; else kubelet runs without --node-ip: look for KUBELET_EXTRA_ARGS in /etc/default/kubelet",
+            "the Node's InternalIP is %s (%zu of them), it must be only %s",
+            node->internal_ip[0] ? node->internal_ip : "not set", node->internal_ips, p->step->address);
+    else if (!node->pod_cidr[0] && cni_is_flannel(p->ctx))
+        health_tell(h, "identity",
+                    "on the master: `kubectl get events -A --field-selector reason=CIDRNotAvailable`; a "
+                    "cluster has one /24 of pod_cidr for each host, and gets no more later",
+                    "no pod range is left for the Node %s, or the controller manager does not run",
+                    node->name);
     else
         return true;
     return false;
@@ -135,7 +135,7 @@ static bool check_flannel_address(struct proof *p, struct health *h)
         cni_restart_flannel(p->ctx, "prove", "to set the Node's address");
     }
     health_tell(h, HEALTH_FLANNEL,
-                "check Flannel: kubectl get pods -A -o wide; its interface must be the one of that address",
+                "check Flannel: `kubectl get pods -A -o wide`; its interface must be the one of that address",
                 "Flannel's address on this Node is %s, it must be %s",
                 h->node.flannel_ip[0] ? h->node.flannel_ip : "not set yet", p->step->address);
     return false;
@@ -145,7 +145,7 @@ static bool check_flannel_address(struct proof *p, struct health *h)
 static bool check_network_taint(struct health *h)
 {
     if (h->node.network_taint[0])
-        health_tell(h, HEALTH_PODS, "check the pod network's own pods: kubectl get pods -A -o wide",
+        health_tell(h, HEALTH_PODS, "check the pod network's own pods: `kubectl get pods -A -o wide`",
                     "the pod network has not removed the taint %s yet", h->node.network_taint);
     return !h->node.network_taint[0];
 }
@@ -155,7 +155,8 @@ static bool check_pod_range(struct health *h, const struct parse_pod *pod)
 {
     if (!cni_is_flannel(h->ctx) || parse_in_cidr(pod->ip, h->node.pod_cidr))
         return true;
-    health_tell(h, HEALTH_PODS, "an old cni0 or /etc/cni/net.d is in use: run 'kpeer leave', then 'kpeer up'",
+    health_tell(h, HEALTH_PODS,
+                "an old cni0 or /etc/cni/net.d is in use: `sudo kpeer leave`, then `sudo kpeer up`",
                 "the probe pod's address %s is not in this Node's range %s", pod->ip, h->node.pod_cidr);
     return false;
 }
@@ -333,5 +334,5 @@ int health_reach(struct exec_ctx *ctx, const struct step *step, struct step_resu
     cni_traffic(ctx, traffic);
     err_set(err, rc, "the pod %s on another host does not answer from here: %s", step->pod_address,
             strerror(-why));
-    return err_hint(err, "let %s pass between the hosts, and see kubectl get pods -A", traffic);
+    return err_hint(err, "let %s pass between the hosts, and see `kubectl get pods -A`", traffic);
 }

@@ -97,22 +97,22 @@ static bool tell_service(struct health *h, const char *check, const char *what, 
     case SERVICE_RUNS:
         return false;
     case SERVICE_MASKED:
-        snprintf(next, sizeof(next), "sudo systemctl unmask %s && sudo systemctl enable --now %s", unit,
+        snprintf(next, sizeof(next), "`sudo systemctl unmask %s && sudo systemctl enable --now %s`", unit,
                  unit);
         health_tell(h, HEALTH_STOPPED, next, "%s is masked on this host, and does not run", what);
         return true;
     case SERVICE_DISABLED:
-        snprintf(next, sizeof(next), "sudo systemctl enable --now %s", unit);
+        snprintf(next, sizeof(next), "`sudo systemctl enable --now %s`", unit);
         health_tell(h, HEALTH_STOPPED, next, "%s is disabled on this host, and does not run", what);
         return true;
     case SERVICE_STOPPED:
-        snprintf(next, sizeof(next), "sudo systemctl start %s", unit);
+        snprintf(next, sizeof(next), "`sudo systemctl start %s`", unit);
         health_tell(h, HEALTH_STOPPED, next, "%s was stopped on this host", what);
         return true;
     default:
         break;
     }
-    snprintf(next, sizeof(next), "journalctl -u %s -n 50", unit);
+    snprintf(next, sizeof(next), "`sudo journalctl -u %s -n 50`", unit);
     if (strcmp(unit, "kubelet") == 0)
         last_words_kubelet(h->ctx, time(NULL) - WORDS_S, said);
     health_tell(h, check, next, "%s does not run%s%s", what, said[0] ? ": " : "", said);

@@ -69,7 +69,7 @@ enum outcome verify_reached(struct probing *p)
         return probes_report(p, OUTCOME_PASSED, "reaches the test pod %s on %s from a pod", address, node);
     cni_traffic(p->ctx, traffic);
     if (strcmp(node, p->step->node_name) != 0)
-        snprintf(p->next, sizeof p->next, "let %s pass between %.32s and %.32s: kpeer preflight", traffic,
+        snprintf(p->next, sizeof p->next, "let %s pass between %.32s and %.32s: `kpeer preflight`", traffic,
                  p->step->node_name, node);
     return probes_report(p, OUTCOME_FAILED, "cannot reach the test pod %s on %s from a pod", address, node);
 }
@@ -113,7 +113,7 @@ enum outcome verify_load_balancer(struct probing *p)
         if (strncmp(note, SERVICES_REFUSED, strlen(SERVICES_REFUSED)) == 0)
             return probes_report(p, OUTCOME_SKIPPED, "skipped: %s", note + strlen(SERVICES_REFUSED));
     } while (clock_ms() < p->targets->until_ms && exec_pause(p->ctx, TRIAL_LOOK_MS, NULL) == 0);
-    mem_clip_text(p->next, sizeof p->next, "on the master: kpeer events; check any other load balancer");
+    mem_clip_text(p->next, sizeof p->next, "on the master: `kpeer events`; check any other load balancer");
     return probes_report(p, OUTCOME_FAILED, "a LoadBalancer Service gets no address");
 }
 

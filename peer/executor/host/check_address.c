@@ -140,8 +140,8 @@ static void look_address(struct check_run *s)
     else
         check_tell(
             s, FINDING_WARN,
-            "if the address is static, set another one; on a clone, as root: cp -b /etc/machine-id /root/; "
-            "tr -d - </proc/sys/kernel/random/uuid >/etc/machine-id; reboot",
+            "if the address is static, set another one; on a clone: `sudo cp -b /etc/machine-id /root/`; `tr "
+            "-d - </proc/sys/kernel/random/uuid | sudo tee /etc/machine-id`; `sudo reboot`",
             "another machine (%02x:%02x:%02x:%02x:%02x:%02x) has the address %s of %s too", rival.mac[0],
             rival.mac[1], rival.mac[2], rival.mac[3], rival.mac[4], rival.mac[5], rival.address,
             rival.interface);

@@ -15,8 +15,8 @@
 #define SWITCH_OFF     "cgroup_disable=memory"
 #define SWITCH_ON      "cgroup_enable=memory"
 #define V2_ALONE                                                                                             \
-    "add systemd.unified_cgroup_hierarchy=1 to GRUB_CMDLINE_LINUX in /etc/default/grub, update-grub, and "   \
-    "restart; in a container: on the parent host"
+    "add systemd.unified_cgroup_hierarchy=1 to GRUB_CMDLINE_LINUX in /etc/default/grub, `sudo "              \
+    "update-grub`, and restart; in a container: on the parent host"
 
 static const char *const controllers[] = {"cpu", "cpuset", "memory", "pids"};
 
@@ -49,7 +49,7 @@ static void say_memory(const struct exec_ctx *ctx, char *next, size_t bytes)
 
         if (text && strstr(text, SWITCH_OFF)) {
             snprintf(next, bytes, "take %s out of %s%s, and restart this host", SWITCH_OFF, others[i],
-                     i == 0 ? ", update-grub" : "");
+                     i == 0 ? ", `sudo update-grub`" : "");
             return;
         }
     }
@@ -60,11 +60,11 @@ static void say_memory(const struct exec_ctx *ctx, char *next, size_t bytes)
         if (!text || !strstr(text, "root="))
             continue;
         if (!strstr(text, SWITCH_ON)) {
-            snprintf(next, bytes, "sed -i '1s/$/ %s/' %s && reboot", SWITCH_ON, one_line[i]);
+            snprintf(next, bytes, "`sudo sed -i '1s/$/ %s/' %s && sudo reboot`", SWITCH_ON, one_line[i]);
             return;
         }
         if (!look_older_than_start(ctx, one_line[i])) {
-            snprintf(next, bytes, "reboot  # %s is in %s already", SWITCH_ON, one_line[i]);
+            snprintf(next, bytes, "`sudo reboot`  # %s is in %s already", SWITCH_ON, one_line[i]);
             return;
         }
         has = one_line[i]; /* the kernel was started since and has not got it: another file is read */

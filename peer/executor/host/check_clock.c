@@ -11,12 +11,12 @@
 static const char *const services[] = {
     "systemd-timesyncd.service", "chrony.service", "chronyd.service", "ntpsec.service", "ntp.service",
     "openntpd.service"};
-static const char *const state_hint[] = {"timedatectl timesync-status",
-                                         "chronyc sources",
-                                         "chronyc sources",
-                                         "ntpq -p",
-                                         "ntpq -p",
-                                         "ntpctl -s all"};
+static const char *const state_hint[] = {"`timedatectl timesync-status`",
+                                         "`chronyc sources`",
+                                         "`chronyc sources`",
+                                         "`ntpq -p`",
+                                         "`ntpq -p`",
+                                         "`ntpctl -s all`"};
 
 static void tell_wrong(struct check_run *s)
 {
@@ -25,12 +25,12 @@ static void tell_wrong(struct check_run *s)
     char next[96];
 
     if (i == COUNT_OF(services)) {
-        check_tell(s, FINDING_WARN, "apt-get install systemd-timesyncd",
+        check_tell(s, FINDING_WARN, "`sudo apt-get install systemd-timesyncd`",
                    "no service synchronizes this host's clock");
     } else if (unit_runs(&unit)) {
         check_tell(s, FINDING_WARN, state_hint[i], "%s runs, but has not set the clock yet", services[i]);
     } else {
-        snprintf(next, sizeof(next), "systemctl enable --now %s", services[i]);
+        snprintf(next, sizeof(next), "`sudo systemctl enable --now %s`", services[i]);
         check_tell(s, FINDING_WARN, next, "%s does not run", services[i]);
     }
 }

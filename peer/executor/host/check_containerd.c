@@ -213,16 +213,18 @@ static void tell_running(struct check_run *s, const struct containerd_wish *wish
     if (!has_config)
         cri_ask(s, &status);
     if (status.state == CRI_OFF)
-        check_tell(
-            s, FINDING_RED,
-            "see why: journalctl -u containerd; fix its configuration, then: systemctl restart containerd",
-            "containerd has not loaded its CRI plugin%s%s", status.reason[0] ? ": " : "", status.reason);
+        check_tell(s, FINDING_RED,
+                   "see why: `sudo journalctl -u containerd`; fix its configuration, then: `sudo systemctl "
+                   "restart containerd`",
+                   "containerd has not loaded its CRI plugin%s%s", status.reason[0] ? ": " : "",
+                   status.reason);
     else if (has_config && wish->systemd && !config.systemd_cgroup)
-        check_tell(s, FINDING_WARN, "systemctl restart containerd",
+        check_tell(s, FINDING_WARN, "`sudo systemctl restart containerd`",
                    "containerd is running with another cgroup driver than its configuration sets");
     else if (has_config && !exec_has_program(config.runc) &&
              (config.runc[0] == '/' || exec_has_program("containerd-shim-runc-v2")))
-        check_tell(s, FINDING_RED, "install it (apt-get install runc), or correct BinaryName in " FILE_NAME,
+        check_tell(s, FINDING_RED,
+                   "install it (`sudo apt-get install runc`), or correct BinaryName in " FILE_NAME,
                    "containerd starts containers with %.60s, which is not installed", config.runc);
     else
         check_tell(s, FINDING_GREEN, "", "containerd is configured as the kubelet requires%s",
@@ -232,7 +234,7 @@ static void tell_running(struct check_run *s, const struct containerd_wish *wish
 static void tell_faults(struct check_run *s, const struct containerd_faults *f,
                         const struct containerd_wish *wish, size_t files)
 {
-    static const char next[] = "kpeer preflight --fix";
+    static const char next[] = "`sudo kpeer preflight --fix`";
 
     if (f->disabled)
         check_tell(s, FINDING_RED, next, "containerd's CRI plugin is disabled");
@@ -274,8 +276,9 @@ static void look_containerd(struct check_run *s)
     if (read_all(s, c, &pause, &wish, &e) == 0 && containerd_mend(c, &wish, &f, &e) == 0)
         tell_faults(s, &f, &wish, c->count);
     else
-        check_tell(s, FINDING_WARN, e.hint[0] ? e.hint : "see what it means with: containerd config dump",
-                   "%s: %.120s", c->count ? c->files[0].path : FILE_NAME, e.text);
+        check_tell(s, FINDING_WARN,
+                   e.hint[0] ? e.hint : "see what it means with: `sudo containerd config dump`", "%s: %.120s",
+                   c->count ? c->files[0].path : FILE_NAME, e.text);
     containerd_fini(c);
 }
 
@@ -394,7 +397,7 @@ static int await_cri(struct exec_ctx *ctx, struct err *err)
     while (code == 0 && mend_do(ctx, TOOL_CRICTL, argv, NULL) == KPEER_EIO) {
         if (clock_ms() > until_ms) {
             err_set(err, KPEER_ETIMEOUT, "containerd does not answer after its restart");
-            return err_hint(err, "see why: journalctl -u %s", UNIT);
+            return err_hint(err, "see why: `sudo journalctl -u %s`", UNIT);
         }
         code = exec_pause(ctx, CHECK_MS, err);
     }
@@ -439,7 +442,7 @@ int runtime_write_containerd(struct check_run *s, const struct containerd_config
 
     if (s->member && restart_kills_pods(s->ctx)) {
         err_set(err, KPEER_EREFUSED, "containerd must restart, and its unit would kill all pods with it");
-        return err_hint(err, "set KillMode=process: sudo systemctl edit containerd");
+        return err_hint(err, "set KillMode=process: `sudo systemctl edit containerd`");
     }
     int code = replace_changed(s, c, err);
     if (code == 0)

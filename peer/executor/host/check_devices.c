@@ -79,9 +79,8 @@ static bool is_used_up(const struct exec_ctx *ctx)
 
 static void look_inotify(struct check_run *s)
 {
-    static const char next[] =
-        "sysctl -w fs.inotify.max_user_instances=1024 fs.inotify.max_user_watches=524288  "
-        "# the same in /etc/sysctl.d";
+    static const char next[] = "`sudo sysctl -w fs.inotify.max_user_instances=1024 "
+                               "fs.inotify.max_user_watches=524288`  # the same in /etc/sysctl.d";
 
     if (is_low(s->ctx, 0) || is_low(s->ctx, 1))
         check_tell(s, FINDING_WARN, next, "%s is too low", limits[is_low(s->ctx, 0) ? 0 : 1].path);

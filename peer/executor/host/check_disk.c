@@ -114,8 +114,8 @@ static bool report_disk(struct check_run *s, const char *images, const struct di
                    "%lld %% of the disk of %s would be free after installing Kubernetes, of %d needed",
                    left > 0 ? left * 100 / size : 0, d->path, d->percent);
     } else if (inodes < INODES_PERCENT) {
-        snprintf(next, sizeof(next), "du --inodes -xS / %s | sort -n | tail  # shows where many files are",
-                 d->path);
+        snprintf(next, sizeof(next),
+                 "`sudo du --inodes -xS / %s | sort -n | tail`  # shows where many files are", d->path);
         check_tell(s, FINDING_RED, next, "%llu %% of the inodes of %s are free, of %d needed", inodes,
                    d->path, INODES_PERCENT);
     } else if (level == FINDING_WARN && left < d->warn_mb * MB) {

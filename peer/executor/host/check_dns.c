@@ -19,7 +19,8 @@
 #define USUAL    "/etc/resolv.conf"
 #define HEADER   "# Written by kpeer for pods; \"kpeer leave\" takes it away.\n"
 #define WRITE_SERVER                                                                                         \
-    "mkdir -p /etc/kpeer && echo nameserver ADDRESS >>" OWN "  # ADDRESS: a name server of your network"
+    "`sudo mkdir -p /etc/kpeer && echo nameserver ADDRESS | sudo tee -a " OWN                                \
+    "`  # ADDRESS: a name server of your network"
 /* An address that no network uses (RFC 5737) */
 #define PLACEHOLDER                                                                                          \
     "# CoreDNS does not start without a name server. Replace this one.\nnameserver 192.0.2.1\n"
@@ -247,7 +248,7 @@ static void look_dns(struct check_run *s)
     else
         check_tell(s, !r.exists || r.conf.invalid ? FINDING_RED : FINDING_WARN,
                    find_server(&r, SERVER_ANSWERS, RESOLV_SERVERS_MAX) || !r.conf.server_count
-                       ? "kpeer preflight --fix"
+                       ? "`sudo kpeer preflight --fix`"
                        : WRITE_SERVER,
                    "%s", problem);
 }

@@ -69,10 +69,10 @@ static void look_docker(struct check_run *s)
                    DAEMON_FILE ": %.60s", e.text);
     else if (!same)
         check_tell(s, FINDING_WARN,
-                   "kpeer preflight --fix  # or set native.cgroupdriver=systemd in exec-opts there",
+                   "`sudo kpeer preflight --fix`  # or set native.cgroupdriver=systemd in exec-opts there",
                    "Docker's " DAEMON_FILE " is not as kubelet needs it");
     else if (unit_restart_due(s->ctx, DAEMON_UNIT))
-        check_tell(s, FINDING_WARN, "kpeer preflight --fix",
+        check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
                    "Docker was not restarted after " DAEMON_FILE " was changed");
     else
         check_tell(s, FINDING_GREEN, "", "Docker is configured as the kubelet requires");

@@ -41,7 +41,7 @@ static void find_existing(const struct exec_ctx *ctx, const char *path, char out
 static void write_remount(const char *option, const char *directory, char next[static ERR_HINT_BYTES])
 {
     snprintf(next, ERR_HINT_BYTES,
-             "sudo mount -o remount,%s $(findmnt -nfo TARGET -T %.100s)  # the same in /etc/fstab", option,
+             "`sudo mount -o remount,%s $(findmnt -nfo TARGET -T %.100s)`  # the same in /etc/fstab", option,
              directory);
 }
 
@@ -63,7 +63,7 @@ static bool report_unwritable(struct check_run *s, const char *path)
     if (read_only)
         write_remount("rw", at, next);
     else
-        snprintf(next, sizeof(next), "sudo chattr -i %.100s", at);
+        snprintf(next, sizeof(next), "`sudo chattr -i %.100s`", at);
     check_tell(s, FINDING_RED, next, "%.80s is %s", path,
                read_only ? "on a read-only file system" : "immutable");
     return true;
@@ -95,7 +95,7 @@ static bool report_plugins(struct check_run *s)
         snprintf(path, sizeof(path), CNI_BINS "/%s", plugins[i]);
         if (access(path, X_OK) == 0)
             continue;
-        check_tell(s, FINDING_RED, "apt-get install --reinstall kubernetes-cni",
+        check_tell(s, FINDING_RED, "`sudo apt-get install --reinstall kubernetes-cni`",
                    "the CNI plugin %s cannot be run: %s", path, strerror(errno));
         return true;
     }

@@ -13,7 +13,7 @@
 #define UFW         "ufw "
 #define FIREWALLD   "firewalld "
 #define RULE_MAX    64
-#define COMMAND_MAX (RULE_MAX + 48)
+#define COMMAND_MAX (RULE_MAX + 56)
 
 static const char *const bridges[] = {"cni0", "flannel.1"};
 
@@ -150,9 +150,9 @@ static int missing_rules(struct check_run *s, enum firewall who, struct rules *r
 static void write_command(enum firewall who, const char *rule, char out[static COMMAND_MAX])
 {
     if (who == FIREWALL_UFW)
-        snprintf(out, COMMAND_MAX, "ufw %s", rule);
+        snprintf(out, COMMAND_MAX, "`sudo ufw %s`", rule);
     else
-        snprintf(out, COMMAND_MAX, "firewall-cmd --permanent %s--add-%s",
+        snprintf(out, COMMAND_MAX, "`sudo firewall-cmd --permanent %s--add-%s`",
                  rule[0] == 'i' ? "--zone=trusted " : "", rule);
 }
 
@@ -167,7 +167,7 @@ static void tell_rules(struct check_run *s, enum firewall who, const struct rule
         if (i < r->count)
             write_command(who, r->words[i], command);
         else
-            snprintf(command, sizeof(command), "firewall-cmd --reload");
+            snprintf(command, sizeof(command), "`sudo firewall-cmd --reload`");
         if (used + strlen(command) + 2 >= sizeof(next)) {
             check_tell(s, FINDING_RED, next, "%s blocks required traffic (%s)", name, r->words[first]);
             used = 0;
@@ -186,15 +186,15 @@ static void look_managed(struct check_run *s, enum firewall who)
 
     if (missing_rules(s, who, &r, &e)) {
         check_tell(s, FINDING_WARN,
-                   who == FIREWALL_UFW ? "check its output: ufw show added"
-                                       : "check its output: firewall-cmd --list-all-zones",
+                   who == FIREWALL_UFW ? "check its output: `sudo ufw show added`"
+                                       : "check its output: `sudo firewall-cmd --list-all-zones`",
                    "%s does not report its rules: %.60s", name, e.text);
     } else if (r.count == 0) {
         check_tell(s, FINDING_GREEN, "", "%s allows the required traffic", name);
     } else if (s->ctx->cfg->tell_firewall) {
         tell_rules(s, who, &r);
     } else {
-        check_tell(s, FINDING_RED, "kpeer preflight --fix", "%s blocks required traffic (%s)", name,
+        check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`", "%s blocks required traffic (%s)", name,
                    r.words[0]);
     }
 }

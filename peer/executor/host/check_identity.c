@@ -30,13 +30,13 @@ static void look_hostname(struct check_run *s)
 
     look_line(s->ctx, s->ctx->cfg->root[0] ? "/etc/hostname" : HOSTNAME, whole, sizeof(whole));
     if (strlen(whole) > LABEL_MAX)
-        check_tell(s, FINDING_RED, "hostnamectl set-hostname NAME  # a shorter one",
+        check_tell(s, FINDING_RED, "`sudo hostnamectl set-hostname NAME`  # a shorter one",
                    "the host's name has %zu letters, and a Node takes %d", strlen(whole), LABEL_MAX);
     else if (!field_name(name))
-        check_tell(s, FINDING_RED, "hostnamectl set-hostname NAME  # of a-z, 0-9 and hyphens",
+        check_tell(s, FINDING_RED, "`sudo hostnamectl set-hostname NAME`  # of a-z, 0-9 and hyphens",
                    "the host name \"%.64s\" cannot be a Node's name", name);
     else if (strcmp(name, "localhost") == 0 || strncmp(name, "localhost.", 10) == 0)
-        check_tell(s, FINDING_RED, "hostnamectl set-hostname NAME  # or leave it to: kpeer up",
+        check_tell(s, FINDING_RED, "`sudo hostnamectl set-hostname NAME`  # or leave it to: `sudo kpeer up`",
                    "the host is called %s", name);
     else
         check_tell(s, FINDING_GREEN, "", "the host is called %s", name);
@@ -94,7 +94,7 @@ static void look_machine_id(struct check_run *s)
     if (has_machine_id(s->ctx))
         check_tell(s, FINDING_GREEN, "", "this host has a machine id");
     else
-        check_tell(s, FINDING_WARN, "systemd-machine-id-setup", "this host has no machine id");
+        check_tell(s, FINDING_WARN, "`sudo systemd-machine-id-setup`", "this host has no machine id");
 }
 
 int host_new_machine_id(struct exec_ctx *ctx, struct err *err)

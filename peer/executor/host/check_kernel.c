@@ -66,8 +66,9 @@ static void look_modules(struct check_run *s)
 
     if (lacks_vxlan(s->ctx)) {
         snprintf(next, sizeof(next),
-                 strstr(s->facts->os, "Ubuntu") ? "apt-get install linux-modules-extra-$(uname -r); or %s"
-                                                : "start a kernel that has it; or %s",
+                 strstr(s->facts->os, "Ubuntu")
+                     ? "`sudo apt-get install linux-modules-extra-$(uname -r)`; or %s"
+                     : "start a kernel that has it; or %s",
                  host_gw);
         check_tell(s, FINDING_RED, next, "this kernel has no module vxlan, which Flannel's tunnel needs");
         return;
@@ -79,7 +80,7 @@ static void look_modules(struct check_run *s)
                                      modules[i]);
     }
     if (used)
-        check_tell(s, FINDING_RED, "modprobe -a overlay br_netfilter", "not loaded: %s", missing);
+        check_tell(s, FINDING_RED, "`sudo modprobe -a overlay br_netfilter`", "not loaded: %s", missing);
     else
         check_tell(s, FINDING_GREEN, "", "overlay and br_netfilter are loaded");
 }
@@ -156,7 +157,8 @@ static void look_modules_boot(struct check_run *s)
     for (size_t i = 0; i < COUNT_OF(modules); i++) {
         if (loaded_at_boot(s->ctx, modules[i]) || built_in(s->ctx, modules[i]))
             continue;
-        snprintf(next, sizeof(next), "echo %s >>/etc/modules-load.d/kubernetes.conf", modules[i]);
+        snprintf(next, sizeof(next), "`echo %s | sudo tee -a /etc/modules-load.d/kubernetes.conf`",
+                 modules[i]);
         check_tell(s, FINDING_WARN, next, "nothing loads %s at boot", modules[i]);
         return;
     }
@@ -197,7 +199,7 @@ static void look_switch(struct check_run *s, const char *path, const char *absen
 
 static void look_ip_forward(struct check_run *s)
 {
-    look_switch(s, IP_FORWARD, "is /proc mounted?", "sysctl -w net.ipv4.ip_forward=1");
+    look_switch(s, IP_FORWARD, "is /proc mounted?", "`sudo sysctl -w net.ipv4.ip_forward=1`");
 }
 
 static int fix_ip_forward(struct check_run *s, struct err *err)
@@ -219,8 +221,9 @@ static void look_bridge(struct check_run *s)
 {
     bool six = !look_exists(s->ctx, BRIDGE_6) || is_set(s, BRIDGE_6);
 
-    look_switch(s, six || !is_set(s, BRIDGE_4) ? BRIDGE_4 : BRIDGE_6, "modprobe br_netfilter",
-                "sysctl -w net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1");
+    look_switch(
+        s, six || !is_set(s, BRIDGE_4) ? BRIDGE_4 : BRIDGE_6, "`sudo modprobe br_netfilter`",
+        "`sudo sysctl -w net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1`");
 }
 
 static int fix_bridge(struct check_run *s, struct err *err)
@@ -318,7 +321,7 @@ static void look_sysctl_boot(struct check_run *s)
         value_at_boot(s->ctx, keys[i], &v);
         if (strcmp(v.value, "1") == 0)
             continue;
-        snprintf(next, sizeof(next), "echo %s=1 >>/etc/sysctl.d/90-kubernetes.conf", keys[i]);
+        snprintf(next, sizeof(next), "`echo %s=1 | sudo tee -a /etc/sysctl.d/90-kubernetes.conf`", keys[i]);
         if (v.value[0])
             check_tell(s, FINDING_WARN, "remove the line from that file: it overrides " SYSCTL_NAME,
                        "%.40s is %.8s at boot by %.40s", keys[i], v.value, v.file);

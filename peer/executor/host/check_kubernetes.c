@@ -20,9 +20,10 @@ static void look_fit(struct check_run *s, const char *version)
                  kubernetes_newest_for(runtime));
         check_tell(s, FINDING_RED, next, "Kubernetes %s does not work with %.40s", version, runtime);
     } else if (kubernetes_is_unknown(version)) {
-        check_tell(
-            s, FINDING_WARN, "install a newer kpeer; or continue, and test the cluster with: kpeer verify",
-            "kubeadm %s is newer than this kpeer: it is treated as 1.%u", version, kubernetes_newest());
+        check_tell(s, FINDING_WARN,
+                   "install a newer kpeer; or continue, and test the cluster with: `sudo kpeer verify`",
+                   "kubeadm %s is newer than this kpeer: it is treated as 1.%u", version,
+                   kubernetes_newest());
     } else {
         check_tell(s, FINDING_GREEN, "", "kubeadm %s", version);
     }
@@ -91,8 +92,8 @@ static bool is_needed(const struct check_run *s, const struct kubernetes_program
 
 static void look_programs(struct check_run *s)
 {
-    char missing[64] = "", next[120] = "apt-get install";
-    size_t used = 0, length = strlen(next);
+    char missing[64] = "", packages[96] = "", next[ERR_HINT_BYTES];
+    size_t used = 0, length = 0;
 
     for (unsigned i = 0; i < kubernetes_program_count && used < sizeof(missing); i++) {
         const struct kubernetes_program *p = &kubernetes_programs[i];
@@ -101,8 +102,9 @@ static void look_programs(struct check_run *s)
         if (!is_needed(s, p) || exec_has_program(name))
             continue;
         used += (size_t)snprintf(missing + used, sizeof(missing) - used, "%s%s", used ? ", " : "", p->name);
-        length += (size_t)snprintf(next + length, sizeof(next) - length, " %s", p->package);
+        length += (size_t)snprintf(packages + length, sizeof(packages) - length, " %s", p->package);
     }
+    snprintf(next, sizeof(next), "`sudo apt-get install%s`", packages);
     if (!used)
         check_tell(s, FINDING_GREEN, "",
                    "the programs that kubeadm, the kubelet and kpeer call are installed");

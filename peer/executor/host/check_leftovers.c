@@ -84,10 +84,10 @@ static void add_reset(const struct exec_ctx *ctx, char next[static ERR_HINT_BYTE
     bool has_data = look_entry(ctx, LEFTOVERS_ETCD, leftovers_is_data, name, sizeof(name));
 
     if (has_data || look_entry(ctx, LEFTOVERS_MANIFESTS, is_users_manifest, name, sizeof(name)))
-        add_step(next, "sudo tar cf /root/k8s-$(date +%%s).tar /etc/kubernetes%s && sudo kubeadm reset",
+        add_step(next, "`sudo tar cf /root/k8s-$(date +%%s).tar /etc/kubernetes%s && sudo kubeadm reset`",
                  has_data ? " " LEFTOVERS_ETCD : "");
     else
-        add_step(next, "sudo kubeadm reset");
+        add_step(next, "`sudo kubeadm reset`");
 }
 
 /* The first remnant of a cluster, and the commands that remove them all. */
@@ -109,11 +109,11 @@ static bool find_remains(const struct exec_ctx *ctx, char *what, size_t what_byt
     if (has_file)
         add_reset(ctx, next);
     if (has_cni)
-        add_step(next, "sudo rm " FLANNEL_FILE);
+        add_step(next, "`sudo rm " FLANNEL_FILE "`");
     if (names[0])
-        add_step(next, "for i in%s; do sudo ip link delete $i; done", names);
+        add_step(next, "`for i in%s; do sudo ip link delete $i; done`", names);
     if (host_has_pod_routes(ctx))
-        add_step(next, "sudo ip route flush root %s", ctx->cfg->pod_cidr);
+        add_step(next, "`sudo ip route flush root %s`", ctx->cfg->pod_cidr);
     return true;
 }
 
@@ -143,7 +143,7 @@ static bool report_network_in_use(struct check_run *s)
 /* Another etcd's data is in the way of a master only. */
 static bool report_other_etcd(struct check_run *s)
 {
-    static const char worker[] = "make this host a worker: sudo kpeer up --role worker";
+    static const char worker[] = "make this host a worker: `sudo kpeer up --role worker`";
     cleanup_free char *tcp = look_text(s->ctx, "/proc/net/tcp");
     cleanup_free char *tcp6 = look_text(s->ctx, "/proc/net/tcp6");
     char name[64], next[ERR_HINT_BYTES];
@@ -154,7 +154,7 @@ static bool report_other_etcd(struct check_run *s)
     if ((tcp && parse_tcp_listens(tcp, ETCD_PORT)) || (tcp6 && parse_tcp_listens(tcp6, ETCD_PORT)))
         snprintf(next, sizeof(next), "an etcd is running here; %s", worker);
     else
-        snprintf(next, sizeof(next), "sudo mv --backup=t " LEFTOVERS_ETCD "/* /var/backups/  # or %s",
+        snprintf(next, sizeof(next), "`sudo mv --backup=t " LEFTOVERS_ETCD "/* /var/backups/`  # or %s",
                  worker);
     check_tell(s, FINDING_RED, next, LEFTOVERS_ETCD "/%s is there, where a master keeps its own data", name);
     return true;
@@ -175,7 +175,7 @@ static void look_leftovers(struct check_run *s)
             check_tell(s, FINDING_RED, next, "%s is there", what);
     } else if (!s->member && !s->own_half && look_exists(s->ctx, ADMIN_CONF)) {
         /* People copy it to other hosts to use kubectl there. kubeadm reset would delete it. */
-        check_tell(s, FINDING_RED, "sudo mv --backup=t " ADMIN_CONF " /root/",
+        check_tell(s, FINDING_RED, "`sudo mv --backup=t " ADMIN_CONF " /root/`",
                    ADMIN_CONF " is there, a kubeconfig of another cluster");
     } else if (s->member || s->own_half || !report_other_etcd(s)) {
         check_tell(s, FINDING_GREEN, "", "nothing of an earlier cluster is left");

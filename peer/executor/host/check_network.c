@@ -89,14 +89,14 @@ static size_t tell_port(const struct exec_ctx *ctx, const struct sockets *l, uin
 static const struct {
     const char *file, *name, *stop;
 } others[] = {
-    {"/snap/bin/microk8s", "MicroK8s", "sudo snap stop --disable microk8s"},
-    {"/snap/bin/k8s", "Canonical Kubernetes", "sudo snap stop --disable k8s"},
-    {"/usr/local/bin/k3s-uninstall.sh", "k3s", "sudo systemctl disable k3s && sudo k3s-killall.sh"},
+    {"/snap/bin/microk8s", "MicroK8s", "`sudo snap stop --disable microk8s`"},
+    {"/snap/bin/k8s", "Canonical Kubernetes", "`sudo snap stop --disable k8s`"},
+    {"/usr/local/bin/k3s-uninstall.sh", "k3s", "`sudo systemctl disable k3s && sudo k3s-killall.sh`"},
     {"/usr/local/bin/k3s-agent-uninstall.sh", "k3s",
-     "sudo systemctl disable k3s-agent && sudo k3s-killall.sh"},
+     "`sudo systemctl disable k3s-agent && sudo k3s-killall.sh`"},
     {"/usr/local/bin/rke2-uninstall.sh", "RKE2",
-     "sudo systemctl disable rke2-server rke2-agent && sudo rke2-killall.sh"},
-    {"/usr/local/bin/k0s", "k0s", "sudo k0s stop  # and disable its service"},
+     "`sudo systemctl disable rke2-server rke2-agent && sudo rke2-killall.sh`"},
+    {"/usr/local/bin/k0s", "k0s", "`sudo k0s stop`  # and disable its service"},
 };
 
 /* Being installed is not enough: its kubelet must be listening. */
@@ -124,7 +124,7 @@ static void tell_taken(struct check_run *s, const char *taken)
     if (other)
         check_tell(s, FINDING_RED, next, "TCP %s in use: %s runs on this host", taken, other);
     else
-        check_tell(s, FINDING_RED, "find the program that uses them with ss -tlnp, and stop it",
+        check_tell(s, FINDING_RED, "find the program that uses them with `sudo ss -tlnp`, and stop it",
                    "TCP %s in use", taken);
 }
 
@@ -246,8 +246,8 @@ static bool tell_clash(struct check_run *s, const char *routes, const char *cidr
         return true;
     }
     if (cidr == s->ctx->cfg->pod_cidr && host_has_pod_routes(s->ctx))
-        snprintf(next, sizeof(next), "if an earlier cluster left it: sudo ip route flush root %.20s; else %s",
-                 cidr, choose);
+        snprintf(next, sizeof(next),
+                 "if an earlier cluster left it: `sudo ip route flush root %.20s`; else %s", cidr, choose);
     else
         snprintf(next, sizeof(next), "%s%s", choose,
                  looks_like_pod_route(&net, &route)

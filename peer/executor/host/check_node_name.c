@@ -31,13 +31,12 @@ int host_tell_renamed(const struct exec_ctx *ctx, const char *node, const char *
     err_set(err, KPEER_ESTATE, "this host is called %.30s now, its Node %.40s%s", called, node,
             doubled ? ", and another machine has its address: one is a copy" : "");
     if (doubled)
-        err_hint(
-            err,
-            "if this is the copy: give it another address, and kpeer continues automatically; else: sudo "
-            "hostnamectl set-hostname %.64s",
-            node);
+        err_hint(err,
+                 "if this is the copy: give it another address, and kpeer continues automatically; else: "
+                 "`sudo hostnamectl set-hostname %.64s`",
+                 node);
     else
-        err_hint(err, "sudo hostnamectl set-hostname %.64s && sudo systemctl restart kubelet kpeer", node);
+        err_hint(err, "`sudo hostnamectl set-hostname %.64s && sudo systemctl restart kubelet kpeer`", node);
     return KPEER_ESTATE;
 }
 

@@ -108,7 +108,7 @@ static void look_proxy(struct check_run *s)
     if (where)
         check_tell(s, FINDING_WARN, next, "%s sets a proxy for pods and services too", where);
     if (untold < COUNT_OF(runtimes))
-        check_tell(s, FINDING_WARN, "kpeer preflight --fix",
+        check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
                    "%s does not know the proxy that " ENVIRONMENT " sets, so it may get no images",
                    runtimes[untold].unit);
     if (!where && untold == COUNT_OF(runtimes))

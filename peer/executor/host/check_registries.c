@@ -224,10 +224,10 @@ static void look_registries(struct check_run *s)
         check_tell(s, FINDING_WARN, "configure the registries in the container runtime's own files",
                    "the setting registries works only with containerd");
     else if (run_pass(&p, &why))
-        check_tell(s, FINDING_RED, why.hint[0] ? why.hint : "correct that, then: sudo kpeer up", "%s",
+        check_tell(s, FINDING_RED, why.hint[0] ? why.hint : "correct that, then: `sudo kpeer up`", "%s",
                    why.text);
     else if (p.differences)
-        check_tell(s, FINDING_WARN, "kpeer preflight --fix",
+        check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
                    "containerd's files differ from the setting registries");
     else if (p.kept[0])
         check_tell(s, FINDING_WARN, "remove your files there, or the registry's entry in kpeer.yaml",

@@ -42,9 +42,9 @@ static void write_append(const char *hosts, const char *address, const char *nam
                          char next[static ERR_HINT_BYTES])
 {
     if (hosts && hosts[0] && hosts[strlen(hosts) - 1] != '\n')
-        snprintf(next, ERR_HINT_BYTES, "sed -i '$a %s %.64s' " HOSTS, address, name);
+        snprintf(next, ERR_HINT_BYTES, "`sudo sed -i '$a %s %.64s' " HOSTS "`", address, name);
     else
-        snprintf(next, ERR_HINT_BYTES, "echo %s %.64s >>" HOSTS, address, name);
+        snprintf(next, ERR_HINT_BYTES, "`echo %s %.64s | sudo tee -a " HOSTS "`", address, name);
 }
 
 static bool report_localhost(struct check_run *s, enum finding_level level)
@@ -84,11 +84,11 @@ static void look_localhost(struct check_run *s)
     if (report_localhost(s, FINDING_RED))
         return;
     if (look_line(s->ctx, "/sys/class/net/lo/operstate", state, sizeof(state)) && strcmp(state, "down") == 0)
-        check_tell(s, FINDING_RED, "sudo ip link set lo up", "the loopback interface is down");
+        check_tell(s, FINDING_RED, "`sudo ip link set lo up`", "the loopback interface is down");
     else if (is_loopback_blocked(s->ctx))
         check_tell(s, FINDING_RED,
-                   "iptables -I INPUT -i lo -j ACCEPT && iptables -I OUTPUT -o lo -j ACCEPT  # or the same "
-                   "in nftables",
+                   "`sudo iptables -I INPUT -i lo -j ACCEPT && sudo iptables -I OUTPUT -o lo -j ACCEPT`  # "
+                   "or the same in nftables",
                    "connections to 127.0.0.1 are blocked");
     else
         check_tell(s, FINDING_GREEN, "", "localhost is 127.0.0.1");
@@ -131,7 +131,7 @@ static void look_resolves(struct check_run *s)
 
     write_append(hosts, "127.0.1.1", name, next);
     if (!field_name(name))
-        check_tell(s, FINDING_WARN, "hostnamectl set-hostname NAME  # of a-z, 0-9 and hyphens",
+        check_tell(s, FINDING_WARN, "`sudo hostnamectl set-hostname NAME`  # of a-z, 0-9 and hyphens",
                    "this host has no name that a Node can have");
     else if (!hosts || !parse_hosts_has(hosts, name))
         check_tell(s, FINDING_WARN, next, "/etc/hosts does not list %s", name);

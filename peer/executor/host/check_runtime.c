@@ -21,22 +21,24 @@ static void look_container_runtime(struct check_run *s)
 
     cri_ask(s, &status);
     if (status.state == CRI_OFF)
-        check_tell(s, FINDING_RED, "kpeer preflight --fix", "%s runs, but not for Kubernetes: %s", name,
-                   status.reason[0] ? status.reason : "its CRI is off, or too old");
+        check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`", "%s runs, but not for Kubernetes: %s",
+                   name, status.reason[0] ? status.reason : "its CRI is off, or too old");
     else if (status.state == CRI_SILENT)
-        check_tell(s, FINDING_RED, "kpeer preflight --fix", "%s does not answer, though its socket exists",
-                   name);
+        check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`",
+                   "%s does not answer, though its socket exists", name);
     else if (name && unit_find(s->ctx, units, COUNT_OF(units), &unit) < COUNT_OF(units) && unit_runs(&unit) &&
              !unit_enabled(&unit))
-        check_tell(s, FINDING_WARN, "kpeer preflight --fix", "the container runtime does not start at boot");
+        check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
+                   "the container runtime does not start at boot");
     else if (name)
         check_tell(s, FINDING_GREEN, "", "%s answers for containers", name);
     else if (unit_find(s->ctx, units, COUNT_OF(units), &unit) < COUNT_OF(units))
-        check_tell(s, FINDING_RED, "kpeer preflight --fix",
+        check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`",
                    "the container runtime does not run: no socket of containerd, CRI-O or cri-dockerd");
     else
         check_tell(s, FINDING_RED,
-                   s->ctx->cfg->packages.install ? "kpeer preflight --fix" : "apt-get install containerd",
+                   s->ctx->cfg->packages.install ? "`sudo kpeer preflight --fix`"
+                                                 : "`sudo apt-get install containerd`",
                    "there is no container runtime");
 }
 
@@ -57,7 +59,7 @@ static int fix_container_runtime(struct check_run *s, struct err *err)
     s->stale = true;
     if (code == 0 && !look_runtime(s->ctx)) {
         err_set(err, KPEER_ETIMEOUT, "%s runs, but does not answer", name);
-        return err_hint(err, "see why: journalctl -u %s", name);
+        return err_hint(err, "see why: `sudo journalctl -u %s`", name);
     }
     return code;
 }
@@ -87,7 +89,7 @@ static void look_kubelet_enabled(struct check_run *s)
     else if (unit_enabled(&u))
         check_tell(s, FINDING_GREEN, "", "kubelet starts at boot");
     else
-        check_tell(s, FINDING_WARN, "systemctl enable kubelet", "kubelet does not start at boot");
+        check_tell(s, FINDING_WARN, "`sudo systemctl enable kubelet`", "kubelet does not start at boot");
 }
 
 /* A kubelet without a configuration only starts over and over: init and join start it. */

@@ -10,7 +10,7 @@
 #include "protocol/base/mem.h"
 
 #define FSTAB   "/etc/fstab"
-#define NOAUTO  "sed -i -E 's/^([^# ]\\S*\\s+\\S+\\s+swap\\s+\\S+)/\\1,noauto/' " FSTAB
+#define NOAUTO  "`sudo sed -i -E 's/^([^# ]\\S*\\s+\\S+\\s+swap\\s+\\S+)/\\1,noauto/' " FSTAB "`"
 #define DROP_IN "/etc/systemd/system/kubelet.service.d/05-kpeer-swap.conf"
 
 /* A start may switch swap on in many ways: fstab, a partition of that type, zram, a service, a script. So it
@@ -29,7 +29,7 @@ static void look_swap(struct check_run *s)
     if (count == 0)
         check_tell(s, FINDING_GREEN, "", "swap is off");
     else
-        check_tell(s, FINDING_RED, "swapoff -a", "swap is on (%s)", first);
+        check_tell(s, FINDING_RED, "`sudo swapoff -a`", "swap is on (%s)", first);
 }
 
 /* An area that is no file of this host is that of the machine a container runs on. */

@@ -19,7 +19,7 @@
 
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789.:-"
 #define UPPERCASE       "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-#define RESET           "kubectl -n " PROBE_NAMESPACE " delete secret " REGISTRIES_SECRET
+#define RESET           "`kubectl -n " PROBE_NAMESPACE " delete secret " REGISTRIES_SECRET "`"
 
 /* ---- this host's copy: {entries, published, pending} ---- */
 
@@ -224,7 +224,7 @@ static int check_entries(json_t *entries, struct err *err)
         json_dumpb(entries, NULL, 0, JSON_COMPACT) > REGISTRIES_SECRET_MAX_BYTES) {
         err_set(err, KPEER_ELIMIT, "the masters share more than %d registries or %zu bytes", REGISTRIES_MAX,
                 REGISTRIES_SECRET_MAX_BYTES);
-        return err_hint(err, "remove some from kpeer.yaml, or use smaller CA files; then: sudo kpeer up");
+        return err_hint(err, "remove some from kpeer.yaml, or use smaller CA files; then: `sudo kpeer up`");
     }
     json_object_foreach(entries, host, value)
     {

@@ -126,7 +126,8 @@ static int check_old(const struct containerd_file *f, struct err *err)
     if (!plugins.below && !required.below)
         return 0;
     err_set(err, KPEER_EINVAL, "it is of version 1");
-    return err_hint(err, "containerd config dump >/root/new.toml && mv /root/new.toml %.60s --backup",
+    return err_hint(err,
+                    "`sudo containerd config dump >/root/new.toml && sudo mv /root/new.toml %.60s --backup`",
                     f->path);
 }
 

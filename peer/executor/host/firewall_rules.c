@@ -136,15 +136,17 @@ static void list_ports(const struct check_run *s, const char *text, const struct
 static void write_command(const struct check_run *s, const struct parse_chain *c, const char *rule,
                           char next[static NEXT_BYTES])
 {
-    const char *keep = runtime_has_program(s->ctx, "netfilter-persistent") ? " && netfilter-persistent save"
-                                                                           : "  # and again at each boot";
+    const char *keep = runtime_has_program(s->ctx, "netfilter-persistent")
+                           ? " && sudo netfilter-persistent save`"
+                           : "`  # and again at each boot";
 
     if (c->is_nft)
-        snprintf(next, NEXT_BYTES, "nft insert rule %s %s %s %s accept  # add it to /etc/nftables.conf too",
-                 c->family, c->table, c->chain, rule);
+        snprintf(next, NEXT_BYTES,
+                 "`sudo nft insert rule %s %s %s %s accept`  # add it to /etc/nftables.conf too", c->family,
+                 c->table, c->chain, rule);
     else
-        snprintf(next, NEXT_BYTES, "%s -I %s %s -j ACCEPT%s", c->program ? c->program : "iptables", c->chain,
-                 rule, keep);
+        snprintf(next, NEXT_BYTES, "`sudo %s -I %s %s -j ACCEPT%s", c->program ? c->program : "iptables",
+                 c->chain, rule, keep);
 }
 
 static void look_ports(struct check_run *s, const char *text, const struct parse_chain *c,

@@ -6,7 +6,7 @@
 #include "peer/executor/host/host.h"
 #include "protocol/base/kubernetes.h"
 
-#define FIX "kpeer preflight --fix"
+#define FIX "`sudo kpeer preflight --fix`"
 
 static enum finding_level worst_since(const struct check_run *s, size_t at)
 {

@@ -129,8 +129,8 @@ static int set_on_node(struct exec_ctx *ctx, const char *name, const struct pars
             : unit_enabled(now) ? "stopped"
                                 : "disabled");
     if (masked)
-        return err_hint(err, "sudo systemctl unmask %s && sudo systemctl enable --now %s", name, name);
-    return err_hint(err, "sudo systemctl enable --now %s", name);
+        return err_hint(err, "`sudo systemctl unmask %s && sudo systemctl enable --now %s`", name, name);
+    return err_hint(err, "`sudo systemctl enable --now %s`", name);
 }
 
 int unit_set(struct exec_ctx *ctx, const char *name, enum unit_wish wish, struct err *err)

@@ -517,10 +517,10 @@ const char *parse_images_hint(const char *cause)
         const char *hint;
     } known[] = {
         {"permission denied", "this requires root privileges: type sudo before it"},
-        {"containerd.sock", "does containerd run? See: systemctl status containerd"},
-        {"Docker daemon", "does Docker run? See: systemctl status docker"},
+        {"containerd.sock", "does containerd run? See: `systemctl status containerd`"},
+        {"Docker daemon", "does Docker run? See: `systemctl status docker`"},
         {"expired or is not yet valid",
-         "set this host's clock (kpeer preflight shows how), or use another mirror"},
+         "set this host's clock (to see how: `kpeer preflight`), or use another mirror"},
         {"no such host", "check this host's DNS (/etc/resolv.conf), or set images.mirror"},
         {"toomanyrequests", RATE_LIMITED},
         {"Too Many Requests", RATE_LIMITED},
@@ -528,10 +528,9 @@ const char *parse_images_hint(const char *cause)
         {"x509", "specify the registry's CA: images.ca: FILE"},
         {"certificate", "specify the registry's CA: images.ca: FILE"},
         {"no space left", "free space where the runtime keeps images (/var/lib/containerd), then try again"},
-        {"timeout",
-         "check the connection to the registry, or set images.mirror; behind a proxy, configure the "
-         "runtime for it: kpeer preflight --fix"},
-        {"connection refused", "is the registry running? Then try again: kpeer images pull"},
+        {"timeout", "check the connection to the registry, or set images.mirror; behind a proxy, configure "
+                    "the runtime for it: `sudo kpeer preflight --fix`"},
+        {"connection refused", "is the registry running? Then try again: `sudo kpeer images pull`"},
     };
     for (size_t i = 0; i < COUNT_OF(known); i++)
         if (strstr(cause, known[i].word))
@@ -542,7 +541,6 @@ const char *parse_images_hint(const char *cause)
     if (parse_images_is_missing(cause))
         return "the registry does not have this image: set images.mirror to one that has it, or put an "
                "archive of it into images.archives";
-    return "check the connection to the registry, or set images.mirror or images.archives; then: kpeer "
-           "images "
-           "pull";
+    return "check the connection to the registry, or set images.mirror or images.archives; then: `sudo kpeer "
+           "images pull`";
 }

@@ -64,7 +64,7 @@ int image_program_run(struct exec_ctx *ctx, const struct image_program *p, struc
     const struct runtime_call call = {.words = words, .limit_ms = LIMIT_MS};
     rc = runtime_run(&s, &call, &res, err);
     if (rc == KPEER_EIO) /* the runtime's own hints are about registries */
-        err_hint(err, "see whether its server runs: journalctl -u kubelet -n 50");
+        err_hint(err, "see whether its server runs: `sudo journalctl -u kubelet -n 50`");
     if (rc == 0 && p->out && !(*p->out = strndup(res.out, res.out_bytes)))
         rc = err_set(err, KPEER_ENOMEM, "out of memory");
     return rc;

@@ -79,12 +79,12 @@ static const char *registry_hint(const struct runtime *s, const char *cause)
     if (s->kind == BY_CTR || (!plain && !strstr(cause, "unknown authority")))
         return parse_images_hint(cause);
     if (s->kind == BY_DOCKER)
-        return plain ? "name the registry in insecure-registries in /etc/docker/daemon.json, then: systemctl "
-                       "restart docker"
+        return plain ? "name the registry in insecure-registries in /etc/docker/daemon.json, then: `sudo "
+                       "systemctl restart docker`"
                      : "put the certificate of the registry's CA at "
                        "/etc/docker/certs.d/HOST:PORT/ca.crt";
-    return plain ? "set insecure = true for the registry in /etc/containers/registries.conf, then: systemctl "
-                   "restart crio"
+    return plain ? "set insecure = true for the registry in /etc/containers/registries.conf, then: `sudo "
+                   "systemctl restart crio`"
                  : "put the certificate of the registry's CA at "
                    "/etc/containers/certs.d/HOST:PORT/ca.crt";
 }

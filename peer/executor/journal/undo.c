@@ -161,7 +161,7 @@ static int undo_kind(const struct undo *u, const struct journal_change *c, enum 
         return undo_deed(u, c, how, err);
     }
     err_set(err, KPEER_EVERSION, "a newer kpeer changed %s, and this one cannot revert it", c->path);
-    return err_hint(err, "install the newer kpeer again, then: sudo kpeer leave");
+    return err_hint(err, "install the newer kpeer again, then: `sudo kpeer leave`");
 }
 
 static int undo_one(const struct undo *u, struct journal_change *c, enum journal_undone *how, struct err *err)

@@ -115,7 +115,7 @@ int kube_drain(struct exec_ctx *ctx, const struct step *step, struct step_result
     };
     rc = api_call(ctx, &call, NULL, err);
     if (rc != 0 && err && !err->hint[0])
-        err_hint(err, "a pod may not be moved (PodDisruptionBudget?): see kubectl get pods -A -o wide");
+        err_hint(err, "a pod may not be moved (PodDisruptionBudget?): see `kubectl get pods -A -o wide`");
     return rc;
 }
 

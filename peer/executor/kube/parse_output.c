@@ -223,32 +223,37 @@ const char *parse_hint(const char *cause)
         const char *hint;
     } known[] = {
         {"already exists in the cluster",
-         "another host has this name: give this one another (kpeer up --name NAME)"},
+         "another host has this name: give this one another (`sudo kpeer up --name NAME`)"},
         {"already exists",
-         "another cluster was here; if it is gone: sudo kubeadm reset, then: sudo kpeer up"},
-        {"DirAvailable", "another cluster was here; if it is gone: sudo kubeadm reset, then: sudo kpeer up"},
-        {"FileAvailable", "another cluster was here; if it is gone: sudo kubeadm reset, then: sudo kpeer up"},
-        {"Port-", "another program holds a port that Kubernetes needs: stop it (ss -ltnp shows which)"},
-        {"Swap", "sudo kpeer preflight --fix, then: sudo kpeer up"},
-        {"NumCPU", "a control plane needs 2 CPUs: let another host be it, here: sudo kpeer up --role worker"},
-        {"[ERROR Mem]", "a control plane needs 1700 MB of memory: let another host be it, here: sudo kpeer "
-                        "up --role worker"},
-        {"ipv4-ip_forward", "sudo kpeer preflight --fix, then: sudo kpeer up"},
-        {"bridge-nf", "sudo kpeer preflight --fix, then: sudo kpeer up"},
+         "another cluster was here; if it is gone: `sudo kubeadm reset`, then: `sudo kpeer up`"},
+        {"DirAvailable",
+         "another cluster was here; if it is gone: `sudo kubeadm reset`, then: `sudo kpeer up`"},
+        {"FileAvailable",
+         "another cluster was here; if it is gone: `sudo kubeadm reset`, then: `sudo kpeer up`"},
+        {"Port-",
+         "another program holds a port that Kubernetes needs; find it: `sudo ss -ltnp`, and stop it"},
+        {"Swap", "`sudo kpeer preflight --fix`, then: `sudo kpeer up`"},
+        {"NumCPU",
+         "a control plane needs 2 CPUs: let another host be it, here: `sudo kpeer up --role worker`"},
+        {"[ERROR Mem]", "a control plane needs 1700 MB of memory: let another host be it, here: `sudo kpeer "
+                        "up --role worker`"},
+        {"ipv4-ip_forward", "`sudo kpeer preflight --fix`, then: `sudo kpeer up`"},
+        {"bridge-nf", "`sudo kpeer preflight --fix`, then: `sudo kpeer up`"},
         {"CRI",
-         "see that the container runtime runs and its CRI plugin is enabled: systemctl status containerd"},
-        {"ImagePull", "the images could not be fetched: sudo kpeer images pull shows why"},
-        {"timed out waiting for the condition", "check the kubelet: journalctl -u kubelet -n 50"},
-        {"kubelet isn't running", "check the kubelet: journalctl -u kubelet -n 50"},
-        {"failed while waiting for", "check the kubelet: journalctl -u kubelet -n 50"}, /* from 1.33 on */
-        {"/healthz' returned", "check the kubelet: journalctl -u kubelet -n 50"},
+         "see that the container runtime runs and its CRI plugin is enabled: `systemctl status containerd`"},
+        {"ImagePull", "the images could not be fetched; to see why: `sudo kpeer images pull`"},
+        {"timed out waiting for the condition", "check the kubelet: `sudo journalctl -u kubelet -n 50`"},
+        {"kubelet isn't running", "check the kubelet: `sudo journalctl -u kubelet -n 50`"},
+        {"failed while waiting for",
+         "check the kubelet: `sudo journalctl -u kubelet -n 50`"}, /* from 1.33 on */
+        {"/healthz' returned", "check the kubelet: `sudo journalctl -u kubelet -n 50`"},
         {"cluster CA found in cluster-info", "another control plane answers at the master's address: look "
                                              "for another host that has this address, "
                                              "or check whether kubeadm init was run on the master"},
         {"could not find a JWS signature", TOKEN_GONE},
         {"Unauthorized", TOKEN_GONE}, /* where the CA was known before */
         {"x509: certificate has expired or is not yet valid",
-         "the clocks of the hosts differ: on each, kpeer preflight shows how to set it"},
+         "the clocks of the hosts differ; to see how to set them, on each: `kpeer preflight`"},
         {"no such host", "this host's name must resolve: put it into /etc/hosts"},
         {"deadline exceeded", "the control plane does not answer: let TCP 6443 pass to the master"},
         {"connection refused", "nothing answers there: see on the control plane whether its API server runs"},
@@ -257,5 +262,5 @@ const char *parse_hint(const char *cause)
     for (size_t i = 0; i < COUNT_OF(known); i++)
         if (strstr(cause, known[i].sign))
             return known[i].hint;
-    return "see kpeer events for the whole output";
+    return "for the whole output: `kpeer events`";
 }

@@ -53,7 +53,7 @@ static int reuse_ca(struct exec_ctx *ctx, char *hash, struct err *err)
     if (rc == 0)
         exec_say(ctx, "certs", -1, "the cluster CA that is in " KUBE_PKI " is used");
     else if (rc == KPEER_ESTATE || rc == KPEER_EINVAL)
-        err_hint(err, "another cluster was here; if it is gone: sudo kubeadm reset, then: sudo kpeer up");
+        err_hint(err, "another cluster was here; if it is gone: `sudo kubeadm reset`, then: `sudo kpeer up`");
     return rc;
 }
 

@@ -109,7 +109,7 @@ int kubeadm_cgroup_driver(struct exec_ctx *ctx, const char **driver, struct err 
     if (rc == 0 || rc == KPEER_ENOTFOUND || ctx->dry_run)
         return 0;
     err_wrap(err, "the container runtime does not report its cgroup driver");
-    return err_hint(err, "check its output: crictl --runtime-endpoint %s info", socket);
+    return err_hint(err, "check its output: `sudo crictl --runtime-endpoint %s info`", socket);
 }
 
 static int put_words(const char **argv, size_t room, size_t *n, const char *const *words, struct err *err)

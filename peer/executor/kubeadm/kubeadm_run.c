@@ -122,7 +122,9 @@ static void explain_stillness(const struct phases *p, const char *what, struct e
     ask_why(p, words);
     err_set(err, KPEER_ETIMEOUT, "kubeadm %s is stuck in phase %s%s%s", what, p->phase, words[0] ? ": " : "",
             words);
-    err_hint(err, "check the kubelet (journalctl -u kubelet -n 50) and the connection to the control plane");
+    err_hint(
+        err,
+        "check the kubelet (`sudo journalctl -u kubelet -n 50`) and the connection to the control plane");
 }
 
 /* Adds to an error which step it ended, on which host, and after how long. */

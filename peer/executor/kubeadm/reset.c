@@ -354,7 +354,7 @@ static int check_clean(struct exec_ctx *ctx, bool etcd_is_ours, struct err *err)
     if (!left.names[0])
         return 0;
     err_set(err, KPEER_EIO, "the host is not clean: left are %s", left.names);
-    return err_hint(err, "remove them by hand, or restart the host and run 'kpeer leave' again");
+    return err_hint(err, "remove them by hand, or restart the host, then: `sudo kpeer leave`");
 }
 
 /* A CA that was made here and founded nothing: half of one is in the way of the next founding, a whole one in

@@ -10,7 +10,8 @@
 #include "peer/executor/context.h"
 
 #define LAST_WORDS_BYTES 240
-#define LAST_WORDS_HINT  "fix that on this host, then: sudo kpeer up (more: journalctl -u kubelet -n 50)"
+#define LAST_WORDS_HINT                                                                                      \
+    "fix that on this host, then: `sudo kpeer up` (more: `sudo journalctl -u kubelet -n 50`)"
 
 /* The line of a log that says why its program ended or does not get on: the last error in klog's form or in
  * plain words, else the last line; without time and place, masked, printable, cut to fit. "" where there is

@@ -91,8 +91,9 @@ static int refuse_unit(struct exec_ctx *ctx, const char *unit, struct err *err)
             : state == SERVICE_DISABLED ? "disabled"
                                         : "stopped");
     if (state == SERVICE_MASKED)
-        return err_hint(err, "sudo systemctl unmask %s && sudo systemctl enable --now %s", unit, unit);
-    return err_hint(err, "sudo systemctl %s %s", state == SERVICE_DISABLED ? "enable --now" : "start", unit);
+        return err_hint(err, "`sudo systemctl unmask %s && sudo systemctl enable --now %s`", unit, unit);
+    return err_hint(err, "`sudo systemctl %s %s`", state == SERVICE_DISABLED ? "enable --now" : "start",
+                    unit);
 }
 
 static int refuse_kubelet(struct exec_ctx *ctx, struct err *err)
@@ -103,7 +104,7 @@ static int refuse_kubelet(struct exec_ctx *ctx, struct err *err)
     if (rc != 0 || !maintenance_node_is_deleted(ctx))
         return rc;
     err_set(err, KPEER_ESTATE, "this host's Node was deleted, and kpeer does not register it again");
-    return err_hint(err, "sudo systemctl restart kubelet");
+    return err_hint(err, "`sudo systemctl restart kubelet`");
 }
 
 int maintenance_admit(struct exec_ctx *ctx, enum step_kind kind, struct err *err)

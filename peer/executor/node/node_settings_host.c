@@ -127,9 +127,9 @@ void node_settings_check(struct exec_ctx *ctx, const char *name, const struct we
         add_warning(result, why.text, "check whether an admission policy forbids changes of this Node");
     else if (is_pending(object))
         add_warning(result, "the master has not applied this host's labels and taints yet",
-                    "if the master runs an older kpeer, upgrade it: sudo kpeer upgrade --kpeer");
+                    "if the master runs an older kpeer, upgrade it: `sudo kpeer upgrade --kpeer`");
     else if (result_of(object)[0] && strcmp(result_of(object), NODE_SETTINGS_APPLIED) != 0)
         add_warning(
             result, result_of(object),
-            "change kpeer.yaml and run sudo kpeer up; or change the Node, and wait up to ten minutes");
+            "change kpeer.yaml and run `sudo kpeer up`; or change the Node, and wait up to ten minutes");
 }

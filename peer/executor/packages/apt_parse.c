@@ -334,7 +334,7 @@ static const struct {
     {"unexpected size", KPEER_EAUTH, "the mirror is being changed or damaged: try again, or use another"},
     {"Certificate verification failed", KPEER_EAUTH, "check this host's clock and ca-certificates"},
     {"Media change", KPEER_EIO,
-     "insert that disc, or comment out the cdrom: line in /etc/apt/sources.list, then: sudo kpeer up"},
+     "insert that disc, or comment out the cdrom: line in /etc/apt/sources.list, then: `sudo kpeer up`"},
     {"No space left", KPEER_ELIMIT, "free up space on /var and /usr, then try again"},
     {"enough free space", KPEER_ELIMIT, "free up space on /var, then try again"},
     {"Could not get lock", KPEER_ETIMEOUT, "wait for the other apt or dpkg to finish, then try again"},
@@ -363,11 +363,11 @@ static const struct {
     {"unmet dependencies", KPEER_ENOTFOUND,
      "check this host's apt sources, or set packages.folder to hold all"},
     {"needs to be reinstalled", KPEER_ENOTFOUND,
-     "dpkg --remove --force-remove-reinstreq PACKAGE, then: sudo kpeer up"},
-    {"held broken packages", KPEER_ESTATE, "see which packages are held: apt-mark showhold"},
+     "`sudo dpkg --remove --force-remove-reinstreq PACKAGE`, then: `sudo kpeer up`"},
+    {"held broken packages", KPEER_ESTATE, "see which packages are held: `apt-mark showhold`"},
     {"dpkg: error processing", KPEER_EIO, "see /var/log/apt/term.log, and try again once that is fixed"},
     {"Packages need to be removed", KPEER_ESTATE,
-     "if nothing here needs them: apt-get remove them, then: sudo kpeer up"},
+     "if nothing here needs them: `sudo apt-get remove PACKAGE`, then: `sudo kpeer up`"},
 };
 
 /* apt's programs mark their lines so; apt 3 writes the word out. */

@@ -139,10 +139,9 @@ static int refuse_runtime(const struct packages_need *need, unsigned minor, stru
     if (!err)
         return KPEER_ENOTFOUND;
     return missing_runtime(need)[0]
-               ? err_hint(err, "set packages.runtime: containerd.io, then: sudo kpeer up")
-               : err_hint(err,
-                          "apt-get remove containerd runc, set packages.runtime: containerd.io, then: sudo "
-                          "kpeer up");
+               ? err_hint(err, "set packages.runtime: containerd.io, then: `sudo kpeer up`")
+               : err_hint(err, "`sudo apt-get remove containerd runc`, set packages.runtime: containerd.io, "
+                               "then: `sudo kpeer up`");
 }
 
 /* What the repository has of that decides from here on: it may be older. */
@@ -245,15 +244,15 @@ static int refuse_change(const struct exec_ctx *ctx, const struct needed *n, str
         return 0;
     if (in_cluster(ctx)) {
         err_set(err, KPEER_ESTATE, "%s is %s on a host that is in a cluster", n->name, n->package.version);
-        return err ? err_hint(
-                         err,
-                         "change kubernetes in the configuration, or upgrade the cluster: sudo kpeer upgrade")
+        return err ? err_hint(err, "change kubernetes in the configuration, or upgrade the cluster: `sudo "
+                                   "kpeer upgrade`")
                    : KPEER_ESTATE;
     }
     if (n->package.held && !journal_find_deed(ctx->journal, DEED_HOLD, n->name, NULL)) {
         err_set(err, KPEER_ESTATE, "apt holds %s at %s where %s is wanted", n->name, n->package.version,
                 ctx->cfg->kubernetes_version);
-        return err ? err_hint(err, "change kubernetes in the configuration, or: apt-mark unhold %s", n->name)
+        return err ? err_hint(err, "change kubernetes in the configuration, or: `sudo apt-mark unhold %s`",
+                              n->name)
                    : KPEER_ESTATE;
     }
     return 0;

@@ -231,7 +231,7 @@ static int refuse_other(const struct exec_ctx *ctx, struct err *err)
 {
     if (!ctx->cfg->packages.install) {
         err_set(err, KPEER_EREFUSED, "packages.install is false on this host");
-        return err_hint(err, "set packages.install: true there, then: sudo kpeer up");
+        return err_hint(err, "set packages.install: true there, then: `sudo kpeer up`");
     }
     if (exec_has_program(exec_tool(ctx, TOOL_APT_GET)))
         return 0;

@@ -152,7 +152,7 @@ static int restart_reader(struct exec_ctx *ctx, const struct reader *r, struct e
     }
     err_set(err, KPEER_ETIMEOUT, "%s was stopped to read its new certificate, and %s", r->program,
             now ? "does not exit" : "is not back");
-    return err_hint(err, "journalctl -u kubelet -n 50 shows why");
+    return err_hint(err, "to see why: `sudo journalctl -u kubelet -n 50`");
 }
 
 /* Ends those, one after the other, and waits until each is back. KPEER_ETIMEOUT names the one that is not. */

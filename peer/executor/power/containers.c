@@ -160,5 +160,5 @@ int power_stop_containers(struct exec_ctx *ctx, struct err *err)
         return rc;
     err_set(err, KPEER_EIO, "cannot stop the pod %s",
             apps_text(json_array_get(after, 0), "labels", "io.kubernetes.pod.name", NULL));
-    return err_hint(err, "on that host: sudo crictl ps; sudo journalctl -u containerd");
+    return err_hint(err, "on that host: `sudo crictl ps`; `sudo journalctl -u containerd`");
 }

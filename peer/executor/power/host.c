@@ -23,7 +23,7 @@ static int check_host(struct exec_ctx *ctx, const struct step *step, const char 
         return err_set(err, KPEER_EREFUSED, "kpeer can reboot or switch off only hosts that run systemd");
     if (files_exists(ctx, KUBE_ADMIN) && api_check_ready(ctx, step->address, CALL_MS, NULL) != 0) {
         err_set(err, KPEER_ESTATE, "its API server is not ready");
-        return err_hint(err, "on that host: sudo kpeer why");
+        return err_hint(err, "on that host: `sudo kpeer why`");
     }
     snprintf(result->text, sizeof result->text, "%s%s", boot,
              look_exists(ctx, REBOOT_REQUIRED) ? POWER_NEEDED : "");

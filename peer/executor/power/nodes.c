@@ -183,7 +183,7 @@ int power_await(struct exec_ctx *ctx, const char *name, struct err *err)
             return rc;
     }
     err_set(err, KPEER_ETIMEOUT, "the Node %s is not Ready after the reboot", name);
-    return err_hint(err, "kubectl describe node %s", name);
+    return err_hint(err, "`kubectl describe node %s`", name);
 }
 
 static const struct apps_node *find_host(const struct apps_look *l, const json_t *node)

@@ -75,7 +75,7 @@ static int wait_for_controllers(struct exec_ctx *ctx, const char *name, struct e
     if (rc != KPEER_ETIMEOUT)
         return rc;
     err_set(err, rc, "the controller manager does not respond to the cordon, so no pod was evicted");
-    return err_hint(err, "on the masters: sudo kpeer why");
+    return err_hint(err, "on the masters: `sudo kpeer why`");
 }
 
 /* kubeadm has given the cluster another kube-proxy, which reaches the hosts one after the other. While it
@@ -92,8 +92,8 @@ static int wait_for_proxies(struct exec_ctx *ctx, struct err *err)
         return 0;
     if (rc != KPEER_ECANCELED && !why.hint[0])
         err_hint(&why,
-                 "sudo kubectl --kubeconfig /etc/kubernetes/admin.conf get pods -A shows which one "
-                 "does not run; then: sudo kpeer %s",
+                 "to see which pod does not run: `sudo kubectl --kubeconfig /etc/kubernetes/admin.conf get "
+                 "pods -A`; then: `sudo kpeer %s`",
                  command_of(ctx));
     if (err) {
         *err = why;
@@ -116,7 +116,8 @@ static int drain_node(struct exec_ctx *ctx, const char *name, struct err *err)
     };
     int rc = api_call(ctx, &call, NULL, err);
     if (rc != 0 && rc != KPEER_ECANCELED && err && !err->hint[0])
-        err_hint(err, "a PodDisruptionBudget may allow no pod to go: kubectl get pdb -A; then: sudo kpeer %s",
+        err_hint(err,
+                 "a PodDisruptionBudget may allow no pod to go: `kubectl get pdb -A`; then: `sudo kpeer %s`",
                  command_of(ctx));
     return rc;
 }

@@ -16,6 +16,7 @@
 #include "peer/executor/packages/other.h"
 #include "peer/executor/patience.h"
 #include "peer/executor/upgrade/upgrade.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define API_SERVER "/etc/kubernetes/manifests/kube-apiserver.yaml"
@@ -91,11 +92,11 @@ static int upgrade_worker(struct exec_ctx *ctx, struct err *err)
 static void advise_on_kubeadm(struct err *err)
 {
     if (strstr(err->text, "CoreDNS"))
-        err_hint(err,
-                 "check the Corefile: kubectl -n kube-system get configmap coredns -o yaml; to keep it, add "
-                 "CoreDNSUnsupportedPlugins to ignore_preflight on the masters");
-    else if (strstr(err->hint, "kubeadm reset") || strstr(err->hint, "kpeer up"))
-        err_hint(err, "kubeadm's output is on that host: kpeer events --since 30m");
+        err_hint(err, "check the Corefile: `kubectl -n kube-system get configmap coredns -o yaml`; to keep "
+                      "it, add CoreDNSUnsupportedPlugins to ignore_preflight on the masters");
+    else if (hint_has_command(err->hint, "sudo kubeadm reset") ||
+             hint_has_command(err->hint, "sudo kpeer up"))
+        err_hint(err, "kubeadm's output is on that host: `kpeer events --since 30m`");
 }
 
 /* The control plane, or on a worker the kubelet's configuration, by the kubeadm of that version. */

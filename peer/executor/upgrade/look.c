@@ -127,7 +127,7 @@ static int refuse_lone_pods(struct exec_ctx *ctx, struct err *err)
         return rc;
     err_set(err, KPEER_EREFUSED, "these pods belong to no Deployment or the like, and would be lost: %s",
             names);
-    return err_hint(err, "delete them (kubectl delete pod -n NAMESPACE NAME), or make Deployments of them");
+    return err_hint(err, "delete them (`kubectl delete pod -n NAMESPACE NAME`), or make Deployments of them");
 }
 
 /* ---- the way ---- */

@@ -154,17 +154,17 @@ static int refuse_program(struct exec_ctx *ctx, const struct program_order *o, s
     (void)version_parse(o->version, &new);
     if (version_compare(&new, &own) < 0) {
         err_set(err, KPEER_EREFUSED, "it has kpeer " KPEER_VERSION ", which is newer than %s", o->version);
-        return err_hint(err, "type it on that host: sudo kpeer upgrade --kpeer");
+        return err_hint(err, "type it on that host: `sudo kpeer upgrade --kpeer`");
     }
     if (!shared_is_on(ctx)) {
         err_set(err, KPEER_EREFUSED, "share.disk is 0, so it takes no files from other hosts");
-        return err_hint(err, "set share.disk there to 1000, then: sudo kpeer up");
+        return err_hint(err, "set share.disk there to 1000, then: `sudo kpeer up`");
     }
     int rc = own_path(path, err);
     if (rc == 0 && is_package(ctx, path) && !o->package.size) {
         err_set(err, KPEER_EREFUSED, "its kpeer is a package, and the new one is not");
         return err_hint(err,
-                        "install the package of the new kpeer there: sudo apt install ./kpeer_VERSION.deb");
+                        "install the package of the new kpeer there: `sudo apt install ./kpeer_VERSION.deb`");
     }
     return rc;
 }
@@ -196,7 +196,8 @@ static int get_file(struct exec_ctx *ctx, const struct content_item *item, const
     if (rc == 0 && !shared_has(ctx, item)) {
         err_set(err, KPEER_ENOTFOUND, "no member sent the new kpeer");
         return err_hint(
-            err, "share.disk must not be 0 on the host that has it; then there: sudo kpeer upgrade --kpeer");
+            err,
+            "share.disk must not be 0 on the host that has it; then there: `sudo kpeer upgrade --kpeer`");
     }
     return rc ? rc : shared_put(ctx, item, to, err);
 }
@@ -213,7 +214,7 @@ static int read_failure(const struct exec_ctx *ctx, const struct program_order *
         return 0;
     why[1 + strcspn(why + 1, "\n")] = '\0';
     err_set(err, KPEER_EIO, "kpeer %s failed, and the old one runs again: %s", o->version, why + 1);
-    return err_hint(err, "fix that, then: sudo kpeer upgrade --kpeer");
+    return err_hint(err, "fix that, then: `sudo kpeer upgrade --kpeer`");
 }
 
 static int begin_trial(struct exec_ctx *ctx, const struct program_order *o, struct err *err)

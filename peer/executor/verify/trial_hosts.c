@@ -12,7 +12,7 @@
 #define RESULTS_MS 150000 /* enough for every probe to fail */
 #define KUBELET_MS 30000  /* a kubelet that has just joined has no serving certificate yet */
 #define KUBECTL_MS 5000
-#define MORE_TIME  "allow more time: kpeer verify --timeout 5m"
+#define MORE_TIME  "allow more time: `sudo kpeer verify --timeout 5m`"
 #define NAMES_MAX  3
 
 struct host {
@@ -115,10 +115,10 @@ static void note_reached(struct trial *t, const struct host *h)
     if (h->started && (f->level != FINDING_GREEN || strcmp(h->name, t->tried.node) != 0))
         trial_note(t, f->level, "reached", f->next, "%s %s", h->name, f->detail);
     else if (!h->pod.running)
-        trial_note(t, FINDING_RED, "reached", "on that host: journalctl -u kubelet -n 50",
+        trial_note(t, FINDING_RED, "reached", "on that host: `sudo journalctl -u kubelet -n 50`",
                    "%s does not start a pod: %s", h->name, h->pod.found ? h->pod.state : "it is not there");
     else if (!h->started)
-        trial_note(t, FINDING_WARN, "reached", "kpeer members shows its state and version",
+        trial_note(t, FINDING_WARN, "reached", "to see its state and version: `kpeer members`",
                    "%s ran no checks inside its pod: its agent is stopped, or is an older kpeer", h->name);
 }
 

@@ -75,11 +75,11 @@ static void note_unplaced(struct trial *t)
         (void)look_at_node(t->ctx, t->step->node_name, &node, NULL);
     if (!node.role_taint[0]) {
         trial_note(t, FINDING_RED, "scheduled",
-                   "kpeer members: is a worker ready? kubectl describe nodes: is it cordoned or full?",
+                   "is a worker ready? `kpeer members`; is it cordoned or full? `kubectl describe nodes`",
                    "no Node takes the test pod: %s", state);
         return;
     }
-    snprintf(next, sizeof next, "add a host, or let the master run pods: kubectl taint nodes --all %s-",
+    snprintf(next, sizeof next, "add a host, or let the master run pods: `kubectl taint nodes --all %s-`",
              node.role_taint);
     trial_note(t, FINDING_RED, "scheduled", next, "there is no worker, and the master takes no pods: %s",
                state);
@@ -95,7 +95,8 @@ static void note_placed(struct trial *t)
 static void note_unseen(struct trial *t, const char *check, const char *node, const struct err *why)
 {
     trial_note(t, why->code == KPEER_ETIMEOUT ? FINDING_WARN : FINDING_RED, check,
-               "see whether the API server runs: kubectl get nodes; give more time: kpeer verify --timeout",
+               "see whether the API server runs: `kubectl get nodes`; give more time: `sudo kpeer verify "
+               "--timeout 5m`",
                "the Node %s cannot be checked: %s", node, why->text);
 }
 
@@ -110,7 +111,7 @@ static void check_address(struct trial *t)
         note_unseen(t, "address", t->tried.node, &why);
     else if (!parse_in_cidr(ip, t->step->pod_cidr) || !parse_in_cidr(ip, node.pod_cidr))
         trial_note(t, FINDING_RED, "address",
-                   "an old cni0 or /etc/cni/net.d is in use there: run 'kpeer leave', then 'kpeer up'",
+                   "an old cni0 or /etc/cni/net.d is in use there: `sudo kpeer leave`, then `sudo kpeer up`",
                    "%s is not in the range of %s, %s, and of all pods, %s", ip, t->tried.node,
                    node.pod_cidr[0] ? node.pod_cidr : "none", t->step->pod_cidr);
     else
@@ -130,7 +131,8 @@ static void keep_ready(struct trial *t)
         if (look_at_node(t->ctx, t->node[i], &node, &why) != 0)
             note_unseen(t, "reached", t->node[i], &why);
         else if (!node.ready)
-            trial_note(t, FINDING_RED, "reached", "check its kubelet there: journalctl -u kubelet -n 50",
+            trial_note(t, FINDING_RED, "reached",
+                       "check its kubelet there: `sudo journalctl -u kubelet -n 50`",
                        "%s cannot be asked to call: %s", t->node[i],
                        node.ready_reason[0] ? node.ready_reason : "its Node is not Ready");
         else
@@ -150,7 +152,7 @@ static int check_placed_pod(struct trial *t, uint64_t begun_ms, struct err *err)
         return rc;
     if (!t->tried.running || !t->tried.ip[0]) {
         trial_note(t, FINDING_RED, "serves",
-                   "there: kpeer images list, kpeer images pull; journalctl -u kubelet -n 50",
+                   "there: `kpeer images list`, `sudo kpeer images pull`; `sudo journalctl -u kubelet -n 50`",
                    "the test pod on %s does not answer: %s", node, state_of(t));
         return 0;
     }
@@ -160,7 +162,7 @@ static int check_placed_pod(struct trial *t, uint64_t begun_ms, struct err *err)
     rc = trial_check_hosts(t, err);
     if (rc == 0 && !t->tried.running)
         trial_note(t, FINDING_RED, "serves",
-                   "there: journalctl -u kubelet -n 50; dmesg: was it out of memory?",
+                   "there: `sudo journalctl -u kubelet -n 50`; was it out of memory? `sudo dmesg`",
                    "the test pod on %s stopped answering: %s", node, state_of(t));
     return rc;
 }
@@ -206,11 +208,12 @@ static void end_trial(struct trial *t, uint64_t deadline_ms)
         rc = delete_objects(t->ctx, deadline_ms, &why);
     if (rc != 0)
         trial_note(t, FINDING_RED, "removed",
-                   "kubectl -n " PROBE_NAMESPACE " delete " TRIAL_KINDS " -l app=" TRIAL_NAME
-                   " --force --grace-period=0",
+                   "`kubectl -n " PROBE_NAMESPACE " delete " TRIAL_KINDS " -l app=" TRIAL_NAME
+                   " --force --grace-period=0`",
                    "it is not gone yet: %s", why.text);
     else if (!canceled && !trial_await_volumes(t->ctx))
-        trial_note(t, FINDING_WARN, "removed", "kpeer removes them when their hosts respond: kubectl get pv",
+        trial_note(t, FINDING_WARN, "removed",
+                   "kpeer removes them when their hosts respond: `kubectl get pv`",
                    "it is gone, but the volumes of its claims are still there");
     else
         trial_note(t, FINDING_GREEN, "removed", "", "it is gone again, after %.1f s",

@@ -1,0 +1,42 @@
+/*
+ * Hints: what the user should do next. Anybody may use this module.
+ *
+ * A hint travels in one text field, between members and from the agent to a command. Its author marks its
+ * parts, so no code has to interpret the prose, and rewording cannot change behaviour:
+ *
+ *     on a master, restart it: `sudo systemctl restart kubelet`; then: `kubectl get nodes`
+ *
+ * - A command is in backquotes, exactly as it is to be typed. It starts with sudo if it needs root.
+ * - A hint for another host than the one that reports it starts with HINT_ON and that host.
+ * - The rest is text. So is the whole hint of an older member, which has no marks.
+ */
+#ifndef KPEER_HINT_H
+#define KPEER_HINT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define HINT_ON "on " /* older members send and read this too */
+/* The command that the user just typed, as root. The command line fills it in. */
+#define HINT_AS_ROOT "`sudo !!`"
+
+/* A command and the text before it. Both point into the hint. */
+struct hint_step {
+    const char *text;
+    size_t text_bytes;
+    const char *command; /* NULL for the text after the last command */
+    size_t command_bytes;
+};
+
+/* Reads the step at *hint and moves *hint past it; false at the end. A command that was cut off is text. */
+bool hint_next(const char **hint, struct hint_step *out);
+
+bool hint_names_host(const char *hint);
+
+/* Whether one of its commands starts with `start`. */
+bool hint_has_command(const char *hint, const char *start);
+
+/* Copies the hint without its marks. `out` may be `hint`. */
+void hint_plain(char *out, size_t room, const char *hint);
+
+#endif
