@@ -441,41 +441,22 @@ bool acting_decided(const struct acting_input *in, struct master_change *out)
 
 /* ---- the ballot ---- */
 
-#define BALLOT_FIELDS     7
-#define BALLOT_FIELDS_MAX 32 /* those of a newer kpeer are passed over */
-
-void master_ballot_pack(struct pack_writer *w, const struct master_ballot *b)
+static const char *finish_ballot(void *value)
 {
-    pack_put_array(w, BALLOT_FIELDS);
-    pack_put_uint(w, b->succession);
-    pack_put_uint(w, b->number);
-    pack_put_uint(w, b->term);
-    pack_put_bin(w, b->vote.b, sizeof b->vote.b);
-    pack_put_uint(w, b->accepted_term);
-    if (b->accepted_term)
-        masters_pack(w, &b->next);
-    else
-        pack_put_nil(w);
-    pack_put_bin(w, b->sig, sizeof b->sig);
+    struct master_ballot *b = value;
+    b->next.number = b->accepted_term ? b->number + 1 : 0;
+    return b->accepted_term > b->term ? "ballot that contradicts itself" : NULL;
 }
 
-void master_ballot_unpack(struct pack_reader *r, struct master_ballot *b)
-{
-    size_t n = 0;
-    memset(b, 0, sizeof *b);
-    uint32_t fields = pack_array(r, BALLOT_FIELDS, BALLOT_FIELDS_MAX);
-    b->succession = (uint32_t)pack_uint(r, UINT32_MAX);
-    b->number = (uint32_t)pack_uint(r, UINT32_MAX - 1);
-    b->term = pack_uint(r, UINT64_MAX);
-    pack_bin_copy(r, b->vote.b, sizeof b->vote.b);
-    b->accepted_term = pack_uint(r, UINT64_MAX);
-    if (!pack_nil(r)) {
-        masters_unpack(r, &b->next);
-        b->next.number = b->number + 1;
-    }
-    pack_bin_copy(r, b->sig, sizeof b->sig);
-    for (uint32_t i = BALLOT_FIELDS; i < fields; i++)
-        pack_raw(r, &n);
-    if (!pack_bad(r) && ((b->accepted_term != 0) != (b->next.count != 0) || b->accepted_term > b->term))
-        pack_fail(r, KPEER_EINVAL, "ballot that contradicts itself");
-}
+static const struct schema_field ballot_fields[] = {
+    SCHEMA_FIELD(master_ballot, succession),
+    SCHEMA_FIELD(master_ballot, number, .max = UINT32_MAX - 1),
+    SCHEMA_FIELD(master_ballot, term),
+    SCHEMA_FIELD(master_ballot, vote.b),
+    SCHEMA_FIELD(master_ballot, accepted_term),
+    SCHEMA_FIELD(master_ballot, next, .schema = &master_list_schema,
+                 .only_if = SCHEMA_AT(master_ballot, accepted_term)),
+    SCHEMA_FIELD(master_ballot, sig),
+};
+const struct schema master_ballot_schema =
+    SCHEMA(master_ballot, ballot_fields, .depth = 3, .fields_max = 32, .finish = finish_ballot);

@@ -99,8 +99,6 @@ void acting_lease_granted(struct acting *a, const struct master_list *l, const s
 const struct peer_id *acting_leader(const struct acting_input *in); /* NULL: nobody is elected */
 bool acting_decided(const struct acting_input *in, struct master_change *out);
 
-/* A ballot inside another encoding. */
-void master_ballot_pack(struct pack_writer *w, const struct master_ballot *b);
-void master_ballot_unpack(struct pack_reader *r, struct master_ballot *b);
+extern const struct schema master_ballot_schema;
 
 #endif

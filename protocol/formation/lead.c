@@ -4,54 +4,24 @@
 
 #include "protocol/formation/statement.h"
 
-#define VERSION  1
 #define LEAD_MAX STEP_BLOB_MAX
 
-static void put_part(struct pack_writer *w, const uint8_t *bytes, size_t n)
-{
-    if (bytes)
-        pack_put_bin(w, bytes, n);
-    else
-        pack_put_nil(w);
-}
-
-static const uint8_t *get_part(struct pack_reader *r, size_t *n)
-{
-    return pack_nil(r) ? NULL : pack_bin(r, 1, LEAD_MAX, n);
-}
+static const struct schema_field fields[] = {
+    SCHEMA_VERSION(1),
+    SCHEMA_BLOB(lead, succession, succession_bytes, LEAD_MAX, .least = 1, .optional = true),
+    SCHEMA_BLOB(lead, proof, proof_bytes, LEAD_MAX, .least = 1, .optional = true),
+    SCHEMA_BLOB(lead, profile, profile_bytes, LEAD_MAX, .least = 1),
+};
+static const struct schema schema = SCHEMA(lead, fields);
 
 int lead_encode(const struct lead *l, uint8_t **out, size_t *n, struct err *err)
 {
-    struct pack_writer w;
-    pack_writer_init(&w, LEAD_MAX);
-    pack_put_array(&w, 4);
-    pack_put_uint(&w, VERSION);
-    put_part(&w, l->succession, l->succession_bytes);
-    put_part(&w, l->proof, l->proof_bytes);
-    put_part(&w, l->profile, l->profile_bytes);
-    return pack_writer_take(&w, out, n, err);
+    return schema_encode(&schema, l, LEAD_MAX, out, n, err);
 }
 
 int lead_decode(const uint8_t *bytes, size_t n, struct lead *out, struct err *err)
 {
-    struct lead l = {0};
-    struct pack_reader r;
-    int rc = pack_open(&r, bytes, n, 1, err);
-    if (rc)
-        return rc;
-    pack_field(&r, "way to a master");
-    pack_array(&r, 4, 4);
-    if (pack_uint(&r, UINT32_MAX) != VERSION)
-        pack_fail(&r, KPEER_EVERSION, "version");
-    l.succession = get_part(&r, &l.succession_bytes);
-    l.proof = get_part(&r, &l.proof_bytes);
-    l.profile = get_part(&r, &l.profile_bytes);
-    if (!pack_bad(&r) && !l.profile)
-        pack_fail(&r, KPEER_EINVAL, "no member is named");
-    rc = pack_close(&r, err);
-    if (rc == 0)
-        *out = l;
-    return rc;
+    return schema_decode(&schema, bytes, n, out, err);
 }
 
 int lead_address(const struct lead *l, const struct committed *c, const struct succession *succession,

@@ -99,27 +99,16 @@ bool masters_follows(const struct master_list *l, const struct master_list *next
 
 /* ---- what is signed ---- */
 
-void masters_pack(struct pack_writer *w, const struct master_list *l)
+static const char *check_list(void *value)
 {
-    pack_put_array(w, 2);
-    pack_put_uint(w, l->wanted);
-    pack_put_bin(w, l->member, l->count * sizeof l->member[0]);
+    return is_list(value) ? NULL : "list of masters";
 }
 
-void masters_unpack(struct pack_reader *r, struct master_list *l)
-{
-    size_t n = 0;
-    *l = (struct master_list){0};
-    pack_array(r, 2, 2);
-    l->wanted = (uint8_t)pack_uint(r, MASTERS_WANTED_MAX);
-    const uint8_t *p = pack_bin(r, sizeof l->member[0], sizeof l->member, &n);
-    if (pack_bad(r))
-        return;
-    l->count = (uint8_t)(n / sizeof l->member[0]);
-    memcpy(l->member, p, l->count * sizeof l->member[0]);
-    if (n % sizeof l->member[0] != 0 || !is_list(l))
-        pack_fail(r, KPEER_EINVAL, "list of masters");
-}
+static const struct schema_field list_fields[] = {
+    SCHEMA_FIELD(master_list, wanted, .max = MASTERS_WANTED_MAX),
+    SCHEMA_PACKED(master_list, member, count, .least = 1),
+};
+const struct schema master_list_schema = SCHEMA(master_list, list_fields, .finish = check_list);
 
 size_t masters_text(const struct master_base *base, const struct master_list *l, uint64_t term,
                     const struct master_list *next, uint8_t out[static MASTERS_TEXT_MAX])
@@ -131,9 +120,9 @@ size_t masters_text(const struct master_base *base, const struct master_list *l,
     pack_put_str(&w, base->cluster_id);
     pack_put_uint(&w, base->succession);
     pack_put_uint(&w, l->number);
-    masters_pack(&w, l);
+    schema_put(&w, &master_list_schema, l);
     pack_put_uint(&w, term);
-    masters_pack(&w, next);
+    schema_put(&w, &master_list_schema, next);
     return w.used;
 }
 
@@ -165,32 +154,23 @@ int masters_check(const struct master_base *base, const struct master_list *l, c
 
 /* ---- the proof ---- */
 
-static void pack_change(struct pack_writer *w, const struct master_change *c)
-{
-    pack_put_array(w, 3);
-    masters_pack(w, &c->list);
-    pack_put_uint(w, c->term);
-    pack_put_array(w, c->count);
-    for (size_t i = 0; i < c->count; i++) {
-        pack_put_array(w, 2);
-        pack_put_bin(w, c->signature[i].sign_pk, SIGN_PK_BYTES);
-        pack_put_bin(w, c->signature[i].sig, SIGNATURE_BYTES);
-    }
-}
+static const struct schema_field signature_fields[] = {
+    SCHEMA_FIELD(master_signature, sign_pk),
+    SCHEMA_FIELD(master_signature, sig),
+};
+static const struct schema signature_schema = SCHEMA(master_signature, signature_fields);
+
+static const struct schema_field change_fields[] = {
+    SCHEMA_FIELD(master_change, list, .schema = &master_list_schema),
+    SCHEMA_FIELD(master_change, term),
+    SCHEMA_LIST(master_change, signature, count, .least = 1, .schema = &signature_schema),
+};
+static const struct schema change_schema = SCHEMA(master_change, change_fields);
 
 static void unpack_change(struct pack_reader *r, uint32_t number, struct master_change *c)
 {
-    memset(c, 0, sizeof *c);
-    pack_array(r, 3, 3);
-    masters_unpack(r, &c->list);
-    c->list.number = number;
-    c->term = pack_uint(r, UINT64_MAX);
-    c->count = (uint8_t)pack_array(r, 1, MASTERS_MAX);
-    for (size_t i = 0; i < c->count; i++) {
-        pack_array(r, 2, 2);
-        pack_bin_copy(r, c->signature[i].sign_pk, SIGN_PK_BYTES);
-        pack_bin_copy(r, c->signature[i].sig, SIGNATURE_BYTES);
-    }
+    *c = (struct master_change){.list.number = number};
+    schema_read(r, &change_schema, c);
 }
 
 static int open_proof(struct pack_reader *r, const uint8_t *bytes, size_t n, uint32_t *count, struct err *err)
@@ -278,7 +258,7 @@ int masters_append(const uint8_t *bytes, size_t n, const struct master_change *c
         const uint8_t *raw = pack_raw(&r, &raw_n);
         pack_put_raw(&w, raw, raw_n);
     }
-    pack_change(&w, c);
+    schema_put(&w, &change_schema, c);
     rc = n ? pack_close(&r, err) : 0;
     if (rc == 0)
         rc = pack_writer_take(&w, out, out_bytes, err);

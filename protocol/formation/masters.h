@@ -17,7 +17,7 @@
 
 #include "protocol/base/err.h"
 #include "protocol/trust/identity.h"
-#include "protocol/wire/pack.h"
+#include "protocol/wire/schema.h"
 #include "protocol/wire/step.h"
 
 #define MASTERS_WANTED_MAX 5
@@ -88,7 +88,6 @@ int masters_append(const uint8_t *bytes, size_t n, const struct master_change *c
                    size_t *out_bytes, struct err *err);
 
 /* As part of another value. The number is not packed with it. */
-void masters_pack(struct pack_writer *w, const struct master_list *l);
-void masters_unpack(struct pack_reader *r, struct master_list *l);
+extern const struct schema master_list_schema;
 
 #endif

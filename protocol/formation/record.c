@@ -7,8 +7,6 @@
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
 
-#define COMMITTED_VERSION 1
-
 void electorate_id(const struct electorate *set, uint8_t out[static SET_ID_BYTES])
 {
     crypto_generichash_state st;
@@ -47,61 +45,30 @@ size_t electorate_majority(const struct electorate *set)
     return set->count / 2u + 1;
 }
 
-void electorate_pack(struct pack_writer *w, const struct electorate *set)
-{
-    pack_put_array(w, 2);
-    pack_put_uint(w, set->number);
-    pack_put_bin(w, set->member, set->count * sizeof set->member[0]);
-}
-
 /* Members must be in strictly ascending order, so that one set has one encoding and one id. */
-void electorate_unpack(struct pack_reader *r, struct electorate *set)
+static const char *check_electorate(void *value)
 {
-    size_t n = 0;
-    pack_array(r, 2, 2);
-    set->number = (uint32_t)pack_uint(r, UINT32_MAX);
-    const uint8_t *p = pack_bin(r, sizeof set->member[0], sizeof set->member, &n);
-    set->count = 0;
-    if (pack_bad(r))
-        return;
-    if (n % sizeof set->member[0] != 0) {
-        pack_fail(r, KPEER_EINVAL, "electorate of odd size");
-        return;
-    }
-    memcpy(set->member, p, n);
-    set->count = (uint16_t)(n / sizeof set->member[0]);
+    const struct electorate *set = value;
     for (size_t i = 1; i < set->count; i++)
         if (peer_id_compare(&set->member[i - 1], &set->member[i]) >= 0)
-            pack_fail(r, KPEER_EINVAL, "electorate out of order");
+            return "electorate out of order";
+    return NULL;
 }
 
-void record_pack(struct pack_writer *w, const struct record *rec)
-{
-    pack_put_array(w, 9);
-    pack_put_str(w, rec->cluster_id);
-    pack_put_str(w, rec->endpoint);
-    pack_put_str(w, rec->ca_hash);
-    pack_put_str(w, rec->kubernetes_version);
-    pack_put_str(w, rec->pod_cidr);
-    pack_put_str(w, rec->service_cidr);
-    pack_put_bin(w, rec->founder.b, sizeof rec->founder.b);
-    pack_put_str(w, rec->founder_name);
-    pack_put_uint(w, rec->term);
-}
+static const struct schema_field electorate_fields[] = {
+    SCHEMA_FIELD(electorate, number),
+    SCHEMA_PACKED(electorate, member, count, .least = 1),
+};
+const struct schema electorate_schema = SCHEMA(electorate, electorate_fields, .finish = check_electorate);
 
-void record_unpack(struct pack_reader *r, struct record *rec)
-{
-    pack_array(r, 9, 9);
-    pack_str(r, rec->cluster_id, sizeof rec->cluster_id);
-    pack_str(r, rec->endpoint, sizeof rec->endpoint);
-    pack_str(r, rec->ca_hash, sizeof rec->ca_hash);
-    pack_str(r, rec->kubernetes_version, sizeof rec->kubernetes_version);
-    pack_str(r, rec->pod_cidr, sizeof rec->pod_cidr);
-    pack_str(r, rec->service_cidr, sizeof rec->service_cidr);
-    pack_bin_copy(r, rec->founder.b, sizeof rec->founder.b);
-    pack_str(r, rec->founder_name, sizeof rec->founder_name);
-    rec->term = pack_uint(r, UINT64_MAX);
-}
+static const struct schema_field record_fields[] = {
+    SCHEMA_FIELD(record, cluster_id), SCHEMA_FIELD(record, endpoint),
+    SCHEMA_FIELD(record, ca_hash),    SCHEMA_FIELD(record, kubernetes_version),
+    SCHEMA_FIELD(record, pod_cidr),   SCHEMA_FIELD(record, service_cidr),
+    SCHEMA_FIELD(record, founder.b),  SCHEMA_FIELD(record, founder_name),
+    SCHEMA_FIELD(record, term),
+};
+const struct schema record_schema = SCHEMA(record, record_fields);
 
 bool record_equal(const struct record *a, const struct record *b)
 {
@@ -114,11 +81,8 @@ bool record_equal(const struct record *a, const struct record *b)
 
 void record_hash(const struct record *r, uint8_t out[static 32])
 {
-    uint8_t bytes[1024];
-    struct pack_writer w;
-    pack_writer_into(&w, bytes, sizeof bytes); /* every field is bounded: their sum is well below */
-    record_pack(&w, r);
-    crypto_generichash(out, 32, bytes, w.used, NULL, 0);
+    uint8_t bytes[1024]; /* every field is bounded: their sum is well below */
+    crypto_generichash(out, 32, bytes, schema_encode_into(&record_schema, r, bytes, sizeof bytes), NULL, 0);
 }
 
 void record_accept_text(const uint8_t group_id[static GROUP_ID_BYTES],
@@ -134,39 +98,37 @@ void record_accept_text(const uint8_t group_id[static GROUP_ID_BYTES],
     record_hash(r, out);
 }
 
-int committed_encode(const struct committed *c, uint8_t **out, size_t *out_bytes, struct err *err)
+static const char *check_signers(void *value)
 {
-    struct pack_writer w;
-    pack_writer_init(&w, STEP_RECORD_MAX);
-    pack_put_array(&w, 6);
-    pack_put_uint(&w, COMMITTED_VERSION);
-    pack_put_bin(&w, c->group_id, sizeof c->group_id);
-    pack_put_uint(&w, c->term);
-    record_pack(&w, &c->record);
-    electorate_pack(&w, &c->set);
-    pack_put_array(&w, c->signature_count);
-    for (size_t i = 0; i < c->signature_count; i++) {
-        pack_put_array(&w, 3);
-        pack_put_uint(&w, c->signature[i].member);
-        pack_put_bin(&w, c->signature[i].sign_pk, SIGN_PK_BYTES);
-        pack_put_bin(&w, c->signature[i].sig, SIGNATURE_BYTES);
-    }
-    return pack_writer_take(&w, out, out_bytes, err);
+    const struct committed *c = value;
+    for (size_t i = 0; i < c->signature_count; i++)
+        if (c->signature[i].member >= c->set.count ||
+            (i > 0 && c->signature[i].member <= c->signature[i - 1].member))
+            return "signatures out of order";
+    return NULL;
 }
 
-static void unpack_signatures(struct pack_reader *r, struct committed *c)
+static const struct schema_field signature_fields[] = {
+    SCHEMA_FIELD(commit_signature, member),
+    SCHEMA_FIELD(commit_signature, sign_pk),
+    SCHEMA_FIELD(commit_signature, sig),
+};
+static const struct schema signature_schema = SCHEMA(commit_signature, signature_fields);
+
+static const struct schema_field committed_fields[] = {
+    SCHEMA_VERSION(1),
+    SCHEMA_FIELD(committed, group_id),
+    SCHEMA_FIELD(committed, term),
+    SCHEMA_FIELD(committed, record, .schema = &record_schema),
+    SCHEMA_FIELD(committed, set, .schema = &electorate_schema),
+    SCHEMA_LIST(committed, signature, signature_count, .least = 1, .schema = &signature_schema),
+};
+static const struct schema committed_schema =
+    SCHEMA(committed, committed_fields, .depth = 4, .finish = check_signers);
+
+int committed_encode(const struct committed *c, uint8_t **out, size_t *out_bytes, struct err *err)
 {
-    uint32_t n = pack_array(r, 1, c->set.count);
-    for (uint32_t i = 0; i < n; i++) {
-        struct commit_signature *s = &c->signature[i];
-        pack_array(r, 3, 3);
-        s->member = (uint16_t)pack_uint(r, UINT16_MAX);
-        pack_bin_copy(r, s->sign_pk, sizeof s->sign_pk);
-        pack_bin_copy(r, s->sig, sizeof s->sig);
-        if (s->member >= c->set.count || (i > 0 && s->member <= c->signature[i - 1].member))
-            pack_fail(r, KPEER_EINVAL, "signatures out of order");
-    }
-    c->signature_count = (uint16_t)n;
+    return schema_encode(&committed_schema, c, STEP_RECORD_MAX, out, out_bytes, err);
 }
 
 /* Every signature must be right, not just enough of them: a record with a false one was tampered with. */
@@ -192,20 +154,7 @@ int committed_verify(const struct committed *c, struct err *err)
 
 int committed_read(const uint8_t *bytes, size_t n, struct committed *c, struct err *err)
 {
-    struct pack_reader r;
-    int rc = pack_open(&r, bytes, n, 4, err);
-    if (rc)
-        return rc;
-    pack_field(&r, "committed record");
-    pack_array(&r, 6, 6);
-    if (pack_uint(&r, UINT32_MAX) != COMMITTED_VERSION)
-        pack_fail(&r, KPEER_EVERSION, "version");
-    pack_bin_copy(&r, c->group_id, sizeof c->group_id);
-    c->term = pack_uint(&r, UINT64_MAX);
-    record_unpack(&r, &c->record);
-    electorate_unpack(&r, &c->set);
-    unpack_signatures(&r, c);
-    return pack_close(&r, err);
+    return schema_decode(&committed_schema, bytes, n, c, err);
 }
 
 int committed_decode(const uint8_t *bytes, size_t n, struct committed *c, struct err *err)

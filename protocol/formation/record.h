@@ -13,7 +13,7 @@
 
 #include "protocol/base/err.h"
 #include "protocol/trust/identity.h"
-#include "protocol/wire/pack.h"
+#include "protocol/wire/schema.h"
 #include "protocol/base/secret.h"
 #include "protocol/wire/step.h"
 
@@ -81,10 +81,7 @@ int committed_verify(const struct committed *c, struct err *err);
 int committed_decode(const uint8_t *bytes, size_t n, struct committed *c, struct err *err);
 
 /* The parts, for other encodings that carry them. */
-void electorate_pack(struct pack_writer *w, const struct electorate *set);
-void electorate_unpack(struct pack_reader *r, struct electorate *set);
-void record_pack(struct pack_writer *w, const struct record *rec);
-void record_unpack(struct pack_reader *r, struct record *rec);
+extern const struct schema electorate_schema, record_schema;
 
 /* Reads an encoded committed record and verifies it: a majority of its electorate signed exactly this record.
  * KPEER_EINVAL malformed, KPEER_EAUTH not enough valid signatures. */

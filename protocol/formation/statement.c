@@ -8,6 +8,25 @@
 
 #define STATEMENT_DOMAIN "kpeer statement 1"
 
+/* What a further statement is about is for its reader to judge. */
+static const char *check_subject(void *value)
+{
+    const struct statement *s = value;
+    bool fits = s->kind >= STATEMENT_FURTHER ||
+                (s->kind <= STATEMENT_KEY && (s->kind >= STATEMENT_GRANT) != peer_id_is_zero(&s->subject));
+    return fits ? NULL : "kind and subject do not go together";
+}
+
+static const struct schema_field statement_fields[] = {
+    SCHEMA_FIELD(statement, kind, .min = STATEMENT_PROFILE, .max = STATEMENT_KIND_MAX),
+    SCHEMA_FIELD(statement, sign_pk),
+    SCHEMA_FIELD(statement, subject.b),
+    SCHEMA_FIELD(statement, version),
+    SCHEMA_BLOB(statement, payload, payload_bytes, STATEMENT_PAYLOAD_MAX, .least = 1),
+    SCHEMA_BLOB(statement, signature, signature_bytes, SIGNATURE_BYTES, .least = SIGNATURE_BYTES),
+};
+static const struct schema statement_schema = SCHEMA(statement, statement_fields, .finish = check_subject);
+
 /* The signature covers the group too: the same key may serve in two groups. */
 static int signed_text(const uint8_t *group_id, const struct statement *s, uint8_t **out, size_t *n)
 {
@@ -38,16 +57,10 @@ int statement_encode(const struct identity *me, const uint8_t group_id[static GR
     if (rc)
         return err_set(err, rc, "statement cannot be encoded");
     identity_sign(me, STATEMENT_DOMAIN, text, n, sig);
-    struct pack_writer w;
-    pack_writer_init(&w, STATEMENT_WIRE_MAX);
-    pack_put_array(&w, 6);
-    pack_put_uint(&w, kind);
-    pack_put_bin(&w, me->sign_pk, SIGN_PK_BYTES);
-    pack_put_bin(&w, s.subject.b, sizeof s.subject.b);
-    pack_put_uint(&w, version);
-    pack_put_bin(&w, payload, payload_bytes);
-    pack_put_bin(&w, sig, sizeof sig);
-    return pack_writer_take(&w, out, out_bytes, err);
+    memcpy(s.sign_pk, me->sign_pk, sizeof s.sign_pk);
+    s.signature = sig;
+    s.signature_bytes = sizeof sig;
+    return schema_encode(&statement_schema, &s, STATEMENT_WIRE_MAX, out, out_bytes, err);
 }
 
 int statement_verify(const struct statement *s, const uint8_t group_id[static GROUP_ID_BYTES],
@@ -63,68 +76,21 @@ int statement_verify(const struct statement *s, const uint8_t group_id[static GR
     return 0;
 }
 
-/* What a further statement is about is for its reader to judge. */
-static bool fits_together(enum statement_kind kind, const struct peer_id *subject)
-{
-    if (kind >= STATEMENT_FURTHER)
-        return true;
-    return kind >= STATEMENT_PROFILE && kind <= STATEMENT_KEY &&
-           (kind >= STATEMENT_GRANT) != peer_id_is_zero(subject);
-}
-
 int statement_decode(const uint8_t *wire, size_t n, const uint8_t group_id[static GROUP_ID_BYTES], bool check,
                      struct statement *out, struct err *err)
 {
-    struct pack_reader r;
-    struct statement s = {.wire = wire, .wire_bytes = n};
-    size_t signature_bytes = 0;
-    int rc = pack_open(&r, wire, n, 1, err);
+    struct statement s;
+    int rc = schema_decode(&statement_schema, wire, n, &s, err);
     if (rc)
         return rc;
-    pack_field(&r, "statement");
-    pack_array(&r, 6, 6);
-    s.kind = (enum statement_kind)pack_uint(&r, STATEMENT_KIND_MAX);
-    pack_bin_copy(&r, s.sign_pk, sizeof s.sign_pk);
-    pack_bin_copy(&r, s.subject.b, sizeof s.subject.b);
-    s.version = pack_uint(&r, UINT64_MAX);
-    s.payload = pack_bin(&r, 1, STATEMENT_PAYLOAD_MAX, &s.payload_bytes);
-    s.signature = pack_bin(&r, SIGNATURE_BYTES, SIGNATURE_BYTES, &signature_bytes);
-    if (!fits_together(s.kind, &s.subject))
-        pack_fail(&r, KPEER_EINVAL, "kind and subject do not go together");
-    rc = pack_close(&r, err);
-    if (rc)
-        return rc;
+    s.wire = wire;
+    s.wire_bytes = n;
     identity_id_of(s.sign_pk, &s.owner);
     if (check)
         rc = statement_verify(&s, group_id, err);
     if (rc == 0)
         *out = s;
     return rc;
-}
-
-static size_t finish_writer(struct pack_writer *w)
-{
-    return pack_writer_end(w, NULL) == 0 ? w->used : 0;
-}
-
-static void put_nets(struct pack_writer *w, const struct host_nets *h)
-{
-    pack_put_array(w, h->net_count);
-    for (size_t i = 0; i < h->net_count; i++)
-        pack_put_str(w, h->net[i]);
-    pack_put_array(w, h->mac_count);
-    for (size_t i = 0; i < h->mac_count; i++)
-        pack_put_bin(w, h->mac[i], sizeof h->mac[i]);
-}
-
-static void get_nets(struct pack_reader *r, struct host_nets *h)
-{
-    h->net_count = pack_array(r, 0, FACTS_NETS_MAX);
-    for (size_t i = 0; i < h->net_count; i++)
-        pack_str(r, h->net[i], sizeof h->net[i]);
-    h->mac_count = pack_array(r, 0, FACTS_MACS_MAX);
-    for (size_t i = 0; i < h->mac_count; i++)
-        pack_bin_copy(r, h->mac[i], sizeof h->mac[i]);
 }
 
 /* A profile cannot get more fields. Before a host asks a cluster for anything, asked_start is 0 and older
@@ -134,94 +100,76 @@ static bool carries_digest(const struct profile *p)
     return !p->cluster_id[0] && !p->ticket_nonce && !p->leave_nonce;
 }
 
+static void put_start(struct pack_writer *w, const void *value)
+{
+    const struct profile *p = value;
+    pack_put_uint(w, carries_digest(p) ? p->facts.config_digest : p->asked_start);
+}
+
+static void read_start(struct pack_reader *r, void *value)
+{
+    struct profile *p = value;
+    *(carries_digest(p) ? &p->facts.config_digest : &p->asked_start) = (uint32_t)pack_uint(r, UINT32_MAX);
+}
+
+static const struct schema_field profile_fields[] = {
+    SCHEMA_FIELD(profile, name),
+    SCHEMA_FIELD(profile, former_name),
+    SCHEMA_FIELD(profile, version),
+    SCHEMA_FIELD(profile, address),
+    SCHEMA_FIELD(profile, port),
+    SCHEMA_FIELD(profile, box_pk),
+    SCHEMA_FIELD(profile, role, .max = ROLE_WORKER),
+    SCHEMA_FIELD(profile, phase, .max = PHASE_COUNT - 1),
+    SCHEMA_FIELD(profile, able),
+    SCHEMA_FIELD(profile, rehearse),
+    SCHEMA_FIELD(profile, has_facts),
+    SCHEMA_FIELD(profile, expect, .max = ELECTORATE_MAX),
+    SCHEMA_FIELD(profile, facts, .schema = &facts_schema),
+    SCHEMA_LIST(profile, nets.net, nets.net_count),
+    SCHEMA_LIST(profile, nets.mac, nets.mac_count),
+    SCHEMA_FIELD(profile, pod_cidr),
+    SCHEMA_FIELD(profile, service_cidr),
+    SCHEMA_FIELD(profile, wanted_version),
+    SCHEMA_FIELD(profile, cluster_id),
+    SCHEMA_FIELD(profile, ticket_nonce),
+    SCHEMA_FIELD(profile, leave_nonce),
+    SCHEMA_CUSTOM("asked_start", put_start, read_start),
+    SCHEMA_FIELD(profile, pod_address),
+    SCHEMA_FIELD(profile, note),
+    SCHEMA_FIELD(profile, key_epoch),
+};
+static const struct schema profile_schema = SCHEMA(profile, profile_fields, .depth = 3);
+
 size_t profile_encode(const struct profile *p, uint8_t out[static STATEMENT_PAYLOAD_MAX])
 {
-    struct pack_writer w;
-    pack_writer_into(&w, out, STATEMENT_PAYLOAD_MAX);
-    pack_put_array(&w, 25);
-    pack_put_str(&w, p->name);
-    pack_put_str(&w, p->former_name);
-    pack_put_str(&w, p->version);
-    pack_put_str(&w, p->address);
-    pack_put_uint(&w, p->port);
-    pack_put_bin(&w, p->box_pk, sizeof p->box_pk);
-    pack_put_uint(&w, p->role);
-    pack_put_uint(&w, p->phase);
-    pack_put_bool(&w, p->able);
-    pack_put_bool(&w, p->rehearse);
-    pack_put_bool(&w, p->has_facts);
-    pack_put_uint(&w, p->expect);
-    step_put_facts(&w, &p->facts);
-    put_nets(&w, &p->nets);
-    pack_put_str(&w, p->pod_cidr);
-    pack_put_str(&w, p->service_cidr);
-    pack_put_str(&w, p->wanted_version);
-    pack_put_str(&w, p->cluster_id);
-    pack_put_uint(&w, p->ticket_nonce);
-    pack_put_uint(&w, p->leave_nonce);
-    pack_put_uint(&w, carries_digest(p) ? p->facts.config_digest : p->asked_start);
-    pack_put_str(&w, p->pod_address);
-    pack_put_str(&w, p->note);
-    pack_put_uint(&w, p->key_epoch);
-    return finish_writer(&w);
+    return schema_encode_into(&profile_schema, p, out, STATEMENT_PAYLOAD_MAX);
 }
 
 int profile_decode(const uint8_t *bytes, size_t n, struct profile *out)
 {
-    struct pack_reader r;
-    struct profile p = {0};
-    int rc = pack_open(&r, bytes, n, 3, NULL);
-    if (rc)
-        return rc;
-    pack_array(&r, 25, 25);
-    pack_str(&r, p.name, sizeof p.name);
-    pack_str(&r, p.former_name, sizeof p.former_name);
-    pack_str(&r, p.version, sizeof p.version);
-    pack_str(&r, p.address, sizeof p.address);
-    p.port = (uint16_t)pack_uint(&r, UINT16_MAX);
-    pack_bin_copy(&r, p.box_pk, sizeof p.box_pk);
-    p.role = (enum role_pref)pack_uint(&r, ROLE_WORKER);
-    p.phase = (enum phase)pack_uint(&r, PHASE_COUNT - 1);
-    p.able = pack_bool(&r);
-    p.rehearse = pack_bool(&r);
-    p.has_facts = pack_bool(&r);
-    p.expect = (uint32_t)pack_uint(&r, ELECTORATE_MAX);
-    step_read_facts(&r, &p.facts);
-    get_nets(&r, &p.nets);
-    pack_str(&r, p.pod_cidr, sizeof p.pod_cidr);
-    pack_str(&r, p.service_cidr, sizeof p.service_cidr);
-    pack_str(&r, p.wanted_version, sizeof p.wanted_version);
-    pack_str(&r, p.cluster_id, sizeof p.cluster_id);
-    p.ticket_nonce = pack_uint(&r, UINT64_MAX);
-    p.leave_nonce = pack_uint(&r, UINT64_MAX);
-    *(carries_digest(&p) ? &p.facts.config_digest : &p.asked_start) = (uint32_t)pack_uint(&r, UINT32_MAX);
-    pack_str(&r, p.pod_address, sizeof p.pod_address);
-    pack_str(&r, p.note, sizeof p.note);
-    p.key_epoch = (uint32_t)pack_uint(&r, UINT32_MAX);
-    rc = pack_close(&r, NULL);
-    if (rc == 0)
-        *out = p;
-    return rc;
+    return schema_decode(&profile_schema, bytes, n, out, NULL);
 }
 
-void ballot_pack(struct pack_writer *w, const struct ballot *b)
+static const char *check_ballot(void *value)
 {
-    pack_put_array(w, 8);
-    if (b->bound)
-        electorate_pack(w, &b->set);
-    else
-        pack_put_nil(w);
-    pack_put_uint(w, b->floor);
-    pack_put_uint(w, b->term);
-    pack_put_bin(w, b->vote.b, sizeof b->vote.b);
-    pack_put_bool(w, b->accepted);
-    pack_put_uint(w, b->accepted_term);
-    if (b->accepted)
-        record_pack(w, &b->record);
-    else
-        pack_put_nil(w);
-    pack_put_bin(w, b->accept_sig, sizeof b->accept_sig);
+    const struct ballot *b = value;
+    return b->accepted && (!b->bound || b->accepted_term > b->term)
+               ? "accepted without a set or after its own term"
+               : NULL;
 }
+
+static const struct schema_field ballot_fields[] = {
+    SCHEMA_FIELD(ballot, set, .schema = &electorate_schema, .present = SCHEMA_AT(ballot, bound)),
+    SCHEMA_FIELD(ballot, floor),
+    SCHEMA_FIELD(ballot, term),
+    SCHEMA_FIELD(ballot, vote.b),
+    SCHEMA_FIELD(ballot, accepted),
+    SCHEMA_FIELD(ballot, accepted_term),
+    SCHEMA_FIELD(ballot, record, .schema = &record_schema, .only_if = SCHEMA_AT(ballot, accepted)),
+    SCHEMA_FIELD(ballot, accept_sig),
+};
+const struct schema ballot_schema = SCHEMA(ballot, ballot_fields, .depth = 3, .finish = check_ballot);
 
 size_t ballot_bytes(const struct ballot *b)
 {
@@ -230,114 +178,48 @@ size_t ballot_bytes(const struct ballot *b)
            members * sizeof b->set.member[0];
 }
 
-void ballot_unpack(struct pack_reader *r, struct ballot *b)
-{
-    pack_array(r, 8, 8);
-    b->bound = !pack_nil(r);
-    b->set.number = b->set.count = 0;
-    if (b->bound)
-        electorate_unpack(r, &b->set);
-    b->floor = (uint32_t)pack_uint(r, UINT32_MAX);
-    b->term = pack_uint(r, UINT64_MAX);
-    pack_bin_copy(r, b->vote.b, sizeof b->vote.b);
-    b->accepted = pack_bool(r);
-    b->accepted_term = pack_uint(r, UINT64_MAX);
-    memset(&b->record, 0, sizeof b->record);
-    if (b->accepted)
-        record_unpack(r, &b->record);
-    else if (!pack_nil(r))
-        pack_fail(r, KPEER_EINVAL, "a record that is not accepted");
-    pack_bin_copy(r, b->accept_sig, sizeof b->accept_sig);
-    if (b->accepted && (!b->bound || b->accepted_term > b->term))
-        pack_fail(r, KPEER_EINVAL, "accepted without a set or after its own term");
-}
-
 size_t ballot_encode(const struct ballot *b, uint8_t out[static STATEMENT_PAYLOAD_MAX])
 {
-    struct pack_writer w;
-    pack_writer_into(&w, out, STATEMENT_PAYLOAD_MAX);
-    ballot_pack(&w, b);
-    return finish_writer(&w);
+    return schema_encode_into(&ballot_schema, b, out, STATEMENT_PAYLOAD_MAX);
 }
 
 int ballot_decode(const uint8_t *bytes, size_t n, struct ballot *out)
 {
-    struct pack_reader r;
-    int rc = pack_open(&r, bytes, n, 3, NULL);
-    if (rc)
-        return rc;
-    ballot_unpack(&r, out);
-    return pack_close(&r, NULL);
+    return schema_decode(&ballot_schema, bytes, n, out, NULL);
 }
+
+static const struct schema_field grant_fields[] = {
+    SCHEMA_FIELD(grant, subject.b),
+    SCHEMA_FIELD(grant, ticket_nonce),
+    SCHEMA_PACKED(grant, ticket, ticket_bytes),
+    SCHEMA_FIELD(grant, reached),
+    SCHEMA_FIELD(grant, leave_nonce),
+    SCHEMA_FIELD(grant, refused),
+};
+static const struct schema grant_schema = SCHEMA(grant, grant_fields);
 
 size_t grant_encode(const struct grant *g, uint8_t out[static STATEMENT_PAYLOAD_MAX])
 {
-    struct pack_writer w;
-    pack_writer_into(&w, out, STATEMENT_PAYLOAD_MAX);
-    pack_put_array(&w, 6);
-    pack_put_bin(&w, g->subject.b, sizeof g->subject.b);
-    pack_put_uint(&w, g->ticket_nonce);
-    pack_put_bin(&w, g->ticket, g->ticket_bytes);
-    pack_put_str(&w, g->reached);
-    pack_put_uint(&w, g->leave_nonce);
-    pack_put_str(&w, g->refused);
-    return finish_writer(&w);
+    return schema_encode_into(&grant_schema, g, out, STATEMENT_PAYLOAD_MAX);
 }
 
 int grant_decode(const uint8_t *bytes, size_t n, struct grant *out)
 {
-    struct pack_reader r;
-    struct grant g = {0};
-    size_t ticket_bytes = 0;
-    int rc = pack_open(&r, bytes, n, 1, NULL);
-    if (rc)
-        return rc;
-    pack_array(&r, 6, 6);
-    pack_bin_copy(&r, g.subject.b, sizeof g.subject.b);
-    g.ticket_nonce = pack_uint(&r, UINT64_MAX);
-    const uint8_t *ticket = pack_bin(&r, 0, sizeof g.ticket, &ticket_bytes);
-    pack_str(&r, g.reached, sizeof g.reached);
-    g.leave_nonce = pack_uint(&r, UINT64_MAX);
-    pack_str(&r, g.refused, sizeof g.refused);
-    rc = pack_close(&r, NULL);
-    if (rc)
-        return rc;
-    if (ticket_bytes > 0)
-        memcpy(g.ticket, ticket, ticket_bytes);
-    g.ticket_bytes = (uint16_t)ticket_bytes;
-    *out = g;
-    return 0;
+    return schema_decode(&grant_schema, bytes, n, out, NULL);
 }
+
+static const struct schema_field rekey_fields[] = {
+    SCHEMA_FIELD(rekey, epoch, .min = 1),
+    SCHEMA_FIELD(rekey, box, .absent = SCHEMA_AT(rekey, evicted)),
+};
+static const struct schema rekey_schema = SCHEMA(rekey, rekey_fields);
 
 size_t rekey_encode(const struct rekey *k, uint8_t out[static STATEMENT_PAYLOAD_MAX])
 {
-    struct pack_writer w;
-    pack_writer_into(&w, out, STATEMENT_PAYLOAD_MAX);
-    pack_put_array(&w, 2);
-    pack_put_uint(&w, k->epoch);
-    if (k->evicted)
-        pack_put_nil(&w);
-    else
-        pack_put_bin(&w, k->box, sizeof k->box);
-    return finish_writer(&w);
+    return schema_encode_into(&rekey_schema, k, out, STATEMENT_PAYLOAD_MAX);
 }
 
 int rekey_decode(const uint8_t *bytes, size_t n, struct rekey *out)
 {
-    struct pack_reader r;
-    struct rekey k = {0};
-    int rc = pack_open(&r, bytes, n, 1, NULL);
-    if (rc)
-        return rc;
-    pack_array(&r, 2, 2);
-    k.epoch = (uint32_t)pack_uint(&r, UINT32_MAX);
-    k.evicted = pack_nil(&r);
-    if (!k.evicted)
-        pack_bin_copy(&r, k.box, sizeof k.box);
-    if (k.epoch == 0)
-        pack_fail(&r, KPEER_EINVAL, "the first key is handed to nobody");
-    rc = pack_close(&r, NULL);
-    if (rc == 0)
-        *out = k;
-    return rc;
+    return schema_decode(&rekey_schema, bytes, n, out, NULL);
 }

@@ -15,7 +15,7 @@
 #define KPEER_STATEMENT_H
 
 #include "protocol/formation/member.h"
-#include "protocol/wire/pack.h"
+#include "protocol/wire/schema.h"
 #include "protocol/formation/record.h"
 #include "protocol/trust/seal.h"
 #include "protocol/trust/ticket.h"
@@ -108,6 +108,7 @@ struct statement {
     const uint8_t *payload; /* msgpack, borrowed from the wire bytes */
     size_t payload_bytes;
     const uint8_t *signature;
+    size_t signature_bytes;
     const uint8_t *wire; /* the whole of it, borrowed */
     size_t wire_bytes;
 };
@@ -129,7 +130,6 @@ int statement_verify(const struct statement *s, const uint8_t group_id[static GR
 size_t profile_encode(const struct profile *p, uint8_t out[static STATEMENT_PAYLOAD_MAX]);
 int profile_decode(const uint8_t *bytes, size_t n, struct profile *out);
 size_t ballot_encode(const struct ballot *b, uint8_t out[static STATEMENT_PAYLOAD_MAX]);
-/* A ballot is large: after a failure what *out holds is of no use, but it may have been written to. */
 int ballot_decode(const uint8_t *bytes, size_t n, struct ballot *out);
 size_t grant_encode(const struct grant *g, uint8_t out[static STATEMENT_PAYLOAD_MAX]);
 int grant_decode(const uint8_t *bytes, size_t n, struct grant *out);
@@ -137,8 +137,7 @@ size_t rekey_encode(const struct rekey *k, uint8_t out[static STATEMENT_PAYLOAD_
 int rekey_decode(const uint8_t *bytes, size_t n, struct rekey *out);
 
 /* A ballot inside another encoding (what a peer promised, on its disk). */
-void ballot_pack(struct pack_writer *w, const struct ballot *b);
-void ballot_unpack(struct pack_reader *r, struct ballot *b);
+extern const struct schema ballot_schema;
 /* How much of a ballot is in use: so much need be kept of one that is only looked at. */
 size_t ballot_bytes(const struct ballot *b);
 

@@ -119,6 +119,14 @@ void further_state(struct node *n, enum statement_kind kind, const struct peer_i
                    MEMBERS_MAX);
 }
 
+void further_publish(struct node *n, enum statement_kind kind, const struct schema *schema, const void *value)
+{
+    uint8_t payload[STATEMENT_PAYLOAD_MAX];
+    size_t bytes = schema_encode_into(schema, value, payload, sizeof payload);
+    if (bytes)
+        further_state(n, kind, NULL, payload, bytes);
+}
+
 /* ---- the others' ---- */
 
 /* A master grants something to each member; nobody else may fill the others' memory like that. */

@@ -20,6 +20,9 @@ extern const struct part part_further;
 /* Signs a statement of a kind from STATEMENT_FURTHER on, keeps it and tells it; `subject` may be NULL. */
 void further_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
                    const uint8_t *payload, size_t bytes);
+/* The same for a value that is encoded by `schema`, without a subject. */
+void further_publish(struct node *n, enum statement_kind kind, const struct schema *schema,
+                     const void *value);
 /* Tells all that something is new, the list of masters perhaps. */
 void further_push(struct node *n);
 void further_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);

@@ -7,8 +7,6 @@
 #include "protocol/base/fault.h"
 #include "protocol/node/state.h"
 
-#define HOME_VERSION 1
-#define HOME_FIELDS  6
 /* A claim is a rank and an age in one number: a kpeer that compares ages alone decides alike. */
 #define RANK_UNIT  (UINT64_C(1) << 40)
 #define SLACK_MS   20
@@ -18,27 +16,16 @@
 
 /* ---- stored ---- */
 
+static const struct schema_field fields[] = {
+    SCHEMA_VERSION(1),          SCHEMA_FIELD(home, address),   SCHEMA_LIST(home, mac, mac_count),
+    SCHEMA_FIELD(home, master), SCHEMA_FIELD(home, copy_of.b), SCHEMA_FIELD(home, clone),
+};
+static const struct schema schema = SCHEMA(home, fields, .depth = 2);
+
 int home_read(const struct stored *s, struct home *out, struct err *err)
 {
-    struct pack_reader r;
     memset(out, 0, sizeof *out);
-    if (!s->bytes)
-        return 0;
-    int rc = pack_open(&r, s->bytes, s->n, 2, err);
-    if (rc)
-        return err_wrap(err, "stored home");
-    pack_array(&r, HOME_FIELDS, HOME_FIELDS);
-    if (pack_uint(&r, UINT32_MAX) != HOME_VERSION)
-        pack_fail(&r, KPEER_EVERSION, "version");
-    pack_str(&r, out->address, sizeof out->address);
-    out->mac_count = pack_array(&r, 0, FACTS_MACS_MAX);
-    for (size_t i = 0; i < out->mac_count && !pack_bad(&r); i++)
-        pack_bin_copy(&r, out->mac[i], sizeof out->mac[i]);
-    out->master = pack_bool(&r);
-    pack_bin_copy(&r, out->copy_of.b, sizeof out->copy_of.b);
-    out->clone = pack_bool(&r);
-    rc = pack_close(&r, err);
-    return rc ? err_wrap(err, "stored home") : 0;
+    return s->bytes && schema_decode(&schema, s->bytes, s->n, out, err) ? err_wrap(err, "stored home") : 0;
 }
 
 /* The address in "ADDRESS:PORT" or "[ADDRESS]:PORT". */
@@ -66,15 +53,7 @@ void home_keep(struct node *n)
 {
     struct pack_writer w;
     pack_writer_init(&w, 4096);
-    pack_put_array(&w, HOME_FIELDS);
-    pack_put_uint(&w, HOME_VERSION);
-    pack_put_str(&w, n->home.address);
-    pack_put_array(&w, n->home.mac_count);
-    for (size_t i = 0; i < n->home.mac_count; i++)
-        pack_put_bin(&w, n->home.mac[i], sizeof n->home.mac[i]);
-    pack_put_bool(&w, n->home.master);
-    pack_put_bin(&w, n->home.copy_of.b, sizeof n->home.copy_of.b);
-    pack_put_bool(&w, n->home.clone);
+    schema_put(&w, &schema, &n->home);
     node_persist(n, STORE_HOME, &w);
 }
 

@@ -78,7 +78,7 @@ void masters_persist(struct node *n)
     pack_put_uint(&w, m->plane);
     pack_put_str(&w, m->plane_at);
     pack_put_uint(&w, m->base.succession);
-    master_ballot_pack(&w, &m->acting.mine);
+    schema_put(&w, &master_ballot_schema, &m->acting.mine);
     if (m->proof)
         pack_put_bin(&w, m->proof, m->proof_bytes);
     else
@@ -138,8 +138,8 @@ int masters_load(struct node *n, const struct stored *s, struct err *err)
     m->plane = (enum plane_state)pack_uint(&r, PLANE_GONE);
     pack_str(&r, m->plane_at, sizeof m->plane_at);
     bool holds = pack_uint(&r, UINT32_MAX) == m->base.succession;
-    struct master_ballot mine;
-    master_ballot_unpack(&r, &mine);
+    struct master_ballot mine = {0};
+    schema_read(&r, &master_ballot_schema, &mine);
     const uint8_t *proof = pack_nil(&r) ? NULL : pack_bin(&r, 1, MASTERS_PROOF_MAX, &bytes);
     rc = pack_close(&r, err);
     if (rc == 0 && holds)
@@ -165,13 +165,8 @@ static void masters_free(struct node *n)
 
 static void publish_ballot(struct node *n)
 {
-    uint8_t payload[1024];
-    struct pack_writer w;
     masters_persist(n);
-    pack_writer_into(&w, payload, sizeof payload);
-    master_ballot_pack(&w, &n->masters.acting.mine);
-    if (pack_writer_end(&w, NULL) == 0)
-        further_state(n, STATEMENT_MASTER_BALLOT, NULL, payload, w.used);
+    further_publish(n, STATEMENT_MASTER_BALLOT, &master_ballot_schema, &n->masters.acting.mine);
 }
 
 static void ask_lease(struct node *n)
@@ -204,11 +199,7 @@ void masters_ballot(struct node *n, const struct statement *s)
 {
     struct member *owner = node_member(n, &s->owner);
     struct master_ballot b;
-    struct pack_reader r;
-    if (!owner || pack_open(&r, s->payload, s->payload_bytes, 3, NULL) != 0)
-        return;
-    master_ballot_unpack(&r, &b);
-    if (pack_close(&r, NULL) != 0)
+    if (!owner || schema_decode(&master_ballot_schema, s->payload, s->payload_bytes, &b, NULL) != 0)
         return;
     if (!owner->master_ballot)
         owner->master_ballot = node_alloc(n, sizeof b);
@@ -237,37 +228,37 @@ bool masters_plane_moved(const struct node *n)
            home_is_same_host(n) && !n->cfg.dry_run;
 }
 
+struct wish {
+    uint8_t wanted;
+    bool moved;
+};
+static const struct schema_field wish_fields[] = {
+    SCHEMA_FIELD(wish, wanted, .max = MASTERS_WANTED_MAX),
+    SCHEMA_FIELD(wish, moved),
+};
+static const struct schema wish_schema = SCHEMA(wish, wish_fields, .depth = 2, .fields_max = 32);
+
 void masters_wish_told(struct node *n, const struct statement *s)
 {
     struct member *owner = node_member(n, &s->owner);
-    struct pack_reader r;
-    if (!owner || pack_open(&r, s->payload, s->payload_bytes, 2, NULL) != 0)
+    struct wish wish;
+    if (!owner || schema_decode(&wish_schema, s->payload, s->payload_bytes, &wish, NULL) != 0)
         return;
-    pack_array(&r, 2, 32); /* more than two of a newer kpeer */
-    uint8_t wanted = (uint8_t)pack_uint(&r, MASTERS_WANTED_MAX);
-    bool moved = pack_bool(&r);
-    if (pack_bad(&r))
-        return;
-    owner->masters_wanted = wanted;
-    owner->plane_moved = moved;
+    owner->masters_wanted = wish.wanted;
+    owner->plane_moved = wish.moved;
 }
 
 /* Told once there is a cluster: whoever founded it may be configured for one master, as by default. */
 static void tell_wish(struct node *n)
 {
     struct masters *m = &n->masters;
-    uint8_t payload[8], wanted = n->cfg.masters > 1 ? n->cfg.masters : 0;
+    uint8_t wanted = n->cfg.masters > 1 ? n->cfg.masters : 0;
     bool moved = m->list.count > 1 && masters_plane_moved(n);
-    struct pack_writer w;
     if (m->told_wanted == wanted && m->told_moved == moved)
         return;
     m->told_wanted = wanted;
     m->told_moved = moved;
-    pack_writer_into(&w, payload, sizeof payload);
-    pack_put_array(&w, 2);
-    pack_put_uint(&w, wanted);
-    pack_put_bool(&w, moved);
-    further_state(n, STATEMENT_MASTERS_WISH, NULL, payload, w.used);
+    further_publish(n, STATEMENT_MASTERS_WISH, &wish_schema, &(struct wish){wanted, moved});
 }
 
 /* Nobody may have heard what we promised before we went down. */

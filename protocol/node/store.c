@@ -35,7 +35,7 @@ void node_persist_promises(struct node *n)
     pack_put_uint(&w, PROMISES_VERSION);
     pack_put_uint(&w, n->boot);
     pack_put_bool(&w, n->formation.constituted);
-    ballot_pack(&w, &n->formation.mine);
+    schema_put(&w, &ballot_schema, &n->formation.mine);
     pack_put_str(&w, n->work.founding);
     pack_put_bool(&w, n->work.proposed);
     pack_put_str(&w, n->work.joined);
@@ -58,7 +58,7 @@ int node_load_promises(struct node *n, const struct stored *s, struct err *err)
         pack_fail(&r, KPEER_EINVAL, "fields");
     n->boot = pack_uint(&r, UINT32_MAX);
     n->formation.constituted = pack_bool(&r);
-    ballot_unpack(&r, &n->formation.mine);
+    schema_read(&r, &ballot_schema, &n->formation.mine);
     pack_str(&r, n->work.founding, sizeof n->work.founding);
     n->work.proposed = pack_bool(&r);
     pack_str(&r, n->work.joined, sizeof n->work.joined);

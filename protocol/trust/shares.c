@@ -3,7 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
-#include "protocol/wire/pack.h"
+#include "protocol/wire/schema.h"
 
 static const uint8_t mark[SHARES_MARK_BYTES] = {'k', 'p', 's', 'h', 'a', 'r', 'e', '1'};
 
@@ -106,43 +106,32 @@ int shares_join(const struct shares_list *list, const uint8_t (*share)[SHARES_SH
 
 /* ---- the list ---- */
 
+static const char *check_needed(void *value)
+{
+    const struct shares_list *list = value;
+    return list->needed > list->count ? "more shares are needed than there are" : NULL;
+}
+
+static const struct schema_field holder_fields[] = {
+    SCHEMA_FIELD(shares_holder, id.b),
+    SCHEMA_FIELD(shares_holder, box_pk),
+    SCHEMA_FIELD(shares_holder, box),
+};
+static const struct schema holder_schema = SCHEMA(shares_holder, holder_fields);
+
+static const struct schema_field list_fields[] = {
+    SCHEMA_FIELD(shares_list, needed, .min = 1, .max = SHARES_HOLDERS_MAX),
+    SCHEMA_FIELD(shares_list, mark),
+    SCHEMA_LIST(shares_list, holder, count, .least = 1, .schema = &holder_schema),
+};
+static const struct schema list_schema = SCHEMA(shares_list, list_fields, .depth = 3, .finish = check_needed);
+
 int shares_encode(const struct shares_list *list, uint8_t **out, size_t *n, struct err *err)
 {
-    struct pack_writer w;
-    pack_writer_init(&w, SHARES_LIST_MAX);
-    pack_put_array(&w, 3);
-    pack_put_uint(&w, list->needed);
-    pack_put_bin(&w, list->mark, sizeof list->mark);
-    pack_put_array(&w, list->count);
-    for (size_t i = 0; i < list->count; i++) {
-        const struct shares_holder *h = &list->holder[i];
-        pack_put_array(&w, 3);
-        pack_put_bin(&w, h->id.b, sizeof h->id.b);
-        pack_put_bin(&w, h->box_pk, sizeof h->box_pk);
-        pack_put_bin(&w, h->box, sizeof h->box);
-    }
-    return pack_writer_take(&w, out, n, err);
+    return schema_encode(&list_schema, list, SHARES_LIST_MAX, out, n, err);
 }
 
 int shares_decode(const uint8_t *bytes, size_t n, struct shares_list *list, struct err *err)
 {
-    struct pack_reader r;
-    memset(list, 0, sizeof *list);
-    int rc = pack_open(&r, bytes, n, 3, err);
-    if (rc)
-        return rc;
-    pack_array(&r, 3, 3);
-    list->needed = (uint8_t)pack_uint(&r, SHARES_HOLDERS_MAX);
-    pack_bin_copy(&r, list->mark, sizeof list->mark);
-    list->count = pack_array(&r, 1, SHARES_HOLDERS_MAX);
-    for (size_t i = 0; i < list->count; i++) {
-        struct shares_holder *h = &list->holder[i];
-        pack_array(&r, 3, 3);
-        pack_bin_copy(&r, h->id.b, sizeof h->id.b);
-        pack_bin_copy(&r, h->box_pk, sizeof h->box_pk);
-        pack_bin_copy(&r, h->box, sizeof h->box);
-    }
-    if (!pack_bad(&r) && (list->needed == 0 || list->needed > list->count))
-        pack_fail(&r, KPEER_EINVAL, "more shares are needed than there are");
-    return pack_close(&r, err);
+    return schema_decode(&list_schema, bytes, n, list, err);
 }

@@ -8,7 +8,7 @@
 #ifndef KPEER_APPS_H
 #define KPEER_APPS_H
 
-#include "protocol/wire/pack.h"
+#include "protocol/wire/schema.h"
 #include "protocol/wire/step.h"
 
 #define APPS_PORTS_MAX    512

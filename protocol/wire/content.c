@@ -4,7 +4,7 @@
 
 #include "protocol/base/mem.h"
 #include "protocol/wire/field.h"
-#include "protocol/wire/pack.h"
+#include "protocol/wire/schema.h"
 
 #define ITEM_BYTES (CONTENT_DIGEST_BYTES + 8)
 
@@ -20,8 +20,9 @@ bool content_parse(const char *hex, struct content_digest *out)
            sodium_hex2bin(out->b, sizeof out->b, hex, digits, NULL, NULL, NULL) == 0;
 }
 
-static void write_items(struct pack_writer *w, const struct content_note *note)
+static void put_items(struct pack_writer *w, const void *value)
 {
+    const struct content_note *note = value;
     uint8_t bytes[CONTENT_ITEMS_MAX * ITEM_BYTES];
     for (size_t i = 0; i < note->count; i++) {
         uint8_t *at = bytes + i * ITEM_BYTES;
@@ -32,24 +33,9 @@ static void write_items(struct pack_writer *w, const struct content_note *note)
     pack_put_bin(w, bytes, note->count * ITEM_BYTES);
 }
 
-int content_encode(const struct content_note *note, uint8_t **out, size_t *out_bytes, struct err *err)
+static void read_items(struct pack_reader *r, void *value)
 {
-    struct pack_writer w;
-    if (note->count > CONTENT_ITEMS_MAX)
-        return err_set(err, KPEER_ELIMIT, "more than %d contents at once", CONTENT_ITEMS_MAX);
-    pack_writer_init(&w, STEP_FRAME_MAX);
-    pack_put_array(&w, 6);
-    pack_put_uint(&w, STEP_FRAME_CONTENT);
-    pack_put_uint(&w, note->id);
-    pack_put_uint(&w, (uint64_t)note->word);
-    pack_put_str(&w, note->from);
-    pack_put_uint(&w, note->took_ms);
-    write_items(&w, note);
-    return pack_writer_take(&w, out, out_bytes, err);
-}
-
-static void read_items(struct pack_reader *r, struct content_note *note)
-{
+    struct content_note *note = value;
     size_t n = 0;
     const uint8_t *bytes = pack_bin(r, 0, (size_t)CONTENT_ITEMS_MAX * ITEM_BYTES, &n);
     if (n % ITEM_BYTES)
@@ -67,23 +53,26 @@ static void read_items(struct pack_reader *r, struct content_note *note)
     }
 }
 
+static const struct schema_field note_fields[] = {
+    SCHEMA_TYPE(STEP_FRAME_CONTENT),
+    SCHEMA_FIELD(content_note, id, .min = 1),
+    SCHEMA_FIELD(content_note, word, .min = 1, .max = CONTENT_WORDS - 1),
+    SCHEMA_FIELD(content_note, from, .valid = field_name, .optional = true),
+    SCHEMA_FIELD(content_note, took_ms),
+    SCHEMA_CUSTOM("item", put_items, read_items),
+};
+static const struct schema note_schema = SCHEMA(content_note, note_fields);
+
+int content_encode(const struct content_note *note, uint8_t **out, size_t *out_bytes, struct err *err)
+{
+    if (note->count > CONTENT_ITEMS_MAX)
+        return err_set(err, KPEER_ELIMIT, "more than %d contents at once", CONTENT_ITEMS_MAX);
+    return schema_encode(&note_schema, note, STEP_FRAME_MAX, out, out_bytes, err);
+}
+
 int content_decode(const uint8_t *bytes, size_t n, struct content_note *note, struct err *err)
 {
-    struct pack_reader r;
-    int rc = n > STEP_FRAME_MAX ? err_set(err, KPEER_ELIMIT, "a frame of %zu bytes", n)
-                                : pack_open(&r, bytes, n, 1, err);
-    if (rc)
-        return rc;
-    pack_field(&r, "content");
-    pack_array(&r, 6, 6);
-    if (pack_uint(&r, STEP_FRAME_CONTENT) != STEP_FRAME_CONTENT)
-        pack_fail(&r, KPEER_EINVAL, "a frame of another type is expected");
-    note->id = (uint32_t)pack_uint(&r, UINT32_MAX);
-    note->word = (enum content_word)pack_uint(&r, CONTENT_WORDS - 1);
-    pack_str(&r, note->from, sizeof note->from);
-    note->took_ms = (uint32_t)pack_uint(&r, UINT32_MAX);
-    read_items(&r, note);
-    if (note->id == 0 || note->word == 0 || (note->from[0] && !field_name(note->from)))
-        pack_fail(&r, KPEER_EINVAL, "there is no such word of a step's");
-    return pack_close(&r, err);
+    if (n > STEP_FRAME_MAX)
+        return err_set(err, KPEER_ELIMIT, "a frame of %zu bytes", n);
+    return schema_decode(&note_schema, bytes, n, note, err);
 }

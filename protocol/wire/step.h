@@ -243,8 +243,7 @@ void step_result_fini(struct step_result *r);
  * of faults. */
 struct pack_writer;
 struct pack_reader;
-void step_put_facts(struct pack_writer *w, const struct facts *f);
-void step_read_facts(struct pack_reader *r, struct facts *f);
+extern const struct schema facts_schema;
 void step_put_findings(struct pack_writer *w, const struct finding *findings, size_t count);
 size_t step_read_findings(struct pack_reader *r, struct finding findings[static STEP_FINDINGS_MAX]);
 

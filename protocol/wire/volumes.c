@@ -4,11 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NOTE_FIELDS   3
-#define VOLUME_FIELDS 7
-#define FIELDS_MAX    16
-#define FIRST_ROOM    8
-#define DEPTH_MAX     4
+#define FIELDS_MAX 16
+#define FIRST_ROOM 8
 
 void volume_list_fini(struct volume_list *list)
 {
@@ -63,75 +60,50 @@ void volume_stamp(const struct volume *record, char out[static VOLUME_STAMP_BYTE
              record->flags & VOLUME_MISSING ? " missing" : "");
 }
 
+static const struct schema_field volume_fields[] = {
+    SCHEMA_FIELD(volume, id, .valid = apps_is_volume),   SCHEMA_FIELD(volume, claim, .valid = volume_is_word),
+    SCHEMA_FIELD(volume, uid, .valid = volume_is_word),  SCHEMA_FIELD(volume, stamp),
+    SCHEMA_FIELD(volume, node, .valid = volume_is_word), SCHEMA_FIELD(volume, flags),
+    SCHEMA_FIELD(volume, used_bytes, .max = INT64_MAX),
+};
+static const struct schema volume_schema = SCHEMA(volume, volume_fields, .fields_max = FIELDS_MAX);
+
+static void put_list(struct pack_writer *w, const void *value)
+{
+    const struct volume_note *note = value;
+    pack_put_array(w, note->list.count);
+    for (size_t i = 0; i < note->list.count; i++)
+        schema_put(w, &volume_schema, &note->list.item[i]);
+}
+
+static void read_list(struct pack_reader *r, void *value)
+{
+    struct volume_note *note = value;
+    uint32_t count = pack_array(r, 0, VOLUME_LIST_MAX);
+    for (uint32_t i = 0; i < count && !pack_bad(r); i++) {
+        struct volume v = {0};
+        schema_read(r, &volume_schema, &v);
+        if (!pack_bad(r) && !volume_add(&note->list, &v))
+            pack_fail(r, KPEER_ELIMIT, "too many volumes");
+    }
+    if (pack_bad(r)) /* the fields after the list are only skipped, which cannot fail */
+        volume_note_fini(note);
+}
+
+static const struct schema_field note_fields[] = {
+    SCHEMA_FIELD(volume_note, node, .valid = volume_is_word),
+    SCHEMA_FIELD(volume_note, problem),
+    SCHEMA_CUSTOM("list", put_list, read_list),
+};
+static const struct schema note_schema =
+    SCHEMA(volume_note, note_fields, .depth = 4, .fields_max = FIELDS_MAX);
+
 int volume_note_encode(const struct volume_note *note, uint8_t **out, size_t *n, struct err *err)
 {
-    struct pack_writer w;
-    pack_writer_init(&w, APPS_VOLUME_NOTE_BYTES);
-    pack_put_array(&w, NOTE_FIELDS);
-    pack_put_str(&w, note->node);
-    pack_put_str(&w, note->problem);
-    pack_put_array(&w, note->list.count);
-    for (size_t i = 0; i < note->list.count; i++) {
-        const struct volume *v = &note->list.item[i];
-        pack_put_array(&w, VOLUME_FIELDS);
-        pack_put_str(&w, v->id);
-        pack_put_str(&w, v->claim);
-        pack_put_str(&w, v->uid);
-        pack_put_str(&w, v->stamp);
-        pack_put_str(&w, v->node);
-        pack_put_uint(&w, v->flags);
-        pack_put_uint(&w, v->used_bytes);
-    }
-    return pack_writer_take(&w, out, n, err);
-}
-
-static void skip_fields(struct pack_reader *r, uint32_t count, uint32_t known)
-{
-    size_t n = 0;
-    for (uint32_t i = known; i < count; i++)
-        (void)pack_raw(r, &n);
-}
-
-static void read_volume(struct pack_reader *r, struct volume_list *list)
-{
-    struct volume v = {0};
-    uint32_t fields = pack_array(r, VOLUME_FIELDS, FIELDS_MAX);
-    pack_str(r, v.id, sizeof v.id);
-    pack_str(r, v.claim, sizeof v.claim);
-    pack_str(r, v.uid, sizeof v.uid);
-    pack_str(r, v.stamp, sizeof v.stamp);
-    pack_str(r, v.node, sizeof v.node);
-    v.flags = (uint32_t)pack_uint(r, UINT32_MAX);
-    v.used_bytes = pack_uint(r, INT64_MAX);
-    skip_fields(r, fields, VOLUME_FIELDS);
-    if (!apps_is_volume(v.id) || !volume_is_word(v.claim) || !volume_is_word(v.uid) ||
-        !volume_is_word(v.node))
-        pack_fail(r, KPEER_EINVAL, "invalid name of a volume, claim or Node");
-    else if (!volume_add(list, &v))
-        pack_fail(r, KPEER_ELIMIT, "too many volumes");
+    return schema_encode(&note_schema, note, APPS_VOLUME_NOTE_BYTES, out, n, err);
 }
 
 int volume_note_decode(const uint8_t *bytes, size_t n, struct volume_note *out, struct err *err)
 {
-    struct pack_reader r;
-    memset(out, 0, sizeof *out);
-    int rc = pack_open(&r, bytes, n, DEPTH_MAX, err);
-    if (rc != 0)
-        return rc;
-    pack_field(&r, "volumes");
-    uint32_t fields = pack_array(&r, NOTE_FIELDS, FIELDS_MAX);
-    pack_str(&r, out->node, sizeof out->node);
-    pack_str(&r, out->problem, sizeof out->problem);
-    if (!volume_is_word(out->node))
-        pack_fail(&r, KPEER_EINVAL, "invalid name of a Node");
-    uint32_t count = pack_array(&r, 0, VOLUME_LIST_MAX);
-    for (uint32_t i = 0; i < count && !pack_bad(&r); i++)
-        read_volume(&r, &out->list);
-    skip_fields(&r, fields, NOTE_FIELDS);
-    rc = pack_close(&r, err);
-    if (rc != 0) {
-        volume_note_fini(out);
-        memset(out, 0, sizeof *out);
-    }
-    return rc;
+    return schema_decode(&note_schema, bytes, n, out, err);
 }

@@ -84,25 +84,19 @@ static void seed_masters(struct fuzz_sink *sink)
 static void master_ballot(const uint8_t *bytes, size_t n)
 {
     uint8_t out[1024], again[1024];
-    struct pack_reader r;
     struct pack_writer w;
     struct master_ballot b;
-    if (pack_open(&r, bytes, n, 3, NULL) != 0)
-        return;
-    master_ballot_unpack(&r, &b);
-    if (pack_close(&r, NULL) != 0)
+    if (schema_decode(&master_ballot_schema, bytes, n, &b, NULL) != 0)
         return;
     if (b.accepted_term)
         check_list(&b.next);
     pack_writer_into(&w, out, sizeof out);
-    master_ballot_pack(&w, &b);
+    schema_put(&w, &master_ballot_schema, &b);
     FUZZ_MUST(pack_writer_end(&w, NULL) == 0);
     size_t bytes_out = w.used;
-    FUZZ_MUST(pack_open(&r, out, bytes_out, 3, NULL) == 0);
-    master_ballot_unpack(&r, &b);
-    FUZZ_MUST(pack_close(&r, NULL) == 0);
+    FUZZ_MUST(schema_decode(&master_ballot_schema, out, bytes_out, &b, NULL) == 0);
     pack_writer_into(&w, again, sizeof again);
-    master_ballot_pack(&w, &b);
+    schema_put(&w, &master_ballot_schema, &b);
     same(out, bytes_out, again, w.used);
 }
 
@@ -115,7 +109,7 @@ static void seed_master_ballot(struct fuzz_sink *sink)
     b.vote = host[1]->id;
     for (int i = 0; i < 2; i++) {
         pack_writer_into(&w, out, sizeof out);
-        master_ballot_pack(&w, &b);
+        schema_put(&w, &master_ballot_schema, &b);
         FUZZ_MUST(pack_writer_end(&w, NULL) == 0);
         fuzz_give(sink, out, w.used);
         b.accepted_term = 3;

@@ -145,7 +145,8 @@ static bool read_promises(const uint8_t *bytes, size_t n, struct promises *out)
     pack_uint(&r, UINT32_MAX);
     pack_uint(&r, UINT32_MAX);
     out->constituted = pack_bool(&r);
-    ballot_unpack(&r, &out->ballot);
+    out->ballot = (struct ballot){0};
+    schema_read(&r, &ballot_schema, &out->ballot);
     pack_str(&r, out->founding, sizeof out->founding);
     pack_bool(&r);
     pack_str(&r, out->joined, sizeof out->joined);

@@ -237,18 +237,15 @@ static void test_ballots_round_trip(void **state)
     struct master_ballot b = {.succession = 1, .number = 2, .term = 7, .vote = {{3}}}, back;
     uint8_t bytes[1024];
     struct pack_writer w;
-    struct pack_reader r;
     for (int accepted = 0; accepted < 2; accepted++) {
         if (accepted) {
             b.accepted_term = 6;
             b.next = (struct master_list){.number = 3, .wanted = 3, .count = 1, .member = {{{3}}}};
         }
         pack_writer_into(&w, bytes, sizeof bytes);
-        master_ballot_pack(&w, &b);
+        schema_put(&w, &master_ballot_schema, &b);
         assert_int_equal(pack_writer_end(&w, NULL), 0);
-        assert_int_equal(pack_open(&r, bytes, w.used, 3, NULL), 0);
-        master_ballot_unpack(&r, &back);
-        assert_int_equal(pack_close(&r, NULL), 0);
+        assert_int_equal(schema_decode(&master_ballot_schema, bytes, w.used, &back, NULL), 0);
         assert_memory_equal(&b, &back, sizeof b);
     }
 }

@@ -153,15 +153,15 @@ static void test_payloads_altered_and_cut(void **state)
 static void test_ballots_that_contradict_themselves(void **state)
 {
     uint8_t out[STATEMENT_PAYLOAD_MAX];
-    struct ballot *b = a_ballot();
+    struct ballot *b = a_ballot(), back;
     b->accepted_term = b->term + 1;
-    assert_int_not_equal(ballot_decode(out, ballot_encode(b, out), b), 0);
+    assert_int_not_equal(ballot_decode(out, ballot_encode(b, out), &back), 0);
     b->accepted_term = 1;
     b->bound = false;
-    assert_int_not_equal(ballot_decode(out, ballot_encode(b, out), b), 0);
+    assert_int_not_equal(ballot_decode(out, ballot_encode(b, out), &back), 0);
     b->bound = true;
     b->set.member[1] = b->set.member[0]; /* one member twice */
-    assert_int_not_equal(ballot_decode(out, ballot_encode(b, out), b), 0);
+    assert_int_not_equal(ballot_decode(out, ballot_encode(b, out), &back), 0);
     free(b);
 }
 
