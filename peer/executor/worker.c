@@ -288,7 +288,7 @@ static int run_step(struct exec_ctx *ctx, struct step *step, struct step_result 
     if (code == 0)
         code = run_noted(ctx, step, result, err);
     if (code && err && !ctx->is_root && !ctx->dry_run && !err->hint[0] && code != KPEER_ECANCELED)
-        err_hint(err, "this ran without root privileges: type sudo before it");
+        err_hint(err, "this ran without root privileges: repeat the command as root");
     return code;
 }
 

@@ -422,7 +422,7 @@ static void test_cause(void **state)
          "/run/containerd/containerd.sock: "
          "connect: connection refused\"",
          "does containerd run?"},
-        {"dial unix /run/containerd/containerd.sock: connect: permission denied", "type sudo before it"},
+        {"dial unix /run/containerd/containerd.sock: connect: permission denied", "repeat the command as root"},
         {"x509: certificate has expired or is not yet valid: current time 2019-01-01",
          "set this host's clock"},
         {"dial tcp: lookup r.example on 127.0.0.1:53: no such host", "check this host's DNS"}};

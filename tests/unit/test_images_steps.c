@@ -490,7 +490,7 @@ static const struct trouble {
     {"manifest unknown: not found", "set images.mirror to one that has it", MIRROR, NULL},
     {"connect: connection refused", "is the registry running? Then try again: `sudo kpeer images pull`", NULL,
      NULL},
-    {"permission denied", "this requires root privileges: type sudo before it", NULL, NULL},
+    {"permission denied", "this requires root privileges: repeat the command as root", NULL, NULL},
     {"certificate has expired or is not yet valid", "set this host's clock (to see how: `kpeer preflight`", NULL, NULL},
     {"write /var/lib/containerd/x: no space left on device", "free space where the runtime keeps", NULL,
      NULL},

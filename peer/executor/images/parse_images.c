@@ -516,7 +516,7 @@ const char *parse_images_hint(const char *cause)
         const char *word;
         const char *hint;
     } known[] = {
-        {"permission denied", "this requires root privileges: type sudo before it"},
+        {"permission denied", "this requires root privileges: repeat the command as root"},
         {"containerd.sock", "does containerd run? See: `systemctl status containerd`"},
         {"Docker daemon", "does Docker run? See: `systemctl status docker`"},
         {"expired or is not yet valid",

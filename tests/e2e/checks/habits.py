@@ -221,7 +221,7 @@ def test_a_member_that_makes_another_key(trial):
     lab.form("--expect", "2")
     master, worker = master_of(lab.hosts), worker_of(lab.hosts)
     key = worker.get(KEY)
-    worker.kpeer("key", "generate").expect(6, "kpeer key generate --force makes a new one")
+    worker.kpeer("key", "generate").expect(6, "to replace it: sudo kpeer key generate --force")
     warned = worker.kpeer("key", "generate", "--force").expect(0, "WARNING: this host is part of a cluster")
     assert worker.get(KEY) != key
     told = worker.kpeer("up")

@@ -60,8 +60,8 @@ def test_a_fourth_host_joins_and_a_worker_leaves_and_returns(trial):
     assert one_cluster(lab.hosts)[0] == record, "another record"
     master = master_of(lab.hosts)
 
-    late.kpeer("preflight", "--undo").expect(6, "kpeer leave takes this host out of the group and reverts all changes")
-    late.kpeer("up", "--role", "worker").expect(0, "role stays ", "sudo kpeer leave, then sudo kpeer up with it")
+    late.kpeer("preflight", "--undo").expect(6, "to leave the group and revert all changes: sudo kpeer leave")
+    late.kpeer("up", "--role", "worker").expect(0, "role stays ", "sudo kpeer leave, then repeat this command")
     left = late.kpeer("leave", seconds=100).expect(0, "left the group")
     trial.note(f"leaving took {left.seconds:.1f} s")
     wait_until("its Node is gone", lambda: late.name not in nodes_of(master), 10)
@@ -163,7 +163,7 @@ def test_a_leave_that_asks_in_the_wrong_place_takes_nothing_away(trial):
         host.kpeer("leave").expect(3, "no agent", "--state-dir")
         assert host.has(UNIT) and host.has(ENABLED) and host.agents()
         host.path("/var/lib/kpeer/agent").mkdir(parents=True, exist_ok=True)
-    host.kpeer("leave", "--force", *folders[:2]).expect(1, "try: was `kpeer up .*` given a --run-dir")
+    host.kpeer("leave", "--force", *folders[:2]).expect(1, "try: was kpeer up .* given a --run-dir")
     assert host.has(UNIT) and host.agents()
     host.kpeer("leave", "--force", *folders, seconds=100).expect(0, "left the group")
     assert not host.has(UNIT) and not host.has(ENABLED)

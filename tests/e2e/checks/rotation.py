@@ -81,7 +81,7 @@ def test_an_evicted_host_is_refused_by_all_and_knows_it(trial):
     master.kpeer("evict", master.name).expect(6, "the master cannot be evicted", f"on {master.name}: sudo kpeer leave")
     master.kpeer("evict", "nobody").expect(1, "no such member", "try: kpeer members -o wide")
     master.kpeer("members", "-o", "wide").expect(0, bad.name)
-    master.kpeer("evict", "--keep-key", bad.name).expect(1, "this member is here", "evict, without --keep-key")
+    master.kpeer("evict", "--keep-key", bad.name).expect(1, "this member is here", "evict HOST, without --keep-key")
     worker_of(here).kpeer("evict", bad.name, seconds=100).expect(0, "key 1: all 3 hosts have it")
     wait_until("all key files hold the new key", lambda: has_new_key(here, lab.key), 30)
     # It is told when it next calls on somebody.

@@ -120,7 +120,7 @@ def test_before_there_is_a_cluster(trial):
     host = trial.lab(1).hosts[0]
     host.up("--expect", "2")
     wait_until("its agent answers", lambda: host.kpeer("status", "-o", "json").status in (0, 1), 30)
-    host.kpeer("verify").expect(1, "there is no cluster yet", "kpeer status shows what it is waiting for")
+    host.kpeer("verify").expect(1, "there is no cluster yet", "to see what it is waiting for: kpeer status")
     host.kpeer("status").expect(1, "waiting +\\S")
 
 

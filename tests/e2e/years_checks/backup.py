@@ -212,7 +212,7 @@ def test_certificates_and_a_lost_master(trial):
     for host in (heir, other):
         wait_until("the master is missed",
                    lambda host=host: "failed" in {m["state"] for m in host.members()["members"]}, 60)
-    heir.kpeer("restore", seconds=200).expect(6, "kpeer restore --yes does it without asking")
+    heir.kpeer("restore", seconds=200).expect(6, "to skip the question: sudo kpeer restore --yes")
     refused(heir, saved)
     restored(trial, heir, other, kept)
 
