@@ -22,6 +22,7 @@
 #include "peer/base/log.h"
 #include "peer/control/notify.h"
 #include "protocol/base/clock.h"
+#include "protocol/base/mem.h"
 
 #define EVENTS_KEPT     4096
 #define LIVES_MAX       3      /* identities in a row before we suspect something worse than a copied disk */
@@ -54,16 +55,9 @@ static void on_control(void *ctx)
     control_server_dispatch(a->control);
 }
 
-static void on_exporter(void *ctx)
+static void on_http(void *server)
 {
-    struct agent *a = ctx;
-    exporter_dispatch(a->exporter, clock_ms());
-}
-
-static void on_programs(void *ctx)
-{
-    struct agent *a = ctx;
-    program_server_dispatch(a->programs, clock_ms());
+    http_server_dispatch(server, clock_ms());
 }
 
 /* The folder of the agent's own below the state folder: what is beside it stays root's, so that the agent
@@ -123,7 +117,8 @@ static int open_exporter(struct agent *a, struct err *err)
 {
     const struct config_seed *at = &a->cfg->metrics;
     metrics_init(&a->metrics, agent_wall_ms());
-    return at->port ? exporter_open(&a->exporter, at->address, at->port, agent_metrics, a, err) : 0;
+    a->exporter = (struct exporter){.page = agent_metrics, .ctx = a};
+    return at->port ? exporter_open(&a->exporter, at->address, at->port, err) : 0;
 }
 
 /* What other hosts can be given, as long as its file is in reach. This host does without. */
@@ -158,15 +153,15 @@ static int open_signals(struct agent *a, struct err *err)
 
 static int watch_sockets(struct agent *a, struct err *err)
 {
+    struct http_server *servers[] = {a->exporter.http, program_server_http(a->programs)};
     int rc = loop_add(&a->loop, a->signal_fd, on_signal, a, err);
     if (!rc)
         rc = loop_add(&a->loop, control_server_fd(a->control), on_control, a, err);
     if (!rc)
         rc = loop_add(&a->loop, a->executor_fd, agent_step_ready, a, err);
-    if (!rc && a->exporter)
-        rc = loop_add(&a->loop, exporter_fd(a->exporter), on_exporter, a, err);
-    if (!rc && a->programs)
-        rc = loop_add(&a->loop, program_server_fd(a->programs), on_programs, a, err);
+    for (size_t i = 0; !rc && i < COUNT_OF(servers); i++)
+        if (servers[i])
+            rc = loop_add(&a->loop, http_server_fd(servers[i]), on_http, servers[i], err);
     return rc;
 }
 
@@ -263,7 +258,7 @@ static void stop_process(struct agent *a)
     if (a->control)
         control_server_flush(a->control, FLUSH_MS);
     agent_executor_stop(a);
-    exporter_close(a->exporter);
+    http_server_free(a->exporter.http);
     sharing_close(a->sharing);
     program_server_free(a->programs);
     file_close(&a->program_fd);
@@ -293,8 +288,8 @@ static void run_loop(struct agent *a, bool first)
         uint64_t now = clock_ms();
         uint64_t wake = discovery_tick(a->discovery, now), links = transport_tick(a->transport, now);
         uint64_t files = sharing_tick(a->sharing, now);
-        uint64_t tries = reach_tick(a->reach, now), scrapes = exporter_tick(a->exporter, now);
-        uint64_t given = program_server_tick(a->programs, now);
+        uint64_t tries = reach_tick(a->reach, now), scrapes = http_server_tick(a->exporter.http, now);
+        uint64_t given = http_server_tick(program_server_http(a->programs), now);
         if (now >= a->wake_ms)
             agent_feed(a, &(struct node_event){.kind = EV_TICK});
         wake = links < wake ? links : wake;

@@ -44,8 +44,8 @@ struct agent {
     struct control_server *control;
     struct event_ring *events;
     struct metrics metrics;
-    struct exporter *exporter;       /* NULL: not wanted */
-    struct sharing *sharing;         /* likewise */
+    struct exporter exporter;        /* without a server if it is not wanted */
+    struct sharing *sharing;         /* NULL: not wanted */
     int program_fd;                  /* of the portable kpeer itself, or negative */
     struct program_server *programs; /* NULL: there is none to give */
     struct secret *key;

@@ -9,32 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/epoll.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "peer/base/file.h"
 #include "protocol/base/mem.h"
 
-#define PATH       "/metrics"
-#define HEAD_BYTES 320
-
-struct client {
-    int fd; /* -1: free slot */
-    uint64_t since_ms;
-    size_t in_used;
-    char in[EXPORTER_REQUEST_BYTES];
-    char *out; /* the answer, head and body; NULL: not yet */
-    size_t out_at, out_bytes;
-};
-
-struct exporter {
-    int listen_fd;
-    int epoll_fd;
-    exporter_page *page;
-    void *ctx;
-    struct client client[EXPORTER_CLIENTS_MAX];
-};
+#define PATH "/metrics"
 
 /* ---- what is asked ---- */
 
@@ -191,160 +171,24 @@ static const char *status_reason(int status)
     }
 }
 
-static void answer_client(struct exporter *e, struct client *c, int status)
+static void write_response(void *ctx, const char *request, size_t n, struct http_response *response)
 {
-    char head[HEAD_BYTES], words[64];
+    const struct exporter *e = ctx;
+    char words[64];
     size_t body_bytes = 0;
+    int status = exporter_judge(request, n);
     cleanup_free char *page = status == 200 ? e->page(e->ctx, &body_bytes) : NULL;
-    const char *body = page;
-    int n;
 
     if (status == 200 && !page)
         status = 503;
-    if (!page) {
-        body = words;
+    if (!page)
         body_bytes = (size_t)snprintf(words, sizeof words, "%d %s\n", status, status_reason(status));
-    }
-    n = snprintf(head, sizeof head,
-                 "HTTP/1.1 %d %s\r\nContent-Type: text/plain; %scharset=utf-8\r\nContent-Length: %zu\r\n"
-                 "%sCache-Control: no-store\r\nConnection: close\r\n\r\n",
-                 status, status_reason(status), page ? "version=0.0.4; " : "", body_bytes,
-                 status == 405 ? "Allow: GET\r\n" : "");
-    c->out = malloc((size_t)n + body_bytes);
-    if (!c->out)
-        return; /* its time will be over */
-    memcpy(c->out, head, (size_t)n);
-    memcpy(c->out + n, body, body_bytes);
-    c->out_bytes = (size_t)n + body_bytes;
-}
-
-/* ---- connections ---- */
-
-static void end_client(struct exporter *e, struct client *c)
-{
-    epoll_ctl(e->epoll_fd, EPOLL_CTL_DEL, c->fd, NULL);
-    close(c->fd);
-    free(c->out);
-    c->out = NULL;
-    c->fd = -1;
-}
-
-static bool watch_client(struct exporter *e, struct client *c, uint32_t events)
-{
-    struct epoll_event ev = {.events = events, .data.ptr = c};
-
-    return epoll_ctl(e->epoll_fd, EPOLL_CTL_MOD, c->fd, &ev) == 0;
-}
-
-/* Everything that can be sent now; false: the connection is of no use any more. */
-static bool send_out(struct exporter *e, struct client *c)
-{
-    while (c->out_at < c->out_bytes) {
-        ssize_t n = send(c->fd, c->out + c->out_at, c->out_bytes - c->out_at, MSG_DONTWAIT | MSG_NOSIGNAL);
-
-        if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
-            return watch_client(e, c, EPOLLIN | EPOLLOUT);
-        if (n < 0 && errno != EINTR)
-            return false;
-        c->out_at += n > 0 ? (size_t)n : 0;
-    }
-    /* The other side closes; were it done here, what it still sends would take the answer away from it. */
-    return watch_client(e, c, EPOLLIN) && shutdown(c->fd, SHUT_WR) == 0;
-}
-
-/* What comes after the head is thrown away. */
-static bool receive_request(struct exporter *e, struct client *c)
-{
-    char rest[512];
-    bool more = c->in_used < sizeof c->in && !c->out;
-    ssize_t n = recv(c->fd, more ? c->in + c->in_used : rest, more ? sizeof c->in - c->in_used : sizeof rest,
-                     MSG_DONTWAIT);
-    int status;
-
-    if (n < 0)
-        return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
-    if (n == 0) /* it says no more, and may still listen */
-        return c->out_at < c->out_bytes && watch_client(e, c, EPOLLOUT);
-    if (!more)
-        return true;
-    c->in_used += (size_t)n;
-    status = exporter_judge(c->in, c->in_used);
-    if (!status)
-        return true;
-    answer_client(e, c, status);
-    return c->out && send_out(e, c);
-}
-
-static struct client *free_slot(struct exporter *e)
-{
-    struct client *oldest = &e->client[0];
-
-    for (size_t i = 0; i < EXPORTER_CLIENTS_MAX; i++) {
-        if (e->client[i].fd < 0)
-            return &e->client[i];
-        if (e->client[i].since_ms < oldest->since_ms)
-            oldest = &e->client[i];
-    }
-    end_client(e, oldest);
-    return oldest;
-}
-
-static void let_in(struct exporter *e, uint64_t now_ms)
-{
-    for (int i = 0; i < EXPORTER_CLIENTS_MAX; i++) {
-        int fd = accept4(e->listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-        struct client *c = fd < 0 ? NULL : free_slot(e);
-        struct epoll_event ev = {.events = EPOLLIN, .data.ptr = c};
-
-        if (!c)
-            return;
-        c->fd = fd;
-        c->since_ms = now_ms;
-        c->in_used = c->out_at = c->out_bytes = 0;
-        if (epoll_ctl(e->epoll_fd, EPOLL_CTL_ADD, fd, &ev))
-            end_client(e, c);
-    }
-}
-
-void exporter_dispatch(struct exporter *e, uint64_t now_ms)
-{
-    struct epoll_event ev[EXPORTER_CLIENTS_MAX + 1];
-    int n = epoll_wait(e->epoll_fd, ev, COUNT_OF(ev), 0);
-
-    for (int i = 0; i < n; i++) {
-        struct client *c = ev[i].data.ptr;
-        bool good = true;
-
-        if (!c)
-            continue;
-        if (ev[i].events & EPOLLOUT)
-            good = send_out(e, c);
-        if (good && ev[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR))
-            good = receive_request(e, c);
-        if (!good)
-            end_client(e, c);
-    }
-    let_in(e, now_ms); /* last, as a newcomer may take the slot of one that has an event in this round */
-}
-
-uint64_t exporter_tick(struct exporter *e, uint64_t now_ms)
-{
-    uint64_t wake = UINT64_MAX;
-
-    for (size_t i = 0; e && i < EXPORTER_CLIENTS_MAX; i++) {
-        struct client *c = &e->client[i];
-
-        if (c->fd >= 0 && now_ms - c->since_ms >= EXPORTER_TIME_MS)
-            end_client(e, c);
-        if (c->fd >= 0 && c->since_ms + EXPORTER_TIME_MS < wake)
-            wake = c->since_ms + EXPORTER_TIME_MS;
-    }
-    return wake;
-}
-
-int exporter_fd(const struct exporter *e)
-{
-    return e->epoll_fd;
+    fprintf(response->to,
+            "HTTP/1.1 %d %s\r\nContent-Type: text/plain; %scharset=utf-8\r\nContent-Length: %zu\r\n"
+            "%sCache-Control: no-store\r\nConnection: close\r\n\r\n",
+            status, status_reason(status), page ? "version=0.0.4; " : "", body_bytes,
+            status == 405 ? "Allow: GET\r\n" : "");
+    fwrite(page ? page : words, 1, body_bytes, response->to);
 }
 
 /* ---- start and end ---- */
@@ -364,59 +208,30 @@ static socklen_t fill_address(struct sockaddr_storage *to, const char *address, 
     return sizeof in6;
 }
 
-static int listen_at(struct exporter *e, const char *address, uint16_t port, struct err *err)
+int exporter_open(struct exporter *e, const char *address, uint16_t port, struct err *err)
 {
+    static const struct http_service service = {.clients_max = EXPORTER_CLIENTS_MAX,
+                                                .request_bytes = EXPORTER_REQUEST_BYTES,
+                                                .time_ms = EXPORTER_TIME_MS,
+                                                .drops_oldest = true,
+                                                .respond = write_response};
     struct sockaddr_storage at = {0};
-    struct epoll_event ev = {.events = EPOLLIN};
     socklen_t n = fill_address(&at, address, port);
     int one = 1;
 
     if (n == 0)
         return err_set(err, KPEER_EINVAL, "metrics: %s is not a valid address", address);
-    e->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    e->listen_fd = socket(at.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (e->epoll_fd < 0 || e->listen_fd < 0 ||
-        setsockopt(e->listen_fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) ||
-        bind(e->listen_fd, (struct sockaddr *)&at, n) || listen(e->listen_fd, EXPORTER_CLIENTS_MAX) ||
-        epoll_ctl(e->epoll_fd, EPOLL_CTL_ADD, e->listen_fd, &ev)) {
-        err_errno(err, errno, "cannot serve metrics at %s port %u", address, port);
-        err_hint(err,
-                 "set another port in kpeer.yaml, as metrics: \"127.0.0.1:7375\", then: `sudo kpeer up`");
-        return KPEER_EIO;
-    }
-    return 0;
-}
+    e->http = http_server_new(&service, e);
+    int fd = e->http ? socket(at.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
 
-int exporter_open(struct exporter **out, const char *address, uint16_t port, exporter_page *page, void *ctx,
-                  struct err *err)
-{
-    struct exporter *e = calloc(1, sizeof *e);
-    int code;
-
-    if (!e)
-        return err_set(err, KPEER_ENOMEM, "no memory to serve metrics");
-    e->listen_fd = e->epoll_fd = -1;
-    e->page = page;
-    e->ctx = ctx;
-    for (size_t i = 0; i < EXPORTER_CLIENTS_MAX; i++)
-        e->client[i].fd = -1;
-    code = listen_at(e, address, port, err);
-    if (code) {
-        exporter_close(e);
-        return code;
-    }
-    *out = e;
-    return 0;
-}
-
-void exporter_close(struct exporter *e)
-{
-    if (!e)
-        return;
-    for (size_t i = 0; i < EXPORTER_CLIENTS_MAX; i++)
-        if (e->client[i].fd >= 0)
-            end_client(e, &e->client[i]);
-    file_close(&e->listen_fd);
-    file_close(&e->epoll_fd);
-    free(e);
+    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) ||
+        bind(fd, (struct sockaddr *)&at, n))
+        file_close(&fd);
+    else if (http_server_listen(e->http, fd, EXPORTER_CLIENTS_MAX, UINT64_MAX))
+        return 0;
+    err_errno(err, errno, "cannot serve metrics at %s port %u", address, port);
+    err_hint(err, "set another port in kpeer.yaml, as metrics: \"127.0.0.1:7375\", then: `sudo kpeer up`");
+    http_server_free(e->http);
+    e->http = NULL;
+    return KPEER_EIO;
 }

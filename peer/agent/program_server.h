@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "peer/agent/http_server.h"
 #include "protocol/base/address.h"
 #include "protocol/base/err.h"
 
@@ -45,12 +46,7 @@ void program_server_withdraw(struct program_server *s);
 int program_server_hash(struct program_server *s, char out[static PROGRAM_HASH_TEXT], struct err *err);
 uint16_t program_server_port(const struct program_server *s);
 
-/* Becomes readable when there is work; then call program_server_dispatch. */
-int program_server_fd(const struct program_server *s);
-void program_server_dispatch(struct program_server *s, uint64_t now_ms);
-
-/* Ends connections whose time is over, and the offer at its end. Returns when to call again at the latest;
- * UINT64_MAX: no need, also where `s` is NULL. */
-uint64_t program_server_tick(struct program_server *s, uint64_t now_ms);
+/* The server for the agent's loop to dispatch; NULL if `s` is NULL. */
+struct http_server *program_server_http(const struct program_server *s);
 
 #endif

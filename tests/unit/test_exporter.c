@@ -124,7 +124,7 @@ static void test_too_large(void **state)
 /* ---- connections ---- */
 
 struct world {
-    struct exporter *e;
+    struct exporter e;
     uint16_t port;
     unsigned pages;
     size_t page_bytes; /* 0: there is none */
@@ -163,7 +163,8 @@ static int setup(void **state)
     w->port = free_port();
     w->page_bytes = 1000;
     w->now_ms = 1000;
-    assert_int_equal(exporter_open(&w->e, "127.0.0.1", w->port, make_page, w, NULL), 0);
+    w->e = (struct exporter){.page = make_page, .ctx = w};
+    assert_int_equal(exporter_open(&w->e, "127.0.0.1", w->port, NULL), 0);
     *state = w;
     return 0;
 }
@@ -172,17 +173,17 @@ static int teardown(void **state)
 {
     struct world *w = *state;
 
-    exporter_close(w->e);
+    http_server_free(w->e.http);
     free(w);
     return 0;
 }
 
 static void serve(struct world *w)
 {
-    struct pollfd p = {.fd = exporter_fd(w->e), .events = POLLIN};
+    struct pollfd p = {.fd = http_server_fd(w->e.http), .events = POLLIN};
 
     for (int i = 0; i < 1000 && poll(&p, 1, i ? 0 : 2) > 0; i++)
-        exporter_dispatch(w->e, w->now_ms);
+        http_server_dispatch(w->e.http, w->now_ms);
 }
 
 static int dial(const struct world *w)
@@ -312,15 +313,16 @@ static void test_time(void **state)
     struct world *w = *state;
     int silent = dial(w), lingers = dial(w);
 
-    assert_true(exporter_tick(w->e, w->now_ms) == UINT64_MAX);
-    assert_true(exporter_tick(NULL, w->now_ms) == UINT64_MAX);
+    assert_true(http_server_tick(w->e.http, w->now_ms) == UINT64_MAX);
+    assert_true(http_server_tick(NULL, w->now_ms) == UINT64_MAX);
     serve(w);
     say(lingers, requests[0].request);
     serve(w);
-    assert_true(exporter_tick(w->e, w->now_ms + 10) == w->now_ms + EXPORTER_TIME_MS);
-    assert_true(exporter_tick(w->e, w->now_ms + EXPORTER_TIME_MS - 1) == w->now_ms + EXPORTER_TIME_MS);
+    assert_true(http_server_tick(w->e.http, w->now_ms + 10) == w->now_ms + EXPORTER_TIME_MS);
+    assert_true(http_server_tick(w->e.http, w->now_ms + EXPORTER_TIME_MS - 1) ==
+                w->now_ms + EXPORTER_TIME_MS);
     assert_false(is_closed(silent));
-    assert_true(exporter_tick(w->e, w->now_ms + EXPORTER_TIME_MS) == UINT64_MAX);
+    assert_true(http_server_tick(w->e.http, w->now_ms + EXPORTER_TIME_MS) == UINT64_MAX);
     assert_true(is_closed(silent));
     close(silent);
     close(lingers);
@@ -352,14 +354,14 @@ static void test_crowd(void **state)
 static void test_addresses(void **state)
 {
     struct world *w = *state;
-    struct exporter *other = NULL;
+    struct exporter other = {.page = make_page, .ctx = w};
     struct err err = {0};
 
-    assert_int_equal(exporter_open(&other, "127.0.0.1", w->port, make_page, w, &err), KPEER_EIO);
+    assert_int_equal(exporter_open(&other, "127.0.0.1", w->port, &err), KPEER_EIO);
     assert_non_null(strstr(err.text, "127.0.0.1"));
     assert_true(err.hint[0]);
-    assert_int_equal(exporter_open(&other, "localhost", w->port, make_page, w, &err), KPEER_EINVAL);
-    assert_null(other);
+    assert_int_equal(exporter_open(&other, "localhost", w->port, &err), KPEER_EINVAL);
+    assert_null(other.http);
 }
 
 int main(void)

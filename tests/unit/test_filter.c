@@ -143,7 +143,7 @@ static char *make_page(void *ctx, size_t *n)
 }
 
 /* Opened before the filter, and asked from behind it: the answer comes. */
-static struct exporter *opened;
+static struct exporter opened;
 static uint16_t opened_port;
 
 static int serve_metrics(void)
@@ -157,11 +157,11 @@ static int serve_metrics(void)
     if (fd < 0 || connect(fd, (struct sockaddr *)&sa, sizeof sa) ||
         send(fd, request, sizeof request - 1, 0) != sizeof request - 1)
         return 1;
-    exporter_dispatch(opened, 1); /* takes it in */
-    exporter_dispatch(opened, 1); /* answers */
+    http_server_dispatch(opened.http, 1); /* takes it in */
+    http_server_dispatch(opened.http, 1); /* answers */
     while ((n = recv(fd, out + got, sizeof out - (size_t)got, MSG_DONTWAIT)) > 0)
         got += n;
-    exporter_tick(opened, 1 + EXPORTER_TIME_MS); /* ends it */
+    http_server_tick(opened.http, 1 + EXPORTER_TIME_MS); /* ends it */
     return got > 5 && memcmp(out + got - 5, "hello", 5) == 0 && n == 0 ? 0 : 2;
 }
 
@@ -169,12 +169,13 @@ static void test_metrics_are_served(void **state)
 {
     static char page[] = "hello";
     NEED_FILTER();
+    opened = (struct exporter){.page = make_page, .ctx = page};
     for (opened_port = 20000; opened_port < 30000; opened_port++)
-        if (exporter_open(&opened, "127.0.0.1", opened_port, make_page, page, NULL) == 0)
+        if (exporter_open(&opened, "127.0.0.1", opened_port, NULL) == 0)
             break;
-    assert_non_null(opened);
+    assert_non_null(opened.http);
     assert_int_equal(behind(serve_metrics), 0);
-    exporter_close(opened);
+    http_server_free(opened.http);
 }
 
 static void test_what_is_needed_works(void **state)

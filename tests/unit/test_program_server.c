@@ -67,10 +67,10 @@ static int teardown(void **state)
 
 static void serve(struct world *w)
 {
-    struct pollfd p = {.fd = program_server_fd(w->s), .events = POLLIN};
+    struct pollfd p = {.fd = http_server_fd(program_server_http(w->s)), .events = POLLIN};
 
     for (int i = 0; i < 50 && poll(&p, 1, i ? 0 : 2) > 0; i++)
-        program_server_dispatch(w->s, w->now_ms);
+        http_server_dispatch(program_server_http(w->s), w->now_ms);
 }
 
 /* A connection from one address of the loopback to another one; -1: refused. */
@@ -205,11 +205,11 @@ static void test_crowd(void **state)
     serve(w);
     late = ask(w, ASK);
     serve(w);
-    struct pollfd quiet = {.fd = program_server_fd(w->s), .events = POLLIN};
+    struct pollfd quiet = {.fd = http_server_fd(program_server_http(w->s)), .events = POLLIN};
     assert_int_equal(poll(&quiet, 1, 0), 0); /* who waits costs nothing */
-    assert_true(program_server_tick(w->s, w->now_ms) == w->now_ms + PROGRAM_TIME_MS);
+    assert_true(http_server_tick(program_server_http(w->s), w->now_ms) == w->now_ms + PROGRAM_TIME_MS);
     w->now_ms += PROGRAM_TIME_MS;
-    program_server_tick(w->s, w->now_ms);
+    http_server_tick(program_server_http(w->s), w->now_ms);
     for (size_t i = 0; i < COUNT_OF(crowd); i++) {
         assert_true(is_closed(w, crowd[i]));
         close(crowd[i]);
@@ -222,10 +222,10 @@ static void test_end(void **state)
     struct world *w = *state;
     int fd;
 
-    assert_true(program_server_tick(w->s, w->now_ms) == w->now_ms + END_MS);
-    assert_true(program_server_tick(w->s, w->now_ms + END_MS) == UINT64_MAX);
+    assert_true(http_server_tick(program_server_http(w->s), w->now_ms) == w->now_ms + END_MS);
+    assert_true(http_server_tick(program_server_http(w->s), w->now_ms + END_MS) == UINT64_MAX);
     assert_int_equal(dial(w, "127.0.0.1", "127.0.0.1"), -1);
-    assert_true(program_server_tick(NULL, 0) == UINT64_MAX);
+    assert_true(http_server_tick(program_server_http(NULL), 0) == UINT64_MAX);
     offer(w, "127.0.0.1/8"); /* the next invitation */
     for (int i = 0; i < PROGRAM_CALLERS_MAX; i++) {
         fd = dial(w, "127.0.0.1", "127.0.0.1");
