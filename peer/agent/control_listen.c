@@ -21,20 +21,13 @@ bool control_may_change(const struct client *c)
     return c->uid == 0 || (c->uid == geteuid() && c->uid != UID_NOBODY);
 }
 
-void control_buffer_free(uint8_t **bytes, size_t *room)
-{
-    mem_free_secret(*bytes, *room);
-    *bytes = NULL;
-    *room = 0;
-}
-
 void control_client_free(struct control_server *s, struct client *c)
 {
     epoll_ctl(s->epoll_fd, EPOLL_CTL_DEL, c->fd, NULL);
     close(c->fd);
-    json_decref(c->args);
-    control_buffer_free(&c->in, &c->in_room);
-    control_buffer_free(&c->out, &c->out_room);
+    json_decref(c->call.args);
+    control_buffer_free(&c->in);
+    control_buffer_free(&c->out);
     memset(c, 0, sizeof *c);
     c->fd = -1;
 }

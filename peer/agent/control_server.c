@@ -17,27 +17,6 @@
 #include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
-/* Grows to `need`; the old buffer is wiped, as a kubeconfig may have been in it. */
-static int buffer_reserve(uint8_t **bytes, size_t used, size_t *room, size_t need)
-{
-    size_t size = *room ? *room : 1024;
-    uint8_t *grown;
-
-    if (need <= *room)
-        return 0;
-    while (size < need)
-        size *= 2;
-    grown = malloc(size);
-    if (!grown)
-        return KPEER_ENOMEM;
-    if (used)
-        memcpy(grown, *bytes, used);
-    control_buffer_free(bytes, room);
-    *bytes = grown;
-    *room = size;
-    return 0;
-}
-
 static void kill_client(struct client *c)
 {
     c->dead = true;
@@ -50,7 +29,7 @@ static void kill_client(struct client *c)
 
 static void watch_client(struct control_server *s, struct client *c)
 {
-    bool pending = c->out_at < c->out_used;
+    bool pending = c->out_at < c->out.used;
     struct epoll_event ev = {.events = EPOLLIN | EPOLLRDHUP | (pending ? EPOLLOUT : 0u), .data.ptr = c};
 
     epoll_ctl(s->epoll_fd, EPOLL_CTL_MOD, c->fd, &ev);
@@ -58,8 +37,9 @@ static void watch_client(struct control_server *s, struct client *c)
 
 static void write_out(struct control_server *s, struct client *c)
 {
-    while (!c->dead && c->out_at < c->out_used) {
-        ssize_t n = send(c->fd, c->out + c->out_at, c->out_used - c->out_at, MSG_NOSIGNAL | MSG_DONTWAIT);
+    while (!c->dead && c->out_at < c->out.used) {
+        ssize_t n =
+            send(c->fd, c->out.bytes + c->out_at, c->out.used - c->out_at, MSG_NOSIGNAL | MSG_DONTWAIT);
 
         if (n < 0 && errno == EINTR)
             continue;
@@ -71,10 +51,10 @@ static void write_out(struct control_server *s, struct client *c)
         }
         c->out_at += (size_t)n;
     }
-    if (c->out_at == c->out_used) {
-        if (c->out)
-            sodium_memzero(c->out, c->out_used);
-        c->out_at = c->out_used = 0;
+    if (c->out_at == c->out.used) {
+        if (c->out.bytes)
+            sodium_memzero(c->out.bytes, c->out.used);
+        c->out_at = c->out.used = 0;
     }
     watch_client(s, c);
 }
@@ -84,17 +64,16 @@ static void queue_bytes(struct control_server *s, struct client *c, const uint8_
     if (c->dead)
         return;
     if (c->out_at) {
-        memmove(c->out, c->out + c->out_at, c->out_used - c->out_at);
-        c->out_used -= c->out_at;
+        memmove(c->out.bytes, c->out.bytes + c->out_at, c->out.used - c->out_at);
+        c->out.used -= c->out_at;
         c->out_at = 0;
     }
-    if (c->out_used + n > CONTROL_QUEUE_BYTES ||
-        buffer_reserve(&c->out, c->out_used, &c->out_room, c->out_used + n)) {
+    if (c->out.used + n > CONTROL_QUEUE_BYTES || control_buffer_reserve(&c->out, c->out.used + n)) {
         kill_client(c);
         return;
     }
-    memcpy(c->out + c->out_used, bytes, n);
-    c->out_used += n;
+    memcpy(c->out.bytes + c->out.used, bytes, n);
+    c->out.used += n;
     write_out(s, c);
 }
 
@@ -121,13 +100,8 @@ static struct client *client_of(struct control_call *call)
 static void end_call(struct client *c)
 {
     c->calling = c->subscribed = false;
-    json_decref(c->args);
-    c->args = NULL;
-}
-
-void control_send(struct control_call *call, json_t *data)
-{
-    queue_json(call->server, client_of(call), json_pack("{s:s, s:o}", "kind", "data", "data", data));
+    json_decref(c->call.args);
+    c->call.args = NULL;
 }
 
 void control_send_event(struct control_call *call, json_t *event)
@@ -138,7 +112,7 @@ void control_send_event(struct control_call *call, json_t *event)
 void control_reply(struct control_call *call, json_t *data)
 {
     if (data)
-        control_send(call, data);
+        queue_json(call->server, client_of(call), json_pack("{s:s, s:o}", "kind", "data", "data", data));
     queue_json(call->server, client_of(call), json_pack("{s:s}", "kind", "done"));
     end_call(client_of(call));
 }
@@ -215,7 +189,7 @@ static void serve_request(struct control_server *s, struct client *c, size_t n)
         refuse_client(s, c, false);
         return;
     }
-    if (control_frame_decode(c->in + 4, n, &request, NULL)) {
+    if (control_frame_decode(c->in.bytes + CONTROL_PREFIX_BYTES, n, &request, NULL)) {
         kill_client(c);
         return;
     }
@@ -228,64 +202,35 @@ static void serve_request(struct control_server *s, struct client *c, size_t n)
         refuse_client(s, c, true);
     } else {
         snprintf(c->cmd, sizeof c->cmd, "%s", cmd);
-        c->args = args ? json_incref(args) : json_object();
         c->calling = true;
-        c->call = (struct control_call){
-            .id = ++s->calls, .cmd = c->cmd, .args = c->args, .uid = c->uid, .server = s};
+        c->call = (struct control_call){.id = ++s->calls,
+                                        .cmd = c->cmd,
+                                        .args = args ? json_incref(args) : json_object(),
+                                        .uid = c->uid,
+                                        .server = s};
         s->callbacks->request(s->ctx, &c->call);
     }
     json_decref(request);
-}
-
-/* Length of the frame that `in` begins with; 0 while that is not known. SIZE_MAX: not allowed. */
-static size_t frame_bytes(const struct client *c)
-{
-    size_t n = 0;
-
-    if (c->in_used < 4)
-        return 0;
-    for (size_t i = 0; i < 4; i++)
-        n = n << 8 | c->in[i];
-    return n == 0 || n > CONTROL_REQUEST_BYTES ? SIZE_MAX : n;
 }
 
 /* Reads what is there, up to the end of one request: whoever writes one after the other, and anybody may,
  * must not keep the agent from all else. Never more than one frame is kept. */
 static void read_in(struct control_server *s, struct client *c)
 {
-    /* Whoever asks on without reading would fill our memory with answers. */
-    bool open = c->calling || c->out_at < c->out_used;
+    char byte;
 
-    while (!c->dead) {
-        size_t frame = frame_bytes(c), want = frame ? 4 + frame : 4;
-        ssize_t n;
-
-        if (frame == SIZE_MAX || open || buffer_reserve(&c->in, c->in_used, &c->in_room, want)) {
-            char byte;
-
-            /* While a request is open, or its answer unread, silence and an end are all that may come. */
-            if (open && recv(c->fd, &byte, 1, MSG_DONTWAIT) < 0 && (errno == EAGAIN || errno == EINTR))
-                return;
+    /* While a request is open, or its answer unread, silence and an end are all that may come: whoever asks
+     * on without reading would fill our memory with answers. */
+    if (c->calling || c->out_at < c->out.used) {
+        if (recv(c->fd, &byte, 1, MSG_DONTWAIT) >= 0 || (errno != EAGAIN && errno != EINTR))
             kill_client(c);
-            return;
-        }
-        n = recv(c->fd, c->in + c->in_used, want - c->in_used, MSG_DONTWAIT);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
-            return;
-        if (n <= 0) {
-            kill_client(c);
-            return;
-        }
-        c->in_used += (size_t)n;
-        frame = frame_bytes(c);
-        if (frame && frame != SIZE_MAX && c->in_used == 4 + frame) {
-            c->in_used = 0;
-            serve_request(s, c, frame);
-            return;
-        }
+        return;
     }
+    ssize_t n = control_frame_receive(c->fd, &c->in, CONTROL_REQUEST_BYTES);
+    if (n < 0)
+        kill_client(c);
+    else if (n > 0)
+        serve_request(s, c, (size_t)n);
 }
 
 static void free_dead_clients(struct control_server *s)
@@ -315,7 +260,7 @@ void control_server_dispatch(struct control_server *s)
             continue;
         if (ev[i].events & EPOLLOUT)
             write_out(s, c);
-        if (ev[i].events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR))
+        if (!c->dead && ev[i].events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR))
             read_in(s, c);
     }
     free_dead_clients(s);
@@ -335,7 +280,7 @@ void control_server_flush(struct control_server *s, int timeout_ms)
     for (size_t i = 0; i < CONTROL_CLIENTS_MAX; i++) {
         struct client *c = &s->client[i];
 
-        while (c->fd >= 0 && !c->dead && c->out_at < c->out_used) {
+        while (c->fd >= 0 && !c->dead && c->out_at < c->out.used) {
             struct pollfd p = {.fd = c->fd, .events = POLLOUT};
 
             now = clock_ms();

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 
 #include "peer/control/control.h"
+#include "peer/control/frame.h"
 
 struct client {
     int fd; /* -1: free slot */
@@ -23,11 +24,8 @@ struct client {
     uint64_t since; /* order of accepting */
     struct control_call call;
     char cmd[32];
-    json_t *args;
-    uint8_t *in;
-    size_t in_used, in_room;
-    uint8_t *out;
-    size_t out_at, out_used, out_room;
+    struct control_buffer in, out;
+    size_t out_at; /* how much of `out` is sent */
 };
 
 struct control_server {
@@ -45,9 +43,6 @@ struct control_server {
 
 /* Whether this client's user may change things. */
 bool control_may_change(const struct client *c);
-
-/* Wipes and frees. */
-void control_buffer_free(uint8_t **bytes, size_t *room);
 
 /* Closes the client and frees its slot. */
 void control_client_free(struct control_server *s, struct client *c);

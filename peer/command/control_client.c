@@ -5,19 +5,18 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "peer/command/folders.h"
 #include "peer/control/control.h"
 #include "peer/control/frame.h"
 #include "peer/base/file.h"
+#include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
 
 struct control_client {
     int fd;
-    uint8_t *in; /* wiped when it moves or goes: a kubeconfig may be in it */
-    size_t used, room;
+    struct control_buffer in;
 };
 
 int control_connect(struct control_client **out, const char *path, struct err *err)
@@ -51,7 +50,7 @@ void control_close(struct control_client *c)
     if (!c)
         return;
     file_close(&c->fd);
-    mem_free_secret(c->in, c->room);
+    control_buffer_free(&c->in);
     free(c);
 }
 
@@ -84,83 +83,31 @@ int control_request(struct control_client *c, const char *cmd, json_t *args, str
     return code;
 }
 
-static int64_t now_ms(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
-/* KPEER_ETIMEOUT, without a text, when time runs out: control_next does not pass it on. */
-static int wait_readable(struct control_client *c, int64_t end, struct err *err)
+/* *out stays NULL when time runs out. What has arrived by then is kept for the next call. */
+static int read_frame(struct control_client *c, int timeout_ms, json_t **out, struct err *err)
 {
     struct pollfd p = {.fd = c->fd, .events = POLLIN};
-    int64_t left = end < 0 ? -1 : end - now_ms();
-    int n = poll(&p, 1, end < 0 ? -1 : left > 0 ? (int)left : 0);
+    uint64_t start_ms = clock_ms();
+    ssize_t n;
 
-    if (n > 0)
-        return 0;
-    if (n == 0)
-        return KPEER_ETIMEOUT;
-    if (errno == EINTR)
-        return err_set(err, KPEER_ECANCELED, "interrupted");
-    return err_errno(err, errno, "waiting for the agent");
-}
+    while ((n = control_frame_receive(c->fd, &c->in, CONTROL_REPLY_BYTES)) == 0) {
+        int64_t left_ms = timeout_ms - (int64_t)(clock_ms() - start_ms);
+        int ready = poll(&p, 1, timeout_ms < 0 ? -1 : left_ms > 0 ? (int)left_ms : 0);
 
-static int reserve_room(struct control_client *c, size_t need, struct err *err)
-{
-    uint8_t *grown;
-
-    if (need <= c->room)
-        return 0;
-    grown = malloc(need);
-    if (!grown)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    if (c->used)
-        memcpy(grown, c->in, c->used);
-    mem_free_secret(c->in, c->room);
-    c->in = grown;
-    c->room = need;
-    return 0;
-}
-
-/* Reads until `need` bytes are there. What came stays for the next call, when time runs out in between. */
-static int fill_buffer(struct control_client *c, size_t need, int64_t end, struct err *err)
-{
-    int code = reserve_room(c, need, err);
-
-    while (!code && c->used < need) {
-        ssize_t n = recv(c->fd, c->in + c->used, need - c->used, MSG_DONTWAIT);
-
-        if (n > 0)
-            c->used += (size_t)n;
-        else if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
-            code = wait_readable(c, end, err);
-        else if (n == 0 || errno != EINTR)
-            return tell_gone(err);
+        if (ready == 0)
+            return 0;
+        if (ready < 0)
+            return errno == EINTR ? err_set(err, KPEER_ECANCELED, "interrupted")
+                                  : err_errno(err, errno, "waiting for the agent");
     }
+    if (n == KPEER_EIO)
+        return tell_gone(err);
+    if (n < 0)
+        return err_set(err, (int)n, n == KPEER_ENOMEM ? "out of memory" : "the agent's answer is malformed");
+    int code = control_frame_decode(c->in.bytes + CONTROL_PREFIX_BYTES, (size_t)n, out, err);
+    if (code)
+        err_wrap(err, "the agent's answer");
     return code;
-}
-
-static int read_frame(struct control_client *c, int64_t end, json_t **out, struct err *err)
-{
-    size_t n = 0;
-    int code = fill_buffer(c, 4, end, err);
-
-    if (code)
-        return code;
-    for (size_t i = 0; i < 4; i++)
-        n = n << 8 | c->in[i];
-    if (n == 0 || n > CONTROL_REPLY_BYTES)
-        return err_set(err, KPEER_EINVAL, "the agent's answer is malformed");
-    code = fill_buffer(c, 4 + n, end, err);
-    if (code)
-        return code;
-    c->used = 0;
-    if (control_frame_decode(c->in + 4, n, out, err))
-        return err_wrap(err, "the agent's answer");
-    return 0;
 }
 
 /* Copies the error that the agent told. */
@@ -181,13 +128,13 @@ int control_next(struct control_client *c, int timeout_ms, enum control_kind *ki
 {
     json_auto_t *frame = NULL;
     const char *word;
-    int code = read_frame(c, timeout_ms < 0 ? -1 : now_ms() + timeout_ms, &frame, err);
+    int code = read_frame(c, timeout_ms, &frame, err);
 
     *out = NULL;
-    if (code == KPEER_ETIMEOUT)
+    if (!code && !frame)
         *kind = CONTROL_NOTHING;
-    if (code)
-        return code == KPEER_ETIMEOUT ? 0 : code;
+    if (!frame)
+        return code;
     word = json_string_value(json_object_get(frame, "kind"));
     if (word && strcmp(word, "error") == 0) {
         code = told_error(frame, err);

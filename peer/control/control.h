@@ -87,7 +87,6 @@ struct control_call *control_find(struct control_server *s, uint64_t id);
 
 /* These take over `data` (or `event`), as json_object_set_new does. */
 void control_reply(struct control_call *call, json_t *data); /* data, done; the call ends. NULL: done alone */
-void control_send(struct control_call *call, json_t *data);  /* data; the call stays */
 void control_send_event(struct control_call *call, json_t *event);
 
 /* error; the call ends. `hint` may be NULL or empty. */

@@ -1,7 +1,10 @@
 #include "peer/control/frame.h"
 
+#include <errno.h>
 #include <string.h>
+#include <sys/socket.h>
 
+#include "protocol/base/mem.h"
 #include "protocol/wire/pack.h"
 
 #define TAG_LIST   0
@@ -62,7 +65,7 @@ static void put_value(struct pack_writer *w, const json_t *value)
 
 int control_frame_encode(const json_t *value, size_t limit, uint8_t **out, size_t *out_bytes, struct err *err)
 {
-    static const uint8_t room[4];
+    static const uint8_t room[CONTROL_PREFIX_BYTES];
     struct pack_writer w;
     size_t n;
     int code;
@@ -199,4 +202,49 @@ int control_frame_decode(const uint8_t *bytes, size_t n, json_t **out, struct er
     }
     *out = value;
     return 0;
+}
+
+void control_buffer_free(struct control_buffer *b)
+{
+    mem_free_secret(b->bytes, b->room);
+    *b = (struct control_buffer){0};
+}
+
+int control_buffer_reserve(struct control_buffer *b, size_t need)
+{
+    struct control_buffer grown = {.used = b->used, .room = need > 2 * b->room ? need : 2 * b->room};
+
+    if (need <= b->room)
+        return 0;
+    grown.bytes = malloc(grown.room);
+    if (!grown.bytes)
+        return KPEER_ENOMEM;
+    if (b->used)
+        memcpy(grown.bytes, b->bytes, b->used);
+    control_buffer_free(b);
+    *b = grown;
+    return 0;
+}
+
+ssize_t control_frame_receive(int fd, struct control_buffer *in, size_t limit)
+{
+    for (;;) {
+        bool has_prefix = in->used >= CONTROL_PREFIX_BYTES;
+        size_t size = 0;
+
+        for (size_t i = 0; has_prefix && i < CONTROL_PREFIX_BYTES; i++)
+            size = size << 8 | in->bytes[i];
+        if (has_prefix && (size == 0 || size > limit))
+            return KPEER_EINVAL;
+        if (in->used == CONTROL_PREFIX_BYTES + size) {
+            in->used = 0;
+            return (ssize_t)size;
+        }
+        if (control_buffer_reserve(in, CONTROL_PREFIX_BYTES + size))
+            return KPEER_ENOMEM;
+        ssize_t n = recv(fd, in->bytes + in->used, CONTROL_PREFIX_BYTES + size - in->used, MSG_DONTWAIT);
+        if (n <= 0)
+            return n < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : KPEER_EIO;
+        in->used += (size_t)n;
+    }
 }

@@ -42,20 +42,8 @@ void ending_tell(int fd, const struct err *why)
         return; /* half a reason is none */
 }
 
-/* What a line holds, without its end; returns where the next one begins. */
-static char *take_line(char *at, char *out, size_t room)
-{
-    char *end = strchr(at, '\n');
-
-    if (end)
-        *end = '\0';
-    mem_clip_text(out, room, at);
-    return end ? end + 1 : at + strlen(at);
-}
-
 int ending_read(const char *run_dir, struct err *out)
 {
-    char word[CODE_BYTES];
     char path[PATH_BYTES], text[ENDING_MAX + 1], *at = text;
     struct stat st;
     ssize_t n = -1;
@@ -67,10 +55,10 @@ int ending_read(const char *run_dir, struct err *out)
     if (n <= 0)
         return KPEER_ENOTFOUND;
     text[n] = '\0';
-    at = take_line(at, out->text, sizeof out->text);
-    at = take_line(at, out->hint, sizeof out->hint);
-    take_line(at, word, sizeof word);
-    if (err_code(word))
-        out->code = err_code(word);
+    mem_clip_text(out->text, sizeof out->text, strsep(&at, "\n"));
+    mem_clip_text(out->hint, sizeof out->hint, at ? strsep(&at, "\n") : "");
+    int code = at ? err_code(strsep(&at, "\n")) : 0;
+    if (code)
+        out->code = code;
     return 0;
 }

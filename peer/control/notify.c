@@ -9,8 +9,9 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "protocol/base/clock.h"
 
 /* What goes through the pipe of `kpeer up`: the error as it is; code 0 is readiness. Both ends are one
  * program on one host, so the struct itself will do. */
@@ -88,41 +89,23 @@ void notify_failed(const struct err *e)
     tell_pipe(&copy);
 }
 
-static int wait_readable(int fd, int timeout_ms, struct err *err)
-{
-    struct pollfd p = {.fd = fd, .events = POLLIN};
-    struct timespec now;
-    long long end;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    end = now.tv_sec * 1000LL + now.tv_nsec / 1000000 + timeout_ms;
-    for (;;) {
-        long long left;
-        int n;
-
-        clock_gettime(CLOCK_MONOTONIC, &now);
-        left = end - (now.tv_sec * 1000LL + now.tv_nsec / 1000000);
-        n = poll(&p, 1, left > 0 ? (int)left : 0);
-        if (n > 0)
-            return 0;
-        if (n == 0)
-            return err_set(err, KPEER_ETIMEOUT, "the agent did not start within %d s", timeout_ms / 1000);
-        if (errno != EINTR)
-            return err_errno(err, errno, "waiting for the agent");
-    }
-}
-
 int notify_wait(int fd, int timeout_ms, struct err *err)
 {
+    struct pollfd p = {.fd = fd, .events = POLLIN};
+    uint64_t end_ms = clock_ms() + (uint64_t)timeout_ms;
     struct err told;
-    ssize_t n;
-    int code = wait_readable(fd, timeout_ms, err);
+    int ready;
 
-    if (code)
-        return code;
-    do
-        n = read(fd, &told, sizeof told);
-    while (n < 0 && errno == EINTR);
+    do {
+        uint64_t now_ms = clock_ms();
+
+        ready = poll(&p, 1, end_ms > now_ms ? (int)(end_ms - now_ms) : 0);
+    } while (ready < 0 && errno == EINTR);
+    if (ready < 0)
+        return err_errno(err, errno, "waiting for the agent");
+    if (ready == 0)
+        return err_set(err, KPEER_ETIMEOUT, "the agent did not start within %d s", timeout_ms / 1000);
+    ssize_t n = read(fd, &told, sizeof told);
     if (n != (ssize_t)sizeof told)
         return err_set(err, KPEER_EIO, "the agent exited during startup without a message");
     told.text[sizeof told.text - 1] = '\0';
