@@ -50,7 +50,7 @@ static int persist_bytes(struct agent *a, const struct action *act, struct err *
 
 static int run_step(struct agent *a, const struct step *step, struct err *err)
 {
-    int rc = agent_step_run(a, step, err);
+    int rc = executor_link_run(a->executor_fd, step, err);
     if ((rc != KPEER_EINVAL && rc != KPEER_ELIMIT) || a->refused_count == AGENT_REFUSED_MAX)
         return rc;
     /* Not a step that any executor would take: the step failed, the agent did not. */
@@ -178,7 +178,7 @@ static int carry_out(struct agent *a, const struct action *act, struct err *err)
     case ACT_RUN:
         return run_step(a, act->step, err);
     case ACT_CANCEL:
-        return agent_step_cancel(a, act->step->id, err);
+        return executor_link_cancel(a->executor_fd, act->step->id, err);
     case ACT_LINK: /* a peer that cannot be linked to is that peer's fault, not ours */
         if (transport_link(a->transport, &act->peer, act->address, act->port, act->box_pk, act->keep, &why))
             log_warn("no link to %s port %u: %s", act->address, act->port, why.text);

@@ -257,7 +257,8 @@ static void stop_process(struct agent *a)
 {
     if (a->control)
         control_server_flush(a->control, FLUSH_MS);
-    agent_executor_stop(a);
+    if (!executor_link_close(a->executor_fd, a->executor))
+        log_warn("the executor did not exit within %d s", EXECUTOR_LINK_STOP_MS / 1000);
     http_server_free(a->exporter.http);
     sharing_close(a->sharing);
     program_server_free(a->programs);

@@ -1,7 +1,7 @@
 /*
  * What the parts of the agent share: agent.c (start, loop, stop), life.c (what lasts as long as an identity),
- * actions.c (what the core wants done), requests.c (what users and monitors ask), inviting.c (invitations),
- * orders.c (what the executor is told) and steps.c (what it answers). Nobody else includes this header.
+ * actions.c (what the core wants done), requests.c (what users and monitors ask), inviting.c (invitations)
+ * and steps.c (what the executor answers). Nobody else includes this header.
  */
 #ifndef KPEER_AGENT_STATE_H
 #define KPEER_AGENT_STATE_H
@@ -19,6 +19,7 @@
 #include "peer/agent/metrics.h"
 #include "peer/agent/privilege.h"
 #include "peer/agent/program_server.h"
+#include "peer/control/executor_link.h"
 #include "peer/report/event_ring.h"
 #include "peer/report/report.h"
 #include "peer/agent/sharing.h"
@@ -104,16 +105,7 @@ void agent_gone(void *ctx, uint64_t id);
 /* The exporter's, likewise. */
 char *agent_metrics(void *ctx, size_t *n);
 
-/* What the executor is told (orders.c). */
-int agent_step_run(struct agent *a, const struct step *step, struct err *err);
-int agent_step_cancel(struct agent *a, uint32_t id, struct err *err);
-/* Tells a step of a file (sharing_callbacks.note; `ctx` is the agent). */
-void agent_step_note(void *ctx, const struct content_note *note);
-
-/* What it answers (steps.c): the loop's callback. */
+/* What the executor answers (steps.c): the loop's callback. */
 void agent_step_ready(void *ctx);
-/* Closes the socket pair and waits until the executor has ended its workers and itself; ends it by force when
- * it takes longer than it may. */
-void agent_executor_stop(struct agent *a);
 
 #endif

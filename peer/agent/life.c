@@ -252,6 +252,17 @@ static void send_shared(void *ctx, const struct peer_id *to, const uint8_t *byte
     (void)transport_send(a->transport, to, bytes, n);
 }
 
+static void send_note(void *ctx, const struct content_note *note)
+{
+    const struct agent *a = ctx;
+    struct err e = {0};
+    uint8_t *bytes;
+    size_t n;
+
+    if (content_encode(note, &bytes, &n, &e) || executor_link_send(a->executor_fd, bytes, n, &e))
+        log_warn("cannot notify a step about its files: %s", e.text);
+}
+
 static const struct node *node_of(void *ctx)
 {
     const struct agent *a = ctx;
@@ -260,8 +271,7 @@ static const struct node *node_of(void *ctx)
 
 int agent_life_start(struct agent *a, struct err *err)
 {
-    static const struct sharing_callbacks sharing = {
-        .send = send_shared, .note = agent_step_note, .node = node_of};
+    static const struct sharing_callbacks sharing = {.send = send_shared, .note = send_note, .node = node_of};
     static const struct transport_callbacks callbacks = {
         .message = on_message, .link_down = on_link_down, .refused = on_refused};
     struct node_config cfg;

@@ -1,7 +1,5 @@
 /* What the executor answers, over the socket pair, and its end. */
 #include <errno.h>
-#include <poll.h>
-#include <signal.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,9 +14,8 @@
 #include "peer/base/file.h"
 #include "protocol/wire/step.h"
 
-#define STOP_WAIT_MS   20000 /* more than a child's grace time */
 #define FRAMES_AT_ONCE 64
-#define REAP_LOOK_MS   20
+#define EXIT_WAIT_MS   1000
 
 static int take_note(struct agent *a, const uint8_t *bytes, size_t n, struct err *err)
 {
@@ -74,14 +71,9 @@ static void executor_ended(struct agent *a)
 {
     struct err e = {0};
     int status = 0;
-    struct pollfd none = {.fd = -1};
-    for (int i = 0; i < 50 && a->executor > 0; i++) {
-        if (waitpid(a->executor, &status, WNOHANG) == a->executor) {
-            a->executor = -1;
-            break;
-        }
-        poll(&none, 1, REAP_LOOK_MS);
-    }
+
+    if (a->executor > 0 && executor_link_reap(a->executor, EXIT_WAIT_MS, &status))
+        a->executor = -1;
     if (a->executor > 0)
         err_set(&e, KPEER_EIO, "the executor (the root side) closed its socket");
     else if (WIFSIGNALED(status))
@@ -118,27 +110,5 @@ void agent_step_ready(void *ctx)
             agent_fail(a, &e);
         }
         sodium_memzero(buf, (size_t)n);
-    }
-}
-
-void agent_executor_stop(struct agent *a)
-{
-    struct pollfd none = {.fd = -1};
-    file_close(&a->executor_fd);
-    a->executor_fd = -1;
-    for (int waited = 0; a->executor > 0 && waited < STOP_WAIT_MS; waited += REAP_LOOK_MS) {
-        pid_t got = waitpid(a->executor, NULL, WNOHANG);
-        if (got == a->executor || (got < 0 && errno == ECHILD)) {
-            a->executor = -1;
-            return;
-        }
-        poll(&none, 1, REAP_LOOK_MS);
-    }
-    if (a->executor > 0) {
-        /* Only possible without root to drop; otherwise the kernel refuses and init reaps it. */
-        log_warn("the executor did not exit within %d s", STOP_WAIT_MS / 1000);
-        if (kill(a->executor, SIGKILL) == 0)
-            waitpid(a->executor, NULL, 0);
-        a->executor = -1;
     }
 }

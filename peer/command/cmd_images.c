@@ -20,14 +20,13 @@ static void on_progress(void *ctx, const struct step_progress *p)
 {
     struct images *i = ctx;
 
+    if (!p) {
+        progress_draw(&i->progress, NULL);
+        return;
+    }
     progress_report(&i->progress, step_word(i->kind), p->line, progress_now_ms() - i->begun_ms);
     if (i->kind == STEP_IMAGES_PULL && i->progress.live && p->line[0])
         progress_say(&i->progress, TINT_NONE, "%s", p->line);
-}
-
-static void on_idle(void *ctx)
-{
-    progress_draw(&((struct images *)ctx)->progress, NULL);
 }
 
 /* ---- what is shown ---- */
@@ -137,7 +136,7 @@ static int show_answer(struct call *call, const struct verb *verb, const struct 
 static int run_verb(struct call *call, const struct verb *verb, struct step_result *res, struct err *err)
 {
     struct images i = {.call = call, .begun_ms = progress_now_ms(), .kind = verb->kind};
-    const struct local_watch watch = {.progress = on_progress, .idle = on_idle, .ctx = &i};
+    const struct local_options options = {.watch = on_progress, .ctx = &i};
     struct step step = {.kind = verb->kind,
                         .role = command_flag(call, "worker") || call->cfg.role == ROLE_WORKER
                                     ? STEP_ROLE_WORKER
@@ -146,19 +145,14 @@ static int run_verb(struct call *call, const struct verb *verb, struct step_resu
 
     progress_init(&i.progress, &call->out);
     progress_set(&i.progress, step_word(verb->kind), "", 0);
-    code = local_step(&call->cfg, &step, &watch, res, err);
+    code = local_run(&call->cfg, &step, &options, res, err);
     progress_end(&i.progress);
-    if (code)
-        return code;
-    code = local_outcome(res, err);
-    if (code)
-        step_result_fini(res);
-    return code;
+    return code ? code : local_outcome(res, err);
 }
 
 int cmd_images(struct call *call, struct err *err)
 {
-    cleanup_free struct step_result *res = calloc(1, sizeof *res);
+    cleanup_step struct step_result res = {0};
     const struct verb *verb = NULL;
     int code;
 
@@ -169,12 +163,6 @@ int cmd_images(struct call *call, struct err *err)
         err_set(err, KPEER_EINVAL, "images: unknown word \"%.40s\"", call->args[0]);
         return err_hint(err, "use list, pull or verify, for example: `kpeer images list`");
     }
-    if (!res)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    code = run_verb(call, verb, res, err);
-    if (code)
-        return code;
-    code = show_answer(call, verb, res, err);
-    step_result_fini(res);
-    return code;
+    code = run_verb(call, verb, &res, err);
+    return code ? code : show_answer(call, verb, &res, err);
 }

@@ -12,7 +12,6 @@
 #include "peer/command/kubeconfig.h"
 #include "protocol/base/mem.h"
 
-#define ANSWER_MS  60000
 #define GROUPS_MAX 256
 
 /* The agent renews it together with the cluster's certificates. Without that it is a kubeconfig all the same.
@@ -132,15 +131,11 @@ static int install_kubeconfig(struct call *call, const char *text, struct err *e
 int cmd_kubeconfig(struct call *call, struct err *err)
 {
     json_auto_t *answer = NULL;
-    int code = command_ask(call, "kubeconfig", NULL, ANSWER_MS, &answer, err);
+    int code = kubeconfig_fetch(call, &answer, err);
     const char *text = json_string_value(json_object_get(answer, "kubeconfig"));
 
     if (code == KPEER_ENOAGENT)
         return tell_from_outside(call, err);
-    if (!code && !text)
-        return err_set(err, KPEER_EINVAL, "the agent's answer has no kubeconfig");
-    if (!code)
-        code = kubeconfig_check(text, err);
     if (code)
         return code;
     if (command_flag(call, "install"))

@@ -12,8 +12,6 @@
 #include "protocol/base/mem.h"
 #include "protocol/wire/config_task.h"
 
-#define KUBECONFIG_MS 60000
-
 struct applying {
     struct rollout r;
     json_t *changes;         /* lines */
@@ -60,22 +58,16 @@ static int stage_changes(struct applying *a, const char *file, bool dry_run, str
 {
     json_auto_t *answer = NULL;
     struct step step = {.kind = STEP_CONFIG_STAGE};
-    struct step_result res;
-    int code = command_ask(a->r.call, "kubeconfig", NULL, KUBECONFIG_MS, &answer, err);
+    cleanup_step struct step_result res = {0};
+    int code = kubeconfig_fetch(a->r.call, &answer, err);
     const struct executor_staging staging = {file, writer_text(answer, "kubeconfig"), dry_run};
     mem_clip_text(step.endpoint, sizeof step.endpoint, writer_text(a->r.cluster, "endpoint"));
     mem_clip_text(step.pod_cidr, sizeof step.pod_cidr, writer_text(a->r.cluster, "pod_cidr"));
     mem_clip_text(step.service_cidr, sizeof step.service_cidr, writer_text(a->r.cluster, "service_cidr"));
     if (code == 0)
-        code = kubeconfig_check(staging.kubeconfig, err);
-    if (code == 0)
-        code = local_stage(&a->r.call->cfg, &staging, &step, &res, err);
-    if (code)
-        return code;
-    code = local_outcome(&res, err);
+        code = local_step(&a->r.call->cfg, &step, &staging, &res, err);
     json_decref(a->changes);
     a->changes = code ? NULL : json_loadb((const char *)res.blob, res.blob_bytes, 0, NULL);
-    step_result_fini(&res);
     return code;
 }
 

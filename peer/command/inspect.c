@@ -19,30 +19,27 @@ static void on_progress(void *ctx, const struct step_progress *p)
 {
     struct inspect *in = ctx;
 
+    if (!p) {
+        progress_draw(&in->progress, NULL);
+        return;
+    }
     progress_set(&in->progress, p->phase[0] ? p->phase : step_word(in->kind), p->line,
                  progress_now_ms() - in->begun_ms);
     if (in->line)
         in->line(in, p);
 }
 
-static void on_idle(void *ctx)
-{
-    struct inspect *in = ctx;
-
-    progress_draw(&in->progress, NULL);
-}
-
 int inspect_run(struct inspect *in, enum step_kind kind, enum step_role role, struct step_result *res,
                 struct err *err)
 {
     struct step step = {.kind = kind, .role = role};
-    const struct local_watch watch = {.progress = on_progress, .idle = on_idle, .ctx = in};
+    const struct local_options options = {.watch = on_progress, .ctx = in};
     int code;
 
     in->kind = kind;
     in->begun_ms = progress_now_ms();
     progress_set(&in->progress, step_word(kind), "", 0);
-    code = local_step(&in->call->cfg, &step, &watch, res, err);
+    code = local_run(&in->call->cfg, &step, &options, res, err);
     progress_end(&in->progress);
     return code;
 }
@@ -50,24 +47,17 @@ int inspect_run(struct inspect *in, enum step_kind kind, enum step_role role, st
 int inspect_role(struct inspect *in, enum step_role *role, struct err *err)
 {
     enum role_pref pref = in->call->cfg.role;
-    cleanup_free struct step_result *res = calloc(1, sizeof *res);
-    cleanup_free struct profile *p = calloc(1, sizeof *p);
-    int code;
+    cleanup_step struct step_result res = {0};
 
     *role = pref == ROLE_WORKER ? STEP_ROLE_WORKER : STEP_ROLE_MASTER;
     if (pref != ROLE_AUTO)
         return 0;
-    if (!res || !p)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    code = inspect_run(in, STEP_INSPECT, *role, res, err);
+    int code = inspect_run(in, STEP_INSPECT, *role, &res, err);
     if (code == 0)
-        code = local_outcome(res, err);
-    if (code == 0) {
-        p->has_facts = res->have_facts;
-        p->facts = res->facts;
-        *role = check_fit_for_master(p) ? STEP_ROLE_MASTER : STEP_ROLE_WORKER;
-    }
-    step_result_fini(res);
+        code = local_outcome(&res, err);
+    if (code == 0 &&
+        !check_fit_for_master(&(struct profile){.has_facts = res.have_facts, .facts = res.facts}))
+        *role = STEP_ROLE_WORKER;
     return code;
 }
 
@@ -87,15 +77,14 @@ int inspect_host(struct inspect *in, enum step_role *role, struct step_result *r
 
     if (code || res->code != KPEER_EPREFLIGHT || in->call->cfg.role != ROLE_AUTO || *role == STEP_ROLE_WORKER)
         return code;
-    cleanup_free struct step_result *other = calloc(1, sizeof *other);
-    if (!other)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    code = run_checks(in, STEP_ROLE_WORKER, other, err);
-    if (code || other->code)
+    struct step_result other;
+
+    code = run_checks(in, STEP_ROLE_WORKER, &other, err);
+    if (code || other.code)
         return code;
     *role = STEP_ROLE_WORKER;
     step_result_fini(res);
-    *res = *other;
+    *res = other;
     return 0;
 }
 

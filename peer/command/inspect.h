@@ -21,7 +21,7 @@ struct inspect {
 
 void inspect_init(struct inspect *in, struct call *call);
 
-/* Runs a step on this host, as local_step. */
+/* Runs a step on this host, as local_run. */
 int inspect_run(struct inspect *in, enum step_kind kind, enum step_role role, struct step_result *res,
                 struct err *err);
 

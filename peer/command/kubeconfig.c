@@ -6,6 +6,8 @@
 #include "peer/executor/kube/yamltree.h"
 #include "protocol/base/mem.h"
 
+#define FETCH_MS 60000
+
 static bool is_known(const char *key)
 {
     static const char *const keys[] = {
@@ -52,4 +54,13 @@ int kubeconfig_check(const char *text, struct err *err)
     }
     yamltree_fini(&tree);
     return code;
+}
+
+int kubeconfig_fetch(const struct call *call, json_t **answer, struct err *err)
+{
+    int code = command_ask(call, "kubeconfig", NULL, FETCH_MS, answer, err);
+
+    if (!code && !json_is_string(json_object_get(*answer, "kubeconfig")))
+        return err_set(err, KPEER_EINVAL, "the agent's answer has no kubeconfig");
+    return code ? code : kubeconfig_check(writer_text(*answer, "kubeconfig"), err);
 }

@@ -31,14 +31,10 @@ static int run_step(struct inspect *in, enum step_kind kind, struct err *err)
 {
     /* Without an agent, only its address shows whether this host may remove its etcd member. */
     enum step_role role = kind == STEP_RESET ? STEP_ROLE_MASTER : STEP_ROLE_WORKER;
-    cleanup_free struct step_result *res = calloc(1, sizeof *res);
-    int code = res ? inspect_run(in, kind, role, res, err) : err_set(err, KPEER_ENOMEM, "out of memory");
+    cleanup_step struct step_result res = {0};
+    int code = inspect_run(in, kind, role, &res, err);
 
-    if (code == 0)
-        code = local_outcome(res, err);
-    if (res)
-        step_result_fini(res);
-    return code;
+    return code ? code : local_outcome(&res, err);
 }
 
 /* Of both what can be done is done, as by an agent that is forced. */

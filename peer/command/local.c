@@ -4,27 +4,13 @@
 #include <poll.h>
 #include <signal.h>
 #include <sodium.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
+#include "peer/control/executor_link.h"
 #include "protocol/base/mem.h"
 
-#define IDLE_MS    100
-#define END_MS     20000 /* more than a child's grace time */
-#define STEP_ID    1
-#define SEND_FLAGS MSG_NOSIGNAL
-
-struct local {
-    int fd;
-    pid_t pid;
-    uint8_t *buf; /* a frame */
-    const struct local_watch *watch;
-    struct step_result *res;
-    bool answered;
-};
+#define IDLE_MS 100
+#define STEP_ID 1
 
 static volatile sig_atomic_t interrupted;
 
@@ -33,154 +19,80 @@ static void on_signal(int number)
     interrupted = number;
 }
 
-static int send_frame(struct local *l, int code, uint8_t *bytes, size_t n, struct err *err)
+/* Returns 1 once *res holds the result. */
+static int receive_frame(int fd, uint8_t *frame, const struct local_options *o, struct step_result *res,
+                         struct err *err)
 {
-    if (code == 0 && send(l->fd, bytes, n, SEND_FLAGS) != (ssize_t)n)
-        code = err_errno(err, errno, "cannot reach the executor");
-    mem_free_secret(bytes, n);
-    return code;
-}
-
-static int send_step(struct local *l, const struct step *step, struct err *err)
-{
-    uint8_t *bytes = NULL;
-    size_t n = 0;
-    int code = step_encode(step, &bytes, &n, err);
-
-    return send_frame(l, code, bytes, n, err);
-}
-
-static int send_cancel(struct local *l, struct err *err)
-{
-    uint8_t *bytes = NULL;
-    size_t n = 0;
-    int code = step_cancel_encode(STEP_ID, &bytes, &n, err);
-
-    return send_frame(l, code, bytes, n, err);
-}
-
-static int take_frame(struct local *l, size_t n, struct err *err)
-{
+    ssize_t n = recv(fd, frame, STEP_FRAME_MAX + 1, MSG_DONTWAIT);
     struct step_progress p;
-    enum step_frame type;
-    int code = step_frame_type(l->buf, n, &type, err);
+    enum step_frame type = STEP_FRAME_RESULT;
 
-    if (code == 0 && type == STEP_FRAME_PROGRESS) {
-        code = step_progress_decode(l->buf, n, &p, err);
-        if (code == 0 && l->watch && l->watch->progress)
-            l->watch->progress(l->watch->ctx, &p);
-    } else if (code == 0) {
-        code = step_result_decode(l->buf, n, l->res, err);
-        l->answered = code == 0;
-    }
-    return code ? err_wrap(err, "the executor's answer is unreadable") : 0;
+    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+        return 0;
+    if (n <= 0)
+        return err_set(err, KPEER_EIO, "the executor (the root side) exited without a response");
+    int code = step_frame_type(frame, (size_t)n, &type, err);
+    bool is_progress = type == STEP_FRAME_PROGRESS;
+
+    if (!code)
+        code = is_progress ? step_progress_decode(frame, (size_t)n, &p, err)
+                           : step_result_decode(frame, (size_t)n, res, err);
+    sodium_memzero(frame, (size_t)n);
+    if (code)
+        return err_wrap(err, "the executor's answer is unreadable");
+    if (is_progress && o->watch)
+        o->watch(o->ctx, &p);
+    return !is_progress;
 }
 
-static int take_frames(struct local *l, struct err *err)
+static int await_result(int fd, const struct local_options *o, struct step_result *res, struct err *err)
 {
-    int code = 0;
-
-    while (code == 0 && !l->answered) {
-        ssize_t n = recv(l->fd, l->buf, STEP_FRAME_MAX + 1, MSG_DONTWAIT);
-
-        if (n < 0 && (errno == EAGAIN || errno == EINTR))
-            return 0;
-        if (n <= 0)
-            return err_set(err, KPEER_EIO, "the executor (the root side) exited without a response");
-        code = take_frame(l, (size_t)n, err);
-        sodium_memzero(l->buf, (size_t)n);
-    }
-    return code;
-}
-
-static int await_answer(struct local *l, struct err *err)
-{
-    struct pollfd p = {.fd = l->fd, .events = POLLIN};
+    struct pollfd p = {.fd = fd, .events = POLLIN};
+    cleanup_free uint8_t *frame = malloc(STEP_FRAME_MAX + 1);
     bool canceled = false;
-    int code = 0;
+    int code = frame ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
 
-    while (code == 0 && !l->answered) {
+    while (code == 0) {
         if (interrupted && !canceled) {
             canceled = true;
-            code = send_cancel(l, err);
+            code = executor_link_cancel(fd, STEP_ID, err);
         }
-        if (l->watch && l->watch->idle)
-            l->watch->idle(l->watch->ctx);
+        if (o->watch && poll(&p, 1, 0) == 0)
+            o->watch(o->ctx, NULL);
         if (code == 0 && poll(&p, 1, IDLE_MS) > 0)
-            code = take_frames(l, err);
+            code = receive_frame(fd, frame, o, res, err);
     }
-    return code;
+    return code < 0 ? code : 0;
 }
 
-/* The executor ends its workers in order once its socket is closed. */
-static void end_executor(struct local *l)
+int local_run(const struct config *cfg, struct step *step, const struct local_options *o,
+              struct step_result *res, struct err *err)
 {
-    struct pollfd none = {.fd = -1};
-
-    close(l->fd);
-    for (int waited = 0; waited < END_MS; waited += IDLE_MS / 5) {
-        pid_t got = waitpid(l->pid, NULL, WNOHANG);
-
-        if (got == l->pid || (got < 0 && errno == ECHILD))
-            return;
-        poll(&none, 1, IDLE_MS / 5);
-    }
-    kill(l->pid, SIGKILL);
-    waitpid(l->pid, NULL, 0);
-}
-
-static int carry_out(struct local *l, const struct step *step, struct err *err)
-{
+    cleanup_free struct executor_config *own = calloc(1, sizeof *own);
     struct sigaction act = {.sa_handler = on_signal}, on_int, on_term;
-    struct step own = *step;
-    int code;
+    pid_t pid = -1;
+    int fd = -1;
 
-    own.id = STEP_ID;
+    memset(res, 0, sizeof *res);
+    if (!own)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    config_for_executor(cfg, own);
+    own->staging = o->staging;
+    executor_share_answers();
+    int code = executor_start(own, &fd, &pid, err);
+    if (code)
+        return code;
+    step->id = STEP_ID;
     interrupted = 0;
     sigaction(SIGINT, &act, &on_int);
     sigaction(SIGTERM, &act, &on_term);
-    code = send_step(l, &own, err);
+    code = executor_link_run(fd, step, err);
     if (code == 0)
-        code = await_answer(l, err);
+        code = await_result(fd, o, res, err);
     sigaction(SIGINT, &on_int, NULL);
     sigaction(SIGTERM, &on_term, NULL);
-    sodium_memzero(&own, sizeof own);
+    executor_link_close(fd, pid);
     return code;
-}
-
-static int run_local(const struct config *cfg, const struct executor_staging *staging,
-                     const struct step *step, const struct local_watch *watch, struct step_result *res,
-                     struct err *err)
-{
-    struct local l = {.watch = watch, .res = res};
-    cleanup_free struct executor_config *own = calloc(1, sizeof *own);
-    cleanup_free uint8_t *buf = malloc(STEP_FRAME_MAX + 1);
-
-    memset(res, 0, sizeof *res);
-    if (!own || !buf)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    l.buf = buf;
-    config_for_executor(cfg, own);
-    own->staging = staging;
-    executor_share_answers();
-    int code = executor_start(own, &l.fd, &l.pid, err);
-    if (code)
-        return code;
-    code = carry_out(&l, step, err);
-    end_executor(&l);
-    return code;
-}
-
-int local_step(const struct config *cfg, const struct step *step, const struct local_watch *watch,
-               struct step_result *res, struct err *err)
-{
-    return run_local(cfg, NULL, step, watch, res, err);
-}
-
-int local_stage(const struct config *cfg, const struct executor_staging *staging, const struct step *step,
-                struct step_result *res, struct err *err)
-{
-    return run_local(cfg, staging, step, NULL, res, err);
 }
 
 int local_outcome(const struct step_result *res, struct err *err)
@@ -189,4 +101,12 @@ int local_outcome(const struct step_result *res, struct err *err)
         return 0;
     err_set(err, res->code, "%s", res->text);
     return err_hint(err, "%s", res->hint);
+}
+
+int local_step(const struct config *cfg, struct step *step, const struct executor_staging *staging,
+               struct step_result *res, struct err *err)
+{
+    int code = local_run(cfg, step, &(struct local_options){.staging = staging}, res, err);
+
+    return code ? code : local_outcome(res, err);
 }

@@ -16,20 +16,18 @@
 #include "protocol/base/mem.h"
 
 #define STATUS_MS 5000
-#define ARGS_MAX  64
 
 /* Opened and checked by the root side, which keeps it until the cluster is founded. */
 static int open_backup(struct call *call, const uint8_t *digest, const uint8_t *key, struct step_result *res,
                        struct err *err)
 {
     struct step step = {.kind = STEP_ADOPT};
-    static const struct local_watch silent;
 
     memcpy(step.backup.digest, digest, sizeof step.backup.digest);
     memcpy(step.backup_key, key, sizeof step.backup_key);
-    int code = local_step(&call->cfg, &step, &silent, res, err);
+    int code = local_step(&call->cfg, &step, NULL, res, err);
     sodium_memzero(&step, sizeof step);
-    return code ? code : local_outcome(res, err);
+    return code;
 }
 
 /* The new cluster has the networks of the old one, and begins with its version of Kubernetes. *old: where the
@@ -127,17 +125,15 @@ int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, s
 {
     char program[PATH_MAX], interface[STEP_INTERFACE_BYTES];
     struct address old;
-    cleanup_free struct step_result *res = calloc(1, sizeof *res);
-    int code = res ? daemon_own_path(program, err) : err_set(err, KPEER_ENOMEM, "out of memory");
+    cleanup_step struct step_result res = {0};
+    int code = daemon_own_path(program, err);
 
     if (!code)
-        code = open_backup(call, digest, key, res, err);
+        code = open_backup(call, digest, key, &res, err);
     if (!code)
-        code = take_settings(res, &old, err);
+        code = take_settings(&res, &old, err);
     if (!code)
         code = choose_interface(&call->cfg, &old, interface, err);
-    if (res)
-        step_result_fini(res);
     if (code)
         return code;
     fputs("The backup is intact. The cluster is recreated from it on this host:\n", stderr);

@@ -1,6 +1,5 @@
 #include "peer/command/upgrade_kpeer.h"
 
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,9 +10,8 @@
 #include "peer/report/advice.h"
 #include "protocol/base/mem.h"
 
-#define ANSWER_MS     5000
-#define KUBECONFIG_MS 60000
-#define LIMIT_MS      1800000 /* for one host */
+#define ANSWER_MS 5000
+#define LIMIT_MS  1800000 /* for one host */
 
 /* What is known of a host, a JSON object: name, id and role as in `kpeer members`, "before" (the version that
  * it had), "kpeer" (one of these words), and "why" and "next" where it cannot take the new one. */
@@ -27,40 +25,30 @@
  * does it, in a process of this command's own. */
 static int make_order(const struct call *call, const char *kubeconfig, char **hex, struct err *err)
 {
-    const struct step step = {
+    struct step step = {
         .kind = STEP_PROGRAM_OFFER, .blob = (const uint8_t *)kubeconfig, .blob_bytes = strlen(kubeconfig)};
-    struct step_result res;
+    cleanup_step struct step_result res = {0};
     int code = local_step(&call->cfg, &step, NULL, &res, err);
 
     if (code)
         return code;
-    code = local_outcome(&res, err);
-    *hex = code ? NULL : malloc(2 * res.blob_bytes + 1);
-    if (*hex)
-        sodium_bin2hex(*hex, 2 * res.blob_bytes + 1, res.blob, res.blob_bytes);
-    else if (!code)
-        code = err_set(err, KPEER_ENOMEM, "out of memory");
-    step_result_fini(&res);
-    return code;
+    *hex = malloc(2 * res.blob_bytes + 1);
+    if (!*hex)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    mem_hex(*hex, res.blob, res.blob_bytes);
+    return 0;
 }
 
 /* The members as the agent knows them, and the order. An agent that has just been installed has heard the
  * others by the time it has the kubeconfig. */
 static int prepare_order(const struct call *call, json_t **members, char **order, struct err *err)
 {
-    struct control_client *client = NULL;
     json_auto_t *answer = NULL;
-    int code = command_connect(call, &client, err);
+    int code = kubeconfig_fetch(call, &answer, err);
 
     if (!code)
-        code = control_ask(client, "kubeconfig", NULL, KUBECONFIG_MS, &answer, err);
-    if (!code)
-        code = control_ask(client, "members", NULL, ANSWER_MS, members, err);
-    control_close(client);
-    const char *text = writer_text(answer, "kubeconfig");
-    if (code == 0)
-        code = kubeconfig_check(text, err);
-    return code ? code : make_order(call, text, order, err);
+        code = command_ask(call, "members", NULL, ANSWER_MS, members, err);
+    return code ? code : make_order(call, writer_text(answer, "kubeconfig"), order, err);
 }
 
 /* ---- the hosts ---- */

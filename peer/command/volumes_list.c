@@ -33,27 +33,21 @@ static bool has_state(const json_t *object, const char *state)
 /* A host that has left its cluster keeps its data. */
 static int list_without_agent(const struct call *call, json_t **out, struct err *err)
 {
-    cleanup_free struct step_result *result = calloc(1, sizeof *result);
+    cleanup_step struct step_result result = {0};
     struct volumes_host host = {.answer = VOLUMES_LISTED};
     struct step step = {.kind = STEP_VOLUMES};
-    if (!result)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
     mem_clip_text(host.name, sizeof host.name, call->cfg.name);
     if (!host.name[0] && (gethostname(host.name, sizeof host.name - 1) != 0 || !field_name(host.name)))
         mem_clip_text(host.name, sizeof host.name, "localhost");
     memcpy(step.node_name, host.name, sizeof step.node_name);
-    int code = local_step(&call->cfg, &step, &(struct local_watch){0}, result, err);
+    int code = local_step(&call->cfg, &step, NULL, &result, err);
     if (code)
         return code;
-    code = local_outcome(result, err);
-    host.note = result->blob;
-    host.note_bytes = result->blob_bytes;
-    if (!code) {
-        fputs("No agent runs here, so only this host's volumes are listed.\n", stderr);
-        *out = report_volumes(&host, 1);
-    }
-    step_result_fini(result);
-    return code || *out ? code : err_set(err, KPEER_ENOMEM, "out of memory");
+    host.note = result.blob;
+    host.note_bytes = result.blob_bytes;
+    fputs("No agent runs here, so only this host's volumes are listed.\n", stderr);
+    *out = report_volumes(&host, 1);
+    return *out ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
 }
 
 /* ---- the table ---- */

@@ -105,7 +105,7 @@ foreach(function execve open fopen mkostemp mkdir rename remove rmdir unlink sym
 endforeach()
 
 # An agent and an executor that are made up.
-foreach(function geteuid local_step command_connect control_ask control_close)
+foreach(function geteuid local_run command_connect control_ask control_close)
   target_link_options(test_why_gather PRIVATE -Wl,--wrap=${function})
 endforeach()
 foreach(function control_ask daemon_owns daemon_remove)

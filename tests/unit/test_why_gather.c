@@ -29,12 +29,12 @@ uid_t __wrap_geteuid(void)
     return 0;
 }
 
-int __wrap_local_step(const struct config *cfg, const struct step *step, const struct local_watch *watch,
-                      struct step_result *res, struct err *err);
-int __wrap_local_step(const struct config *cfg, const struct step *step, const struct local_watch *watch,
-                      struct step_result *res, struct err *err)
+int __wrap_local_run(const struct config *cfg, struct step *step, const struct local_options *options,
+                     struct step_result *res, struct err *err);
+int __wrap_local_run(const struct config *cfg, struct step *step, const struct local_options *options,
+                     struct step_result *res, struct err *err)
 {
-    (void)cfg, (void)watch, (void)err;
+    (void)cfg, (void)options, (void)err;
     asked++;
     *res = ends[step->kind];
     return 0;
