@@ -110,135 +110,107 @@ static void ask_events(struct agent *a, struct control_call *call)
         control_reply(call, NULL);
 }
 
-static void ask_leave(struct agent *a, struct control_call *call)
+/* ---- requests that the core answers ---- */
+
+/* An event, and the memory that it points to. */
+struct order {
+    struct node_event ev;
+    struct step_backup backup;
+    uint8_t key[STEP_BACKUP_KEY_BYTES], program[PROGRAM_ORDER_MAX];
+    char version[STEP_VERSION_BYTES];
+};
+
+static const char *text_arg(const json_t *args, const char *name)
 {
-    agent_feed(a, &(struct node_event){.kind = EV_LEAVE,
-                                       .request = call->id,
-                                       .force = json_is_true(json_object_get(call->args, "force"))});
+    return json_string_value(json_object_get(args, name));
+}
+
+/* Each of the following reads the arguments of one request, and returns what is wrong with them, or NULL. */
+
+/* {"force": BOOL} */
+static const char *read_leave(const json_t *args, struct order *o)
+{
+    o->ev.force = json_is_true(json_object_get(args, "force"));
+    return NULL;
 }
 
 /* {"member": NAME or ID, "keep_key": BOOL} */
-static void ask_evict(struct agent *a, struct control_call *call)
+static const char *read_evict(const json_t *args, struct order *o)
 {
-    const char *who = json_string_value(json_object_get(call->args, "member"));
-    struct node_event ev = {.kind = EV_EVICT,
-                            .request = call->id,
-                            .who = who,
-                            .keep_key = json_is_true(json_object_get(call->args, "keep_key"))};
-    if (who && *who)
-        agent_feed(a, &ev);
-    else
-        control_fail(call, KPEER_EINVAL, "no member is named", NULL);
+    o->ev.who = text_arg(args, "member");
+    o->ev.keep_key = json_is_true(json_object_get(args, "keep_key"));
+    return o->ev.who && *o->ev.who ? NULL : "no member is named";
 }
 
 /* {"timeout_ms": N} */
-static void ask_verify(struct agent *a, struct control_call *call)
+static const char *read_verify(const json_t *args, struct order *o)
 {
-    json_int_t ms = json_integer_value(json_object_get(call->args, "timeout_ms"));
-    struct node_event ev = {.kind = EV_VERIFY, .request = call->id, .timeout_ms = (uint32_t)ms};
-    if (ms < NODE_VERIFY_MIN_MS || ms > NODE_VERIFY_MAX_MS)
-        control_fail(call, KPEER_EINVAL, "timeout_ms is out of range", NULL);
-    else
-        agent_feed(a, &ev);
-}
+    json_int_t ms = json_integer_value(json_object_get(args, "timeout_ms"));
 
-/* {"recheck": BOOL} */
-static void ask_volumes(struct agent *a, struct control_call *call)
-{
-    agent_feed(a, &(struct node_event){.kind = EV_VOLUMES,
-                                       .request = call->id,
-                                       .check = json_is_true(json_object_get(call->args, "recheck"))});
-}
-
-/* {"key": BOOL} */
-static void ask_backup(struct agent *a, struct control_call *call)
-{
-    agent_feed(a, &(struct node_event){.kind = EV_BACKUP,
-                                       .request = call->id,
-                                       .check = json_is_true(json_object_get(call->args, "key"))});
+    o->ev.timeout_ms = (uint32_t)ms;
+    return ms < NODE_VERIFY_MIN_MS || ms > NODE_VERIFY_MAX_MS ? "timeout_ms is out of range" : NULL;
 }
 
 /* {"check": BOOL, "digest": TEXT|null, "key": TEXT|null}: one of the backups on this host, or the newest */
-static void ask_restore(struct agent *a, struct control_call *call)
+static const char *read_restore(const json_t *args, struct order *o)
 {
-    const char *digest = json_string_value(json_object_get(call->args, "digest"));
-    const char *key = json_string_value(json_object_get(call->args, "key"));
-    uint8_t opens[STEP_BACKUP_KEY_BYTES];
-    struct step_backup backup = {0};
-    struct content_digest d;
-    struct node_event ev = {.kind = EV_RESTORE,
-                            .request = call->id,
-                            .backup = &backup,
-                            .check = json_is_true(json_object_get(call->args, "check"))};
-    if (digest && !content_parse(digest, &d)) {
-        control_fail(call, KPEER_EINVAL, "the digest is malformed", NULL);
-        return;
-    }
-    if (digest)
-        memcpy(backup.digest, d.b, sizeof backup.digest);
-    if (key && sodium_hex2bin(opens, sizeof opens, key, strlen(key), NULL, &ev.n, NULL) == 0)
-        ev.bytes = opens;
-    agent_feed(a, &ev);
-    sodium_memzero(opens, sizeof opens);
+    const char *digest = text_arg(args, "digest"), *key = text_arg(args, "key");
+    struct content_digest d = {0};
+
+    if (digest && !content_parse(digest, &d))
+        return "the digest is malformed";
+    memcpy(o->backup.digest, d.b, sizeof o->backup.digest);
+    o->ev.backup = &o->backup;
+    if (key && sodium_hex2bin(o->key, sizeof o->key, key, strlen(key), NULL, &o->ev.n, NULL) == 0)
+        o->ev.bytes = o->key;
+    return NULL;
 }
 
 /* {"version": TEXT, "plan": BOOL}; an empty version: the newest that fits */
-static void ask_upgrade(struct agent *a, struct control_call *call)
+static const char *read_upgrade(const json_t *args, struct order *o)
 {
-    const char *version = json_string_value(json_object_get(call->args, "version"));
-    char form[STEP_VERSION_BYTES] = "";
-    struct node_event ev = {.kind = EV_UPGRADE,
-                            .request = call->id,
-                            .who = form,
-                            .check = json_is_true(json_object_get(call->args, "plan"))};
-    if (version && *version && !wanted_normalise(version, form, sizeof form))
-        control_fail(call, KPEER_EINVAL, "the version is malformed", NULL);
-    else
-        agent_feed(a, &ev);
+    const char *version = text_arg(args, "version");
+
+    o->ev.who = o->version;
+    if (version && *version && !wanted_normalise(version, o->version, sizeof o->version))
+        return "the version is malformed";
+    return NULL;
 }
 
 /* {"member": ID, "order": HEX, "look": BOOL}: has a member take the kpeer of this host, or only look */
-static void ask_program(struct agent *a, struct control_call *call)
+static const char *read_program(const json_t *args, struct order *o)
 {
-    const char *hex = json_string_value(json_object_get(call->args, "order"));
-    const char *who = json_string_value(json_object_get(call->args, "member"));
-    uint8_t order[PROGRAM_ORDER_MAX];
-    struct node_event ev = {.kind = EV_PROGRAM,
-                            .request = call->id,
-                            .who = who,
-                            .bytes = order,
-                            .check = json_is_true(json_object_get(call->args, "look"))};
-    if (!hex || !who || sodium_hex2bin(order, sizeof order, hex, strlen(hex), NULL, &ev.n, NULL) || !ev.n)
-        control_fail(call, KPEER_EINVAL, "the order is malformed", NULL);
-    else
-        agent_feed(a, &ev);
+    const char *hex = text_arg(args, "order");
+
+    o->ev.who = text_arg(args, "member");
+    o->ev.bytes = o->program;
+    if (!hex || !o->ev.who ||
+        sodium_hex2bin(o->program, sizeof o->program, hex, strlen(hex), NULL, &o->ev.n, NULL) || !o->ev.n)
+        return "the order is malformed";
+    return NULL;
 }
 
 /* {"member": ID, "task": WORD} */
-static void ask_configure(struct agent *a, struct control_call *call)
+static const char *read_configure(const json_t *args, struct order *o)
 {
-    const char *task = json_string_value(json_object_get(call->args, "task"));
-    const char *who = json_string_value(json_object_get(call->args, "member"));
-    if (!who || !task || !task[0])
-        control_fail(call, KPEER_EINVAL, "the task is malformed", NULL);
-    else
-        agent_feed(a, &(struct node_event){.kind = EV_CONFIGURE,
-                                           .request = call->id,
-                                           .who = who,
-                                           .bytes = (const uint8_t *)task,
-                                           .n = strlen(task)});
+    const char *task = text_arg(args, "task");
+
+    o->ev.who = text_arg(args, "member");
+    o->ev.bytes = (const uint8_t *)task;
+    o->ev.n = task ? strlen(task) : 0;
+    return o->ev.who && o->ev.n ? NULL : "the task is malformed";
 }
 
 /* {"masters": N} */
-static void ask_masters(struct agent *a, struct control_call *call)
+static const char *read_masters(const json_t *args, struct order *o)
 {
-    json_int_t masters = json_integer_value(json_object_get(call->args, "masters"));
-    struct node_event ev = {.kind = EV_MASTERS, .request = call->id, .masters = (uint32_t)masters};
-    if (masters < 1 || masters > UINT8_MAX)
-        control_fail(call, KPEER_EINVAL, "masters is out of range", NULL);
-    else
-        agent_feed(a, &ev);
+    json_int_t masters = json_integer_value(json_object_get(args, "masters"));
+
+    o->ev.masters = (uint32_t)masters;
+    return masters < 1 || masters > UINT8_MAX ? "masters is out of range" : NULL;
 }
+
+/* ---- the other requests, and the table ---- */
 
 static void ask_retry(struct agent *a, struct control_call *call)
 {
@@ -278,6 +250,8 @@ static const struct request {
     const char *cmd;
     bool changes;
     enum node_event_kind event; /* where there is no `ask`: what the node is told */
+    const char *check;          /* the boolean argument that sets node_event.check; may be NULL */
+    const char *(*read)(const json_t *args, struct order *o); /* the other arguments; may be NULL */
     void (*ask)(struct agent *a, struct control_call *call);
 } requests[] = {
     {"status", .ask = ask_status},
@@ -286,9 +260,9 @@ static const struct request {
     {"metrics", .ask = ask_metrics},
     {"version", .ask = ask_version},
     {"settings", .ask = ask_settings},
-    {"leave", true, .ask = ask_leave},
-    {"evict", true, .ask = ask_evict},
-    {"verify", true, .ask = ask_verify},
+    {"leave", true, .event = EV_LEAVE, .read = read_leave},
+    {"evict", true, .event = EV_EVICT, .read = read_evict},
+    {"verify", true, .event = EV_VERIFY, .read = read_verify},
     {"invite", true, .ask = agent_invite},
     {"retry", true, .ask = ask_retry},
     {"stop", true, .ask = ask_stop},
@@ -296,13 +270,13 @@ static const struct request {
     {"survey", true, .event = EV_SURVEY},
     {"fix", true, .event = EV_FIX},
     {"rotate", true, .event = EV_ROTATE},
-    {"backup", true, .ask = ask_backup},
-    {"restore", true, .ask = ask_restore},
-    {"upgrade", true, .ask = ask_upgrade},
-    {"program", true, .ask = ask_program},
-    {"configure", true, .ask = ask_configure},
-    {"volumes", true, .ask = ask_volumes},
-    {"masters", true, .ask = ask_masters},
+    {"backup", true, .event = EV_BACKUP, .check = "key"},
+    {"restore", true, .event = EV_RESTORE, .check = "check", .read = read_restore},
+    {"upgrade", true, .event = EV_UPGRADE, .check = "plan", .read = read_upgrade},
+    {"program", true, .event = EV_PROGRAM, .check = "look", .read = read_program},
+    {"configure", true, .event = EV_CONFIGURE, .read = read_configure},
+    {"volumes", true, .event = EV_VOLUMES, .check = "recheck"},
+    {"masters", true, .event = EV_MASTERS, .read = read_masters},
 };
 
 static const struct request *find_request(const char *cmd)
@@ -327,15 +301,27 @@ void agent_gone(void *ctx, uint64_t id)
         agent_feed(a, &(struct node_event){.kind = EV_GONE, .request = id});
 }
 
+static void ask_core(struct agent *a, const struct request *r, struct control_call *call)
+{
+    struct order o = {.ev = {.kind = r->event, .request = call->id}};
+    const char *wrong = r->read ? r->read(call->args, &o) : NULL;
+
+    o.ev.check = r->check && json_is_true(json_object_get(call->args, r->check));
+    if (wrong)
+        control_fail(call, KPEER_EINVAL, wrong, NULL);
+    else
+        agent_feed(a, &o.ev);
+    sodium_memzero(o.key, sizeof o.key);
+}
+
 void agent_request(void *ctx, struct control_call *call)
 {
     struct agent *a = ctx;
     const struct request *r = find_request(call->cmd);
-    struct node_event ev = {.kind = r->event, .request = call->id};
     if (!a->node)
         control_fail(call, KPEER_ESTATE, "the agent is still starting", NULL);
     else if (r->ask)
         r->ask(a, call);
     else
-        agent_feed(a, &ev);
+        ask_core(a, r, call);
 }
