@@ -2,7 +2,7 @@
  * Figures for a monitor: what the agent counts as it happens, and the page of all of it in Prometheus' text
  * format 0.0.4.
  *
- * One const table names each metric; the page and the check of the manual page go by it. The agent alone
+ * The manual page is checked against the metrics on that page. The agent alone
  * counts and makes pages; whoever asks for one, over the local socket or HTTP, gets the same. No secret is
  * ever counted, and a label's value that came from outside is made harmless.
  */
@@ -57,8 +57,5 @@ char *metrics_page(const struct metrics_source *src, size_t *n);
 
 /* NAME="VALUE", escaped, without control characters and cut to fit. Returns `out`. */
 const char *metrics_label(char out[static METRICS_LABEL_BYTES], const char *name, const char *value);
-
-/* The i-th metric's name; NULL: there are no more. */
-const char *metrics_name(size_t i);
 
 #endif

@@ -40,6 +40,9 @@ struct store_host {
  * errno, or 0 to go on. NULL outside tests. */
 extern int (*store_fault)(const char *step);
 
+/* The files of the blobs. */
+extern const char *const store_names[STORE_KEY_COUNT];
+
 struct store;
 
 /* Makes (0700) and locks `dir`. KPEER_ESTATE when another agent holds it; KPEER_EREFUSED when it is another

@@ -14,9 +14,6 @@ struct store {
     uid_t owner; /* of the folder, when it was opened */
 };
 
-/* The files of the blobs. */
-extern const char *const store_names[STORE_KEY_COUNT];
-
 /* A file's contents between header and checksum: written durably, or read into memory that the caller frees
  * (*out NULL when there is none). */
 int store_put_file(struct store *s, const char *name, const uint8_t *bytes, size_t n, struct err *err);

@@ -16,6 +16,7 @@
  * it, or an empty line: with `keys` each is a configuration file, with `calls` the words of a command line
  * after `kpeer`, separated by tabs.
  */
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -72,6 +73,36 @@ static void put_exits(void)
     printf("exit %d -\n", COMMAND_DETACHED);
 }
 
+/* The names on the page of a host that has just started. */
+static void put_metrics(void)
+{
+    static const uint8_t seed[32] = {1};
+    static const uint64_t heard[DROP_COUNT];
+    static const struct metrics counted = {.memory_fd = -1};
+    static const struct transport_stats links;
+    struct stored stored[STORE_KEY_COUNT] = {{NULL, 0}};
+    struct secret *key = sodium_init() < 0 ? NULL : secret_new(seed);
+    struct identity *identity = NULL;
+    struct node *node = NULL;
+    struct node_config cfg;
+    size_t n = 0;
+
+    node_config_default(&cfg);
+    strcpy(cfg.name, "host1");
+    strcpy(cfg.version, "0.1.0");
+    if (!key || identity_new(&identity, seed, NULL) ||
+        node_new(&node, &cfg, identity, key, stored, 7, seed, NULL))
+        exit(1);
+    cleanup_free char *page = metrics_page(
+        &(struct metrics_source){.counted = &counted, .node = node, .links = &links, .heard = heard}, &n);
+
+    for (const char *at = page; at && (at = strstr(at, "# TYPE ")) != NULL; at += 7)
+        printf("word metric %.*s\n", (int)strcspn(at + 7, " "), at + 7);
+    node_free(node);
+    identity_free(identity);
+    secret_free(key);
+}
+
 static void put_words(void)
 {
     for (int i = 0; i < EVENT_KIND_COUNT; i++)
@@ -86,8 +117,7 @@ static void put_words(void)
         printf("word dropped %s\n", node_drop_word(i));
     for (int i = 0; i < DROP_COUNT; i++)
         printf("word heard %s\n", discovery_drop_word((enum discovery_drop)i));
-    for (size_t i = 0; metrics_name(i); i++)
-        printf("word metric %s\n", metrics_name(i));
+    put_metrics();
     for (size_t i = 0; fields_name(i); i++)
         printf("word field %s\n", fields_name(i));
 }

@@ -227,12 +227,10 @@ static void test_all_of_it_parses(void **state)
     const struct reading *r = read_now(w, &links);
 
     for (size_t i = 0; i < r->families; i++) {
-        assert_non_null(metrics_name(i));
-        assert_string_equal(metrics_name(i), r->family_of[i]);
         assert_true(strncmp(r->family_of[i], "kpeer_", 6) == 0 ||
                     strncmp(r->family_of[i], "process_", 8) == 0);
     }
-    assert_null(metrics_name(r->families));
+    assert_int_equal(r->families, 37);
     assert_true(r->count > 100);
     assert_true(value_of(r, "process_resident_memory_bytes") > 100000);
     assert_true(value_of(r, "process_cpu_seconds_total") > 0);
