@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/command/command.h"
 #include "peer/config/config_load.h"
 #include "protocol/wire/field.h"
@@ -9,46 +10,55 @@
 
 #define ANSWER_MS 1000
 
-/* What may stand where a flag wants its value. */
-enum value { VALUE_NONE, VALUE_ANY, VALUE_FILE, VALUE_DIR, VALUE_INTERFACE, VALUE_WORDS };
+#define BASH_FILES(kind)                                                                                     \
+    " compopt -o filenames; mapfile -t COMPREPLY < <(compgen -" kind " -- \"$cur\"); return"
+#define MEMBERS "kpeer completion members 2> /dev/null"
 
-static enum value value_of(const struct command_option *o)
+/* How each shell completes a flag's value or a command's argument. */
+struct value {
+    char bash[256], zsh[256], fish[256];
+};
+
+/* One of some words, which `text` separates by blanks. */
+static struct value word_value(const char *text, bool is_flag)
 {
-    if (!o->arg)
-        return VALUE_NONE;
+    struct value v;
+
+    snprintf(v.bash, sizeof v.bash, " words='%.200s'", text);
+    snprintf(v.zsh, sizeof v.zsh, "%s(%.200s)", is_flag ? "" : "what:", text);
+    snprintf(v.fish, sizeof v.fish, "%s -a '%.200s'", is_flag ? " -x" : "", text);
+    return v;
+}
+
+static struct value flag_value(const struct command_option *o)
+{
+    char words[200] = "";
+
+    for (size_t i = 0; o->words && o->words[i]; i++)
+        text_append(words, sizeof words, " ", "%s", o->words[i]);
     if (o->words)
-        return VALUE_WORDS;
+        return word_value(words, true);
     if (strcmp(o->arg, "FILE") == 0)
-        return VALUE_FILE;
+        return (struct value){BASH_FILES("f"), "_files", " -r -F"};
     if (strcmp(o->arg, "DIR") == 0)
-        return VALUE_DIR;
-    return strcmp(o->name, "interface") == 0 ? VALUE_INTERFACE : VALUE_ANY;
+        return (struct value){BASH_FILES("d"), "_files -/", " -x -a '(__fish_complete_directories)'"};
+    if (strcmp(o->name, "interface") == 0)
+        return (struct value){" words=$(ls /sys/class/net 2> /dev/null)", "_net_interfaces",
+                              " -x -a '(__fish_print_interfaces)'"};
+    return (struct value){" return", "", " -x"};
 }
 
-static bool takes_member(const struct command *c)
+static struct value argument_value(const struct command *c)
 {
-    return c->args && strcmp(c->args, "HOST") == 0;
-}
+    char *words = TEXTF("%s", c->args);
 
-static bool takes_file(const struct command *c)
-{
-    return c->args && strcmp(c->args, "FILE") == 0;
-}
-
-/* The words of an alternative, "a|b|c", with `between` between them. */
-static void put_args(FILE *to, const char *args, const char *between)
-{
-    for (; *args; args++)
-        if (*args == '|')
-            fputs(between, to);
-        else
-            fputc(*args, to);
-}
-
-static void put_words(FILE *to, const char *const *words)
-{
-    for (size_t i = 0; words[i]; i++)
-        fprintf(to, "%s%s", i ? " " : "", words[i]);
+    if (strcmp(c->args, "HOST") == 0)
+        return (struct value){" words=$(" MEMBERS ")", "HOST:_kpeer_members", " -a '(" MEMBERS ")'"};
+    if (strcmp(c->args, "FILE") == 0)
+        return (struct value){BASH_FILES("f"), "FILE:_files", " -F"};
+    for (char *bar = words; (bar = strchr(bar, '|')) != NULL;)
+        *bar = ' ';
+    return word_value(words, false);
 }
 
 static void put_commands(FILE *to)
@@ -73,54 +83,26 @@ static void put_quoted(FILE *to, const char *text, const char *escape)
 
 /* ---- bash ---- */
 
-#define BASH_FILES "compopt -o filenames; mapfile -t COMPREPLY < <(compgen -%c -- \"$cur\"); return ;;\n"
-
-static void bash_flag(void *ctx, const struct command_option *o)
-{
-    fprintf(ctx, " --%s", o->name);
-}
-
-struct bash {
-    FILE *to;
-    const char *told[96];
-    size_t told_count;
-};
-
 /* Each flag once: it means the same with every command that takes it. */
-static void bash_value(void *ctx, const struct command_option *o)
+static void bash_values(FILE *to)
 {
-    struct bash *b = ctx;
-    FILE *to = b->to;
-    enum value v = value_of(o);
+    json_auto_t *seen = json_object();
 
-    for (size_t i = 0; i < b->told_count; i++)
-        if (strcmp(b->told[i], o->name) == 0)
-            return;
-    if (v == VALUE_NONE || b->told_count == COUNT_OF(b->told))
-        return;
-    b->told[b->told_count++] = o->name;
-    fprintf(to, "        --%s", o->name);
-    if (o->letter)
-        fprintf(to, " | -%c", o->letter);
-    fputc(')', to);
-    if (v == VALUE_WORDS) {
-        fputs(" words='", to);
-        put_words(to, o->words);
-        fputs("'", to);
-    } else if (v == VALUE_INTERFACE) {
-        fputs(" words=$(ls /sys/class/net 2> /dev/null)", to);
-    } else if (v == VALUE_FILE || v == VALUE_DIR) {
-        fprintf(to, " " BASH_FILES, v == VALUE_FILE ? 'f' : 'd');
-        return;
-    } else {
-        fputs(" return", to);
+    for (size_t i = 0; i < command_count; i++) {
+        struct command_options all = command_options(&command_table[i], false);
+
+        for (const struct command_option *o = all.of; o < all.of + all.count; o++) {
+            if (!o->arg || json_object_get(seen, o->name))
+                continue;
+            json_object_set_new(seen, o->name, json_true());
+            fprintf(to, "        --%s%s)%s ;;\n", o->name, o->letter ? TEXTF(" | -%c", o->letter) : "",
+                    flag_value(o).bash);
+        }
     }
-    fputs(" ;;\n", to);
 }
 
 static void put_bash(FILE *to)
 {
-    struct bash values = {.to = to};
 
     fputs("# bash completion of kpeer, made by: kpeer completion bash\n\n"
           "_kpeer() {\n"
@@ -138,24 +120,18 @@ static void put_bash(FILE *to)
           to);
     put_commands(to);
     fputs("' -- \"$cur\")\n        return\n    fi\n    case $prev in\n", to);
-    for (size_t i = 0; i < command_count; i++)
-        command_each_option(&command_table[i], COMMAND_OPTIONS_ALL, bash_value, &values);
+    bash_values(to);
     fputs("        *)\n            case $command:$cur in\n", to);
     for (size_t i = 0; i < command_count; i++) {
         const struct command *c = &command_table[i];
+        struct command_options all = command_options(c, false);
 
         fprintf(to, "                %s:-*) words='", c->name);
-        command_each_option(c, COMMAND_OPTIONS_ALL, bash_flag, to);
+        for (size_t k = 0; k < all.count; k++)
+            fprintf(to, " --%s", all.of[k].name);
         fputs("' ;;\n", to);
-        if (takes_member(c)) {
-            fprintf(to, "                %s:*) words=$(kpeer completion members 2> /dev/null) ;;\n", c->name);
-        } else if (takes_file(c)) {
-            fprintf(to, "                %s:*) " BASH_FILES, c->name, 'f');
-        } else if (c->args) {
-            fprintf(to, "                %s:*) words='", c->name);
-            put_args(to, c->args, " ");
-            fputs("' ;;\n", to);
-        }
+        if (c->args)
+            fprintf(to, "                %s:*)%s ;;\n", c->name, argument_value(c).bash);
     }
     fputs("                help:*) words='", to);
     put_commands(to);
@@ -167,10 +143,9 @@ static void put_bash(FILE *to)
 
 /* ---- zsh ---- */
 
-static void zsh_flag(void *ctx, const struct command_option *o)
+static void zsh_flag(FILE *to, const struct command_option *o)
 {
     static const char special[] = "[]:\\";
-    FILE *to = ctx;
 
     fputs(" \\\n                ", to);
     if (o->letter)
@@ -182,26 +157,7 @@ static void zsh_flag(void *ctx, const struct command_option *o)
     if (o->arg) {
         fputc(':', to);
         put_quoted(to, o->arg, special);
-        fputc(':', to);
-    }
-    switch (value_of(o)) {
-    case VALUE_WORDS:
-        fputc('(', to);
-        put_words(to, o->words);
-        fputc(')', to);
-        break;
-    case VALUE_FILE:
-        fputs("_files", to);
-        break;
-    case VALUE_DIR:
-        fputs("_files -/", to);
-        break;
-    case VALUE_INTERFACE:
-        fputs("_net_interfaces", to);
-        break;
-    case VALUE_NONE:
-    case VALUE_ANY:
-        break;
+        fprintf(to, ":%s", flag_value(o).zsh);
     }
     fputc('\'', to);
 }
@@ -225,18 +181,13 @@ static void put_zsh(FILE *to)
           to);
     for (size_t i = 0; i < command_count; i++) {
         const struct command *c = &command_table[i];
+        struct command_options all = command_options(c, false);
 
         fprintf(to, "        %s)\n            _arguments -s", c->name);
-        command_each_option(c, COMMAND_OPTIONS_ALL, zsh_flag, to);
-        if (takes_member(c)) {
-            fputs(" \\\n                '1:HOST:_kpeer_members'", to);
-        } else if (takes_file(c)) {
-            fputs(" \\\n                '1:FILE:_files'", to);
-        } else if (c->args) {
-            fputs(" \\\n                '1:what:(", to);
-            put_args(to, c->args, " ");
-            fputs(")'", to);
-        }
+        for (size_t k = 0; k < all.count; k++)
+            zsh_flag(to, &all.of[k]);
+        if (c->args)
+            fprintf(to, " \\\n                '1:%s'", argument_value(c).zsh);
         fputs("\n            ;;\n", to);
     }
     fputs("        help) _describe command commands ;;\n    esac\n}\n\n"
@@ -246,48 +197,12 @@ static void put_zsh(FILE *to)
 
 /* ---- fish ---- */
 
-struct fish {
-    FILE *to;
-    const char *command;
-};
-
 static void fish_about(FILE *to, const char *text)
 {
     fputs(" -d '", to);
     for (; *text; text++)
         fprintf(to, strchr("'\\", *text) ? "\\%c" : "%c", *text);
     fputs("'\n", to);
-}
-
-static void fish_flag(void *ctx, const struct command_option *o)
-{
-    const struct fish *f = ctx;
-
-    fprintf(f->to, "complete -c kpeer -n '__fish_seen_subcommand_from %s' -l %s", f->command, o->name);
-    if (o->letter)
-        fprintf(f->to, " -s %c", o->letter);
-    switch (value_of(o)) {
-    case VALUE_WORDS:
-        fputs(" -x -a '", f->to);
-        put_words(f->to, o->words);
-        fputc('\'', f->to);
-        break;
-    case VALUE_FILE:
-        fputs(" -r -F", f->to);
-        break;
-    case VALUE_DIR:
-        fputs(" -x -a '(__fish_complete_directories)'", f->to);
-        break;
-    case VALUE_INTERFACE:
-        fputs(" -x -a '(__fish_print_interfaces)'", f->to);
-        break;
-    case VALUE_ANY:
-        fputs(" -x", f->to);
-        break;
-    case VALUE_NONE:
-        break;
-    }
-    fish_about(f->to, o->doc);
 }
 
 static void put_fish(FILE *to)
@@ -304,16 +219,17 @@ static void put_fish(FILE *to)
     fputs("'\n", to);
     for (size_t i = 0; i < command_count; i++) {
         const struct command *c = &command_table[i];
-        struct fish f = {to, c->name};
+        struct command_options all = command_options(c, false);
+        const char *start = TEXTF("complete -c kpeer -n '__fish_seen_subcommand_from %s'", c->name);
 
-        if (takes_file(c)) {
-            fprintf(to, "complete -c kpeer -n '__fish_seen_subcommand_from %s' -F\n", c->name);
-        } else if (c->args) {
-            fprintf(to, "complete -c kpeer -n '__fish_seen_subcommand_from %s' -a '", c->name);
-            put_args(to, takes_member(c) ? "(kpeer completion members 2> /dev/null)" : c->args, " ");
-            fputs("'\n", to);
+        if (c->args)
+            fprintf(to, "%s%s\n", start, argument_value(c).fish);
+        for (const struct command_option *o = all.of; o < all.of + all.count; o++) {
+            fprintf(to, "%s -l %s%s", start, o->name, o->letter ? TEXTF(" -s %c", o->letter) : "");
+            if (o->arg)
+                fputs(flag_value(o).fish, to);
+            fish_about(to, o->doc);
         }
-        command_each_option(c, COMMAND_OPTIONS_ALL, fish_flag, &f);
     }
 }
 

@@ -28,8 +28,9 @@ struct call;
 
 struct command {
     const char *name;
-    const char *summary;              /* one line */
-    const char *args;                 /* "show|generate|rotate"; NULL: none */
+    const char *summary; /* one line */
+    const char *section; /* the heading in help, of this command and those after it; may be NULL */
+    const char *args;    /* "show|generate|rotate"; NULL: none */
     const struct command_flag *flags; /* ended by a NULL name; may be NULL */
     const char *about;                /* a paragraph for its help */
     const char *example;              /* lines of examples */
@@ -101,29 +102,27 @@ int command_ask(const struct call *call, const char *cmd, json_t *args, int time
 int command_order(const struct call *call, const char *cmd, json_t *args, struct control_client **asks,
                   struct control_client **events, struct err *err);
 
-/* A flag as it is shown: one of the command's own, of the configuration, or of all commands. */
+/* A flag as it is parsed and shown: one of the command's own, of the configuration, or of all commands. */
 struct command_option {
     const char *name;
-    char letter;              /* -o and the like; 0: none */
-    const char *arg;          /* NULL: takes no value */
-    const char *doc;          /* one line */
-    const char *def;          /* NULL: none, or zero */
-    const char *const *words; /* the values there are, ended by NULL; NULL: others */
-    bool repeats;             /* may be given more than once */
+    char letter;                  /* -o and the like; 0: none */
+    const char *arg;              /* NULL: takes no value */
+    const char *doc;              /* one line */
+    const char *def;              /* NULL: none, or zero */
+    const char *const *words;     /* the values there are, ended by NULL; NULL: others */
+    bool repeats;                 /* may be given more than once */
+    bool common;                  /* every command takes it */
+    const struct config_key *key; /* the setting that it sets; NULL: none */
 };
-enum command_options { COMMAND_OPTIONS_OWN, COMMAND_OPTIONS_COMMON, COMMAND_OPTIONS_ALL };
-
-/* The flags of all commands that are no settings. */
-extern const struct command_flag command_common_flags[];
+struct command_options {
+    size_t count;
+    struct command_option of[48];
+};
 
 const struct command *command_find(const char *name); /* NULL: there is none */
 
-/* Whether the command has a flag for this setting. */
-bool command_takes(const struct command *command, const struct config_key *key);
-
-/* Calls `each` for the command's flags that help shows, in its order. */
-void command_each_option(const struct command *command, enum command_options which,
-                         void (*each)(void *ctx, const struct command_option *o), void *ctx);
+/* All flags that the command takes, in the order of its help. `hidden`: also those that help leaves out. */
+struct command_options command_options(const struct command *command, bool hidden);
 
 /* Help for one command, or for all where `command` is NULL. */
 void command_help(FILE *to, const struct command *command);

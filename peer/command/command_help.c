@@ -10,9 +10,8 @@
 /* The longest flag column; what is longer gets its text on the next line. */
 #define FLAG_COLUMN 28
 
-static void put_flag(void *ctx, const struct command_option *o)
+static void put_flag(FILE *to, const struct command_option *o)
 {
-    FILE *to = ctx;
     char left[80], doc[200], letter[8] = "";
 
     snprintf(left, sizeof left, "  --%s%s%s", o->name, o->arg ? " " : "", o->arg ? o->arg : "");
@@ -32,16 +31,17 @@ static void put_flag(void *ctx, const struct command_option *o)
 static void put_own_flags(FILE *to, const struct command *c)
 {
     bool up = c->run == cmd_up || c->run == cmd_agent;
-    struct command own = *c;
+    struct command_options all = command_options(c, false);
 
-    own.takes_agent_flags = up;
     if (!up && !c->takes_key_file && !(c->flags && c->flags->doc)) {
         if (c->takes_agent_flags)
             fputs("\nTakes the flags of kpeer up.\n", to);
         return;
     }
     fputs("\nFlags:\n", to);
-    command_each_option(&own, COMMAND_OPTIONS_OWN, put_flag, to);
+    for (size_t i = 0; i < all.count; i++)
+        if (!all.of[i].common && (!all.of[i].key || up || c->takes_key_file))
+            put_flag(to, &all.of[i]);
     if (c->takes_agent_flags && !up)
         fputs("and those of kpeer up.\n", to);
 }
@@ -59,26 +59,13 @@ static void help_command(FILE *to, const struct command *c)
             c->no_data ? "" : "-o json and -o yaml print machine-readable output.\n", c->example);
 }
 
-/* What people need on the first day comes first. */
-static const struct {
-    const char *title;
-    const char *names[12];
-} groups[] = {
-    {"Getting started", {"up", "members", "why", "kubeconfig", "leave"}},
-    {"Inspect the cluster", {"status", "events", "verify", "volumes", "metrics", "report"}},
-    {"Manage the cluster", {"masters", "evict", "key", "upgrade", "reboot", "poweroff", "backup", "restore"}},
-    {"On this host only", {"preflight", "images", "config", "completion", "agent", "version"}},
-};
-
-static void put_groups(FILE *to)
+static void put_commands(FILE *to)
 {
-    for (size_t i = 0; i < COUNT_OF(groups); i++) {
-        fprintf(to, "%s:\n", groups[i].title);
-        for (size_t k = 0; k < COUNT_OF(groups[i].names) && groups[i].names[k]; k++) {
-            fprintf(to, "  %-12s", groups[i].names[k]);
-            advice_put_text(to, WIDTH, 14, command_find(groups[i].names[k])->summary);
-            fputc('\n', to);
-        }
+    for (const struct command *c = command_table; c < command_table + command_count; c++) {
+        if (c->section)
+            fprintf(to, "\n%s:\n", c->section);
+        fprintf(to, "  %-12s", c->name);
+        advice_put_text(to, WIDTH, 14, c->summary);
         fputc('\n', to);
     }
 }
@@ -90,11 +77,13 @@ void command_help(FILE *to, const struct command *command)
         return;
     }
     fputs("usage: kpeer COMMAND [flags]\n\nTurns Linux hosts into a Kubernetes cluster. On the first host:\n"
-          "  sudo kpeer up --invite\nIt prints the command to run on the others.\n\n",
+          "  sudo kpeer up --invite\nIt prints the command to run on the others.\n",
           to);
-    put_groups(to);
-    fputs("Flags of every command:\n", to);
-    command_each_option(command_find("status"), COMMAND_OPTIONS_COMMON, put_flag, to);
+    put_commands(to);
+    fputs("\nFlags of every command:\n", to);
+    struct command_options common = command_options(&(struct command){0}, false);
+    for (size_t i = 0; i < common.count; i++)
+        put_flag(to, &common.of[i]);
     fputs("\nExit status: 0 success, 1 failed, 2 invalid usage or configuration, 3 no agent\n"
           "running, 4 timed out, 5 preflight failed, 6 refused, 130 interrupted by ^C (the\nagent keeps "
           "running).\n\n"

@@ -2,14 +2,14 @@
 #include <string.h>
 
 #include "peer/command/command.h"
+#include "protocol/base/mem.h"
 
 /* Flags of every command which are no settings. */
-const struct command_flag command_common_flags[] = {
-    {"config", "FILE", "configuration file (" CONFIG_DEFAULT_FILE ")"},
-    {"output", "FORMAT", "table, wide, json or yaml"},
-    {"no-color", NULL, "no colours"},
-    {"help", NULL, "this help"},
-    {NULL, NULL, NULL},
+static const struct command_option common_options[] = {
+    {.name = "config", .arg = "FILE", .doc = "configuration file (" CONFIG_DEFAULT_FILE ")"},
+    {.name = "output", .letter = 'o', .arg = "FORMAT", .doc = "table, wide, json or yaml"},
+    {.name = "no-color", .doc = "no colours"},
+    {.name = "help", .letter = 'h', .doc = "this help"},
 };
 
 const struct command *command_find(const char *name)
@@ -20,60 +20,51 @@ const struct command *command_find(const char *name)
     return NULL;
 }
 
-bool command_takes(const struct command *command, const struct config_key *key)
+static void add_option(struct command_options *all, struct command_option o)
 {
-    if (key->scope == CONFIG_SHARED)
-        return true;
-    return key->scope == CONFIG_AGENT &&
-           (command->takes_agent_flags || (command->takes_key_file && strcmp(key->key, "key_file") == 0));
+    if (all->count < COUNT_OF(all->of))
+        all->of[all->count++] = o;
 }
 
-static void each_flag(const struct command *command, const struct command_flag *flags,
-                      void (*each)(void *ctx, const struct command_option *o), void *ctx)
+static void add_settings(struct command_options *all, const struct command *command, bool common)
+{
+    for (const struct config_key *key = config_schema; key < config_schema + config_schema_count; key++) {
+        bool takes = common || command->takes_agent_flags ||
+                     (command->takes_key_file && strcmp(key->key, "key_file") == 0);
+
+        if (key->flag && key->common == common && takes)
+            add_option(all, (struct command_option){
+                                .name = key->flag,
+                                .arg = key->arg,
+                                .doc = key->doc,
+                                .def = key->arg ? key->def : NULL,
+                                .words = key->type == CONFIG_CHOICE && key->arg ? key->words : NULL,
+                                .repeats = config_is_list(key),
+                                .common = common,
+                                .key = key});
+    }
+}
+
+struct command_options command_options(const struct command *command, bool hidden)
 {
     static const char *const formats[] = {"table", "wide", "json", "yaml", NULL};
     static const char *const text_formats[] = {"table", "wide", NULL};
+    struct command_options all = {0};
 
-    for (const struct command_flag *f = flags; f && f->name; f++) {
-        struct command_option o = {.name = f->name, .arg = f->arg, .doc = f->doc};
+    for (const struct command_flag *f = command->flags; f && f->name; f++)
+        if (f->doc || hidden)
+            add_option(&all, (struct command_option){.name = f->name, .arg = f->arg, .doc = f->doc});
+    add_settings(&all, command, false);
+    add_settings(&all, command, true);
+    for (size_t i = 0; i < COUNT_OF(common_options); i++) {
+        struct command_option o = common_options[i];
 
-        if (flags == command_common_flags && (strcmp(f->name, "output") == 0 || strcmp(f->name, "help") == 0))
-            o.letter = *f->name; /* as parse_short takes them */
+        o.common = true;
         if (o.letter == 'o')
             o.words = command->no_data ? text_formats : formats;
         if (o.letter == 'o' && command->no_data)
             o.doc = "table or wide, which are the same here";
-        if (f->doc)
-            each(ctx, &o);
+        add_option(&all, o);
     }
-}
-
-static void each_setting(const struct command *command, enum config_scope scope,
-                         void (*each)(void *ctx, const struct command_option *o), void *ctx)
-{
-    for (size_t i = 0; i < config_schema_count; i++) {
-        const struct config_key *key = &config_schema[i];
-        struct command_option o = {.name = key->flag,
-                                   .arg = key->arg,
-                                   .doc = key->doc,
-                                   .def = key->arg ? key->def : NULL,
-                                   .words = key->type == CONFIG_CHOICE && key->arg ? key->words : NULL,
-                                   .repeats = config_is_list(key)};
-
-        if (key->flag && key->scope == scope && command_takes(command, key))
-            each(ctx, &o);
-    }
-}
-
-void command_each_option(const struct command *command, enum command_options which,
-                         void (*each)(void *ctx, const struct command_option *o), void *ctx)
-{
-    if (which != COMMAND_OPTIONS_COMMON) {
-        each_flag(command, command->flags, each, ctx);
-        each_setting(command, CONFIG_AGENT, each, ctx);
-    }
-    if (which != COMMAND_OPTIONS_OWN) {
-        each_setting(command, CONFIG_SHARED, each, ctx);
-        each_flag(command, command_common_flags, each, ctx);
-    }
+    return all;
 }

@@ -2,20 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/command/command.h"
 #include "peer/config/config_near.h"
 #include "peer/config/config_value.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/typed.h"
 #include "protocol/base/utf8.h"
-
-static const struct command_flag *find_flag(const struct command_flag *flags, const char *name)
-{
-    for (; flags && flags->name; flags++)
-        if (strcmp(flags->name, name) == 0)
-            return flags;
-    return NULL;
-}
 
 static int hint_usage(const struct command *command, struct err *err)
 {
@@ -91,19 +84,6 @@ static int unknown_command(const char *name, struct err *err)
     return hint ? err_hint(err, "%s", hint) : hint_usage(NULL, err);
 }
 
-struct names {
-    const char *name[96];
-    size_t n;
-};
-
-static void add_name(void *ctx, const struct command_option *o)
-{
-    struct names *names = ctx;
-
-    if (names->n < COUNT_OF(names->name))
-        names->name[names->n++] = o->name;
-}
-
 /* What the configuration has, and this command no flag for. */
 static int flagless_setting(const struct command *command, const char *name, const struct config_key *key,
                             struct err *err)
@@ -118,8 +98,8 @@ static int flagless_setting(const struct command *command, const char *name, con
 static int unknown_flag(const struct command *command, const char *name, struct err *err)
 {
     const struct config_key *key = config_known_as(name);
-    struct names words = {.n = 0};
-    const char *near;
+    struct command_options all = command_options(command, false);
+    const char *names[COUNT_OF(all.of)], *near;
     enum writer_format format;
 
     if (writer_format_parse(name, &format, NULL) == 0) {
@@ -128,8 +108,9 @@ static int unknown_flag(const struct command *command, const char *name, struct 
     }
     if (key && !key->flag && command->takes_agent_flags)
         return flagless_setting(command, name, key, err);
-    command_each_option(command, COMMAND_OPTIONS_ALL, add_name, &words);
-    near = config_nearest(name, words.name, words.n);
+    for (size_t i = 0; i < all.count; i++)
+        names[i] = all.of[i].name;
+    near = config_nearest(name, names, all.count);
     if (near)
         err_set(err, KPEER_EINVAL, "%s: unknown flag --%.40s: did you mean --%s?", command->name, name, near);
     else
@@ -179,38 +160,20 @@ static const char *switch_value(const struct config_key *key, bool on)
     return strcmp(set, "true") == 0 ? "false" : "true";
 }
 
-/* Where a flag is described: one of these, or none. */
-struct found {
-    const struct command_flag *common, *own;
-    const struct config_key *key;
-    bool opposite; /* it is on when the one that was found is off */
-};
-
-static bool look_up(const struct command *command, const char *name, struct found *f)
-{
-    *f = (struct found){.common = find_flag(command_common_flags, name),
-                        .own = find_flag(command->flags, name)};
-    if (f->common || f->own)
-        return true;
-    f->key = config_find_flag(name);
-    return f->key && command_takes(command, f->key);
-}
-
-static bool wants_value(const struct found *f)
-{
-    return (f->key ? f->key->arg : f->own ? f->own->arg : f->common->arg) != NULL;
-}
-
 /* --fix is the other name of --no-fix=false, --no-force that of --force=false, and so for every switch. */
-static bool find_option(const struct command *command, const char *name, struct found *f)
+static bool find_option(const struct command *command, const char *name, struct command_option *o,
+                        bool *opposite)
 {
-    char no_name[64];
+    struct command_options all = command_options(command, true);
+    const char *other = text_after(name, "no-") ? name + 3 : TEXTF("no-%s", name);
 
-    if (look_up(command, name, f))
-        return true;
-    snprintf(no_name, sizeof no_name, "no-%s", name);
-    f->opposite = look_up(command, strncmp(name, "no-", 3) == 0 ? name + 3 : no_name, f) && !wants_value(f);
-    return f->opposite;
+    for (size_t i = 0; i < all.count; i++) {
+        *o = all.of[i];
+        *opposite = !o->arg && strcmp(o->name, other) == 0;
+        if (*opposite || strcmp(o->name, name) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* Whether a switch is on: --force, --force=true. */
@@ -238,31 +201,32 @@ static int parse_flag(struct call *call, const char *name, const char *inl, cons
                       struct err *err)
 {
     const char *value = inl ? inl : next;
-    struct found f;
-    bool on;
+    struct command_option o;
+    bool on, opposite;
 
-    if (!find_option(call->command, name, &f))
+    if (!find_option(call->command, name, &o, &opposite))
         return unknown_flag(call->command, name, err);
-    if (wants_value(&f)) {
+    if (o.arg) {
         *used = !inl;
         if (!value || !*value) {
             err_set(err, KPEER_EINVAL, "%s: --%s wants a value", call->command->name, name);
             return hint_usage(call->command, err);
         }
-    } else if (read_switch(call, name, inl, next, f.opposite, &on, err)) {
+    } else if (read_switch(call, name, inl, next, opposite, &on, err)) {
         return KPEER_EINVAL;
     } else {
-        value = f.key ? switch_value(f.key, on) : on ? "" : NULL;
+        value = o.key ? switch_value(o.key, on) : on ? "" : NULL;
     }
-    if (f.key)
-        return set_setting(call, f.key, value, err);
-    return f.own ? set_own(call, f.own->name, value, err) : set_common(call, f.common->name, value, err);
+    if (o.key)
+        return set_setting(call, o.key, value, err);
+    return o.common ? set_common(call, o.name, value, err) : set_own(call, o.name, value, err);
 }
 
 /* "-h", "-o FORMAT", "-oFORMAT". */
 static int parse_short(struct call *call, const char *arg, const char *next, int *used, struct err *err)
 {
-    struct found f;
+    struct command_option o;
+    bool opposite;
     char name[48];
 
     if (strcmp(arg, "-h") == 0)
@@ -270,7 +234,7 @@ static int parse_short(struct call *call, const char *arg, const char *next, int
     if (arg[1] == 'o')
         return parse_flag(call, "output", arg[2] ? arg + 2 + (arg[2] == '=') : NULL, next, used, err);
     snprintf(name, sizeof name, "%.*s", (int)strcspn(arg + 1, "="), arg + 1);
-    if (arg[2] && !find_option(call->command, name, &f))
+    if (arg[2] && !find_option(call->command, name, &o, &opposite))
         return unknown_flag(call->command, name, err);
     if (arg[2])
         err_set(err, KPEER_EINVAL, "%s: %.40s has one dash: type --%s", call->command->name, arg, name);
@@ -282,13 +246,8 @@ static int parse_short(struct call *call, const char *arg, const char *next, int
 static int parse_long(struct call *call, const char *arg, const char *next, int *used, struct err *err)
 {
     const char *equals = strchr(arg, '=');
-    size_t n = equals ? (size_t)(equals - arg) - 2 : strlen(arg) - 2;
-    char name[48];
+    const char *name = TEXTF("%.*s", (int)strcspn(arg + 2, "="), arg + 2);
 
-    if (n >= sizeof name)
-        return unknown_flag(call->command, arg + 2, err);
-    memcpy(name, arg + 2, n);
-    name[n] = '\0';
     return parse_flag(call, name, equals ? equals + 1 : NULL, next, used, err);
 }
 

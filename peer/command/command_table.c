@@ -3,115 +3,18 @@
 #include "peer/command/command.h"
 #include "protocol/base/mem.h"
 
-static const struct command_flag agent_flags[] = {
-    {"ready-fd", "N", NULL}, /* from `up`: where to tell how the start went */
-    {NULL, NULL, NULL},
-};
+/* A list of flags, with its terminator. */
+#define FLAGS(...) ((const struct command_flag[]){__VA_ARGS__, {NULL, NULL, NULL}})
 
-static const struct command_flag up_flags[] = {
-    {"ask-key", NULL, "prompt for the group key and save it in the key file"},
-    {"invite", NULL, "print a code with which other hosts get the group key"},
-    {"code", "CODE", "get the group key from the host that shows this code"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag events_flags[] = {
-    {"since", "DURATION", "start with the buffered events of the last DURATION"},
-    {"no-follow", NULL, "print the buffered events and exit"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag members_flags[] = {
-    {"watch", NULL, "keep updating until ^C; with -o json, print one line per change"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag leave_flags[] = {
-    {"abandon-volumes", NULL, "leave even if claims have data on this host"},
-    {"force", NULL, "reset only this host; do not wait for the control plane"},
-    {"timeout", "DURATION", "stop waiting after DURATION (10m)"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag masters_flags[] = {
-    {"timeout", "DURATION", "stop waiting after DURATION (30m)"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag preflight_flags[] = {
-    {"fix", NULL, "install missing packages and repair the host, then check"},
-    {"undo", NULL, "revert all repairs and installations on this host"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag evict_flags[] = {
-    {"keep-key", NULL, "remove a host that no longer exists; do not rotate the group key"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag key_flags[] = {
-    {"force", NULL, "generate, import: replace the existing key"},
-    {"passphrase", NULL, "generate: derive the key from a passphrase (prompt or standard input)"},
-    {"exact", NULL, "generate --passphrase: use it exactly as typed, with all spaces and symbols"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag images_flags[] = {
-    {"worker", NULL, "only the images that a worker needs"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag kubeconfig_flags[] = {
-    {"install", NULL, "write it to the caller's ~/.kube/config (also through sudo)"},
-    {"force", NULL, "install: replace an existing kubeconfig and keep it as config.old"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag verify_flags[] = {
-    {"timeout", "DURATION", "finish within DURATION, 20s to 10m (4m)"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag reboot_flags[] = {
-    {"needed", NULL, "only the hosts that have /run/reboot-required"},
-    {"dry-run", NULL, "show the hosts in their order, and change nothing"},
-    {"timeout", "DURATION", "how long a host may take to return (default 15m)"},
-    {"yes", NULL, "do not ask for confirmation"},
-    {0},
-};
-
-static const struct command_flag poweroff_flags[] = {
-    {"dry-run", NULL, "show the hosts in their order, and change nothing"},
-    {"yes", NULL, "do not ask for confirmation"},
-    {0},
-};
-
-static const struct command_flag upgrade_flags[] = {
-    {"kpeer", NULL, "install this host's kpeer on the others; do not upgrade Kubernetes"},
-    {"dry-run", NULL, "show the versions and hosts, and change nothing"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag backup_flags[] = {
-    {"passphrase", NULL, "protect FILE with a passphrase (prompt or standard input) instead of a code"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag restore_flags[] = {
-    {"yes", NULL, "do not ask for confirmation"},
-    {NULL, NULL, NULL},
-};
-
-static const struct command_flag volumes_flags[] = {
-    {"yes", NULL, "remove: do not ask for confirmation"},
-    {NULL, NULL, NULL},
-};
-
+/* In the order of help: what people need on the first day comes first. */
 const struct command command_table[] = {
     {.name = "up",
+     .section = "Getting started",
      .summary = "create or join a cluster with this host",
      .run = cmd_up,
-     .flags = up_flags,
+     .flags = FLAGS({"ask-key", NULL, "prompt for the group key and save it in the key file"},
+                    {"invite", NULL, "print a code with which other hosts get the group key"},
+                    {"code", "CODE", "get the group key from the host that shows this code"}),
      .about = "Starts the agent (as a systemd unit, or in the background without systemd) and shows each "
               "phase until this host's Node is Ready. Run it again to resume or to apply changed settings. "
               "After ^C the agent keeps running (exit 130).",
@@ -123,14 +26,9 @@ const struct command command_table[] = {
     {.name = "members",
      .summary = "list the hosts in the group",
      .run = cmd_members,
-     .flags = members_flags,
+     .flags = FLAGS({"watch", NULL, "keep updating until ^C; with -o json, print one line per change"}),
      .about = "Lists the group's members as this host sees them.",
      .example = "  kpeer members\n  kpeer members -o wide\n  kpeer members --watch\n  kpeer members -o json"},
-    {.name = "status",
-     .summary = "show this host's status; exit 0 only if healthy",
-     .run = cmd_status,
-     .about = "Shows this host's phase, the election, the cluster, and the last error with its fix.",
-     .example = "  kpeer status\n  kpeer status -o json"},
     {.name = "why",
      .summary = "explain why a host is not ready",
      .run = cmd_why,
@@ -140,12 +38,55 @@ const struct command command_table[] = {
               "the cause is on another host, and prints the next step. Exits with 0 only if there is no "
               "problem. As root it also runs this host's checks and the checks between hosts.",
      .example = "  sudo kpeer why\n  kpeer why node3\n  sudo kpeer why -o json"},
+    {.name = "kubeconfig",
+     .summary = "print or install the admin kubeconfig",
+     .run = cmd_kubeconfig,
+     .flags = FLAGS({"install", NULL, "write it to the caller's ~/.kube/config (also through sudo)"},
+                    {"force", NULL, "install: replace an existing kubeconfig and keep it as config.old"}),
+     .about =
+         "Fetches the admin kubeconfig over the encrypted link, so that you can run kubectl on any member.",
+     .example = "  sudo kpeer kubeconfig > admin.conf\n  sudo kpeer kubeconfig --install"},
+    {.name = "leave",
+     .summary = "remove this host from the cluster and undo kpeer's changes",
+     .run = cmd_leave,
+     .flags = FLAGS({"abandon-volumes", NULL, "leave even if claims have data on this host"},
+                    {"force", NULL, "reset only this host; do not wait for the control plane"},
+                    {"timeout", "DURATION", "stop waiting after DURATION (10m)"}),
+     .about = "Removes this host from the cluster and the group: drains and deletes its Node, resets "
+              "Kubernetes, reverts kpeer's changes, notifies the other members and stops the agent.",
+     .example = "  sudo kpeer leave\n  sudo kpeer leave --force"},
+    {.name = "status",
+     .section = "Inspect the cluster",
+     .summary = "show this host's status; exit 0 only if healthy",
+     .run = cmd_status,
+     .about = "Shows this host's phase, the election, the cluster, and the last error with its fix.",
+     .example = "  kpeer status\n  kpeer status -o json"},
     {.name = "events",
      .summary = "stream the agent's events",
      .run = cmd_events,
-     .flags = events_flags,
+     .flags = FLAGS({"since", "DURATION", "start with the buffered events of the last DURATION"},
+                    {"no-follow", NULL, "print the buffered events and exit"}),
      .about = "Prints events as they happen, until ^C. With -o json, prints one object per line.",
      .example = "  kpeer events --since 5m\n  kpeer events --since 1h --no-follow -o json"},
+    {.name = "verify",
+     .summary = "test from inside pods that each host can run applications",
+     .run = cmd_verify,
+     .flags = FLAGS({"timeout", "DURATION", "finish within DURATION, 20s to 10m (4m)"}),
+     .about = "Runs test pods on each host, and checks the pod network, Services, DNS, a node port, a "
+              "LoadBalancer address, a volume, kubectl logs and exec. Exits with 0 only if no check is red. "
+              "The test objects are deleted, after ^C too.",
+     .example = "  sudo kpeer verify\n  sudo kpeer verify --timeout 5m -o json"},
+    {.name = "volumes",
+     .summary = "list the volumes of all hosts; reassign or delete their data",
+     .run = cmd_volumes,
+     .args = "give|remove",
+     .flags = FLAGS({"yes", NULL, "remove: do not ask for confirmation"}),
+     .max_args = 3,
+     .about = "Lists each volume with its host, claim, used space and state, including data whose claim is "
+              "gone. On the volume's host, `give VOLUME NAMESPACE/CLAIM` reserves such data for a claim, and "
+              "`remove VOLUME` deletes it.",
+     .example = "  sudo kpeer volumes\n  sudo kpeer volumes give local-0123456789ab shop/data-db-0\n"
+                "  sudo kpeer volumes remove local-0123456789ab"},
     {.name = "metrics",
      .summary = "print Prometheus metrics",
      .run = cmd_metrics,
@@ -153,59 +94,6 @@ const struct command command_table[] = {
               "setting metrics is a loopback address and port, the agent also serves GET /metrics there.",
      .example = "  kpeer metrics\n  kpeer metrics | grep kpeer_members",
      .no_data = true},
-    {.name = "leave",
-     .summary = "remove this host from the cluster and undo kpeer's changes",
-     .run = cmd_leave,
-     .flags = leave_flags,
-     .about = "Removes this host from the cluster and the group: drains and deletes its Node, resets "
-              "Kubernetes, reverts kpeer's changes, notifies the other members and stops the agent.",
-     .example = "  sudo kpeer leave\n  sudo kpeer leave --force"},
-    {.name = "preflight",
-     .summary = "check this host's requirements; --fix repairs, --undo reverts",
-     .run = cmd_preflight,
-     .flags = preflight_flags,
-     .about = "Checks whether this host can be a Node, and prints a fix for each failed check (exit 5). "
-              "--fix installs missing packages and repairs what it can. Replaced files are saved, and --undo "
-              "reverts all changes.",
-     .example = "  kpeer preflight\n  sudo kpeer preflight --fix\n  sudo kpeer preflight --undo",
-     .takes_agent_flags = true},
-    {.name = "images",
-     .summary = "list, pull or verify the cluster's container images",
-     .run = cmd_images,
-     .args = "list|pull|verify",
-     .flags = images_flags,
-     .min_args = 1,
-     .max_args = 1,
-     .about =
-         "list shows which images this host needs and has. pull gets missing images from archives, a mirror "
-         "or their own registry, and tags them with the names that Kubernetes uses. verify compares them "
-         "with a second source (exit 1 if one differs or is missing). `kpeer up` pulls automatically.",
-     .example = "  kpeer images list\n  sudo kpeer images pull --worker\n  sudo kpeer images verify -o json"},
-    {.name = "key",
-     .summary = "generate, import, show or rotate the group key",
-     .run = cmd_key,
-     .args = "generate|import|show|rotate",
-     .flags = key_flags,
-     .min_args = 1,
-     .max_args = 1,
-     .takes_key_file = true,
-     .about = "Manages the key that the hosts of a group share. Anyone who has it can join the group. import "
-              "reads it from KPEER_KEY, the terminal or standard input. rotate gives all members a new key, "
-              "and exits when the group has switched to it.",
-     .example = "  sudo kpeer key generate\n  sudo kpeer key generate --passphrase\n  sudo kpeer key "
-                "import\n  sudo kpeer key rotate\n"
-                "  sudo kpeer key show --key-file /root/group.key"},
-    {.name = "evict",
-     .summary = "remove a lost or untrusted host permanently",
-     .run = cmd_evict,
-     .flags = evict_flags,
-     .args = "HOST",
-     .min_args = 1,
-     .max_args = 1,
-     .about = "Rotates the group key without HOST (a member's name or id), and drains and deletes its Node. "
-              "All members refuse its identity from then on. Exits when the group has switched to the new "
-              "key. --keep-key removes a host that no longer exists, without a rotation.",
-     .example = "  sudo kpeer evict node3\n  sudo kpeer evict --keep-key node3"},
     {.name = "report",
      .summary = "collect a support bundle, with secrets removed",
      .run = cmd_report,
@@ -216,6 +104,127 @@ const struct command command_table[] = {
          "FILE (default: kpeer-report-HOST-TIME.tar.gz in the current directory; - for standard output). "
          "Keys, tokens and passwords are removed. Without an agent or without root it collects less.",
      .example = "  sudo kpeer report\n  sudo kpeer report - | ssh me@desk 'cat > report.tar.gz'"},
+    {.name = "masters",
+     .section = "Manage the cluster",
+     .summary = "list the masters, or set their number for high availability",
+     .run = cmd_masters,
+     .args = "N",
+     .flags = FLAGS({"timeout", "DURATION", "stop waiting after DURATION (30m)"}),
+     .max_args = 1,
+     .about = "With N (1, 3 or 5), on any member, sets the number of masters (control-plane nodes). Eligible "
+              "workers are promoted in place, one at a time, and their pods keep running. With 3 the cluster "
+              "survives the loss of any one host. Shows progress; after ^C the agents continue. Without N, "
+              "lists the masters.",
+     .example = "  kpeer masters\n  sudo kpeer masters 3"},
+    {.name = "evict",
+     .summary = "remove a lost or untrusted host permanently",
+     .run = cmd_evict,
+     .flags = FLAGS({"keep-key", NULL, "remove a host that no longer exists; do not rotate the group key"}),
+     .args = "HOST",
+     .min_args = 1,
+     .max_args = 1,
+     .about = "Rotates the group key without HOST (a member's name or id), and drains and deletes its Node. "
+              "All members refuse its identity from then on. Exits when the group has switched to the new "
+              "key. --keep-key removes a host that no longer exists, without a rotation.",
+     .example = "  sudo kpeer evict node3\n  sudo kpeer evict --keep-key node3"},
+    {.name = "key",
+     .summary = "generate, import, show or rotate the group key",
+     .run = cmd_key,
+     .args = "generate|import|show|rotate",
+     .flags = FLAGS(
+         {"force", NULL, "generate, import: replace the existing key"},
+         {"passphrase", NULL, "generate: derive the key from a passphrase (prompt or standard input)"},
+         {"exact", NULL, "generate --passphrase: use it exactly as typed, with all spaces and symbols"}),
+     .min_args = 1,
+     .max_args = 1,
+     .takes_key_file = true,
+     .about = "Manages the key that the hosts of a group share. Anyone who has it can join the group. import "
+              "reads it from KPEER_KEY, the terminal or standard input. rotate gives all members a new key, "
+              "and exits when the group has switched to it.",
+     .example = "  sudo kpeer key generate\n  sudo kpeer key generate --passphrase\n  sudo kpeer key "
+                "import\n  sudo kpeer key rotate\n"
+                "  sudo kpeer key show --key-file /root/group.key"},
+    {.name = "upgrade",
+     .summary = "upgrade Kubernetes or kpeer on all hosts, one at a time",
+     .run = cmd_upgrade,
+     .args = "VERSION",
+     .flags = FLAGS({"kpeer", NULL, "install this host's kpeer on the others; do not upgrade Kubernetes"},
+                    {"dry-run", NULL, "show the versions and hosts, and change nothing"}),
+     .max_args = 1,
+     .about = "The master checks all hosts, downloads packages and images on each, and takes a backup. Then "
+              "it drains, upgrades and verifies one host at a time, masters first. No minor version is "
+              "skipped. VERSION defaults to the newest compatible one. A failure stops the upgrade; run the "
+              "command again on any member to resume. ^C only stops the output. --kpeer installs this host's "
+              "version of kpeer on the other hosts instead.",
+     .example = "  sudo kpeer upgrade --dry-run\n  sudo kpeer upgrade 1.37\n  sudo kpeer upgrade --kpeer"},
+    {.name = "reboot",
+     .summary = "drain and reboot all hosts, one at a time",
+     .run = cmd_reboot,
+     .flags = FLAGS({"needed", NULL, "only the hosts that have /run/reboot-required"},
+                    {"dry-run", NULL, "show the hosts in their order, and change nothing"},
+                    {"timeout", "DURATION", "how long a host may take to return (default 15m)"},
+                    {"yes", NULL, "do not ask for confirmation"}),
+     .about =
+         "Drains a host, reboots it, waits until it has passed its health check, uncordons it, and continues "
+         "with the next one: workers, then masters, and this host last. A host that does not return stops "
+         "it.",
+     .example = "  sudo kpeer reboot --dry-run\n  sudo kpeer reboot --needed --yes"},
+    {.name = "poweroff",
+     .summary = "stop all pods and switch all hosts off",
+     .run = cmd_poweroff,
+     .flags = FLAGS({"dry-run", NULL, "show the hosts in their order, and change nothing"},
+                    {"yes", NULL, "do not ask for confirmation"}),
+     .about =
+         "Takes a backup, gives every pod its grace period, and switches the hosts off, masters last. Switch "
+         "them on in any order: each pod starts again on its host.",
+     .example = "  sudo kpeer poweroff --dry-run\n  sudo kpeer poweroff"},
+    {.name = "backup",
+     .summary = "back up the cluster now",
+     .run = cmd_backup,
+     .args = "FILE",
+     .flags = FLAGS(
+         {"passphrase", NULL, "protect FILE with a passphrase (prompt or standard input) instead of a code"}),
+     .max_args = 1,
+     .about = "Saves etcd's data, the cluster's CA keys and its configuration in one encrypted file, which a "
+              "majority of the other members can decrypt. The master does this automatically every hour, and "
+              "other members keep copies. With FILE, also writes the backup there and prints a code that "
+              "decrypts it if all hosts are lost.",
+     .example = "  sudo kpeer backup\n  sudo kpeer backup /mnt/usb/cluster.backup"},
+    {.name = "restore",
+     .summary = "restore a lost master on this host from a backup",
+     .run = cmd_restore,
+     .args = "FILE",
+     .flags = FLAGS({"yes", NULL, "do not ask for confirmation"}),
+     .max_args = 1,
+     .about = "Makes this host the master of the same cluster after the old master is permanently lost. The "
+              "other workers and their pods keep running. FILE defaults to the newest backup on this host. "
+              "Shows the backup's age and asks for confirmation. Refuses while the master is alive. On a new "
+              "host, FILE and its code restore the cluster without any of its old hosts.",
+     .example = "  sudo kpeer restore\n  sudo kpeer restore --yes /mnt/usb/cluster.backup",
+     .takes_agent_flags = true},
+    {.name = "preflight",
+     .section = "On this host only",
+     .summary = "check this host's requirements; --fix repairs, --undo reverts",
+     .run = cmd_preflight,
+     .flags = FLAGS({"fix", NULL, "install missing packages and repair the host, then check"},
+                    {"undo", NULL, "revert all repairs and installations on this host"}),
+     .about = "Checks whether this host can be a Node, and prints a fix for each failed check (exit 5). "
+              "--fix installs missing packages and repairs what it can. Replaced files are saved, and --undo "
+              "reverts all changes.",
+     .example = "  kpeer preflight\n  sudo kpeer preflight --fix\n  sudo kpeer preflight --undo",
+     .takes_agent_flags = true},
+    {.name = "images",
+     .summary = "list, pull or verify the cluster's container images",
+     .run = cmd_images,
+     .args = "list|pull|verify",
+     .flags = FLAGS({"worker", NULL, "only the images that a worker needs"}),
+     .min_args = 1,
+     .max_args = 1,
+     .about =
+         "list shows which images this host needs and has. pull gets missing images from archives, a mirror "
+         "or their own registry, and tags them with the names that Kubernetes uses. verify compares them "
+         "with a second source (exit 1 if one differs or is missing). `kpeer up` pulls automatically.",
+     .example = "  kpeer images list\n  sudo kpeer images pull --worker\n  sudo kpeer images verify -o json"},
     {.name = "config",
      .summary = "show or check kpeer's configuration, or apply kubeadm's",
      .run = cmd_config,
@@ -231,95 +240,6 @@ const struct command command_table[] = {
      .example = "  kpeer config print -o wide\n  kpeer config print -o yaml > kpeer.yaml\n"
                 "  kpeer config validate --config kpeer.yaml\n  sudo kpeer config apply --dry-run",
      .takes_agent_flags = true},
-    {.name = "kubeconfig",
-     .summary = "print or install the admin kubeconfig",
-     .run = cmd_kubeconfig,
-     .flags = kubeconfig_flags,
-     .about =
-         "Fetches the admin kubeconfig over the encrypted link, so that you can run kubectl on any member.",
-     .example = "  sudo kpeer kubeconfig > admin.conf\n  sudo kpeer kubeconfig --install"},
-    {.name = "verify",
-     .summary = "test from inside pods that each host can run applications",
-     .run = cmd_verify,
-     .flags = verify_flags,
-     .about = "Runs test pods on each host, and checks the pod network, Services, DNS, a node port, a "
-              "LoadBalancer address, a volume, kubectl logs and exec. Exits with 0 only if no check is red. "
-              "The test objects are deleted, after ^C too.",
-     .example = "  sudo kpeer verify\n  sudo kpeer verify --timeout 5m -o json"},
-    {.name = "volumes",
-     .summary = "list the volumes of all hosts; reassign or delete their data",
-     .run = cmd_volumes,
-     .args = "give|remove",
-     .flags = volumes_flags,
-     .max_args = 3,
-     .about = "Lists each volume with its host, claim, used space and state, including data whose claim is "
-              "gone. On the volume's host, `give VOLUME NAMESPACE/CLAIM` reserves such data for a claim, and "
-              "`remove VOLUME` deletes it.",
-     .example = "  sudo kpeer volumes\n  sudo kpeer volumes give local-0123456789ab shop/data-db-0\n"
-                "  sudo kpeer volumes remove local-0123456789ab"},
-    {.name = "upgrade",
-     .summary = "upgrade Kubernetes or kpeer on all hosts, one at a time",
-     .run = cmd_upgrade,
-     .args = "VERSION",
-     .flags = upgrade_flags,
-     .max_args = 1,
-     .about = "The master checks all hosts, downloads packages and images on each, and takes a backup. Then "
-              "it drains, upgrades and verifies one host at a time, masters first. No minor version is "
-              "skipped. VERSION defaults to the newest compatible one. A failure stops the upgrade; run the "
-              "command again on any member to resume. ^C only stops the output. --kpeer installs this host's "
-              "version of kpeer on the other hosts instead.",
-     .example = "  sudo kpeer upgrade --dry-run\n  sudo kpeer upgrade 1.37\n  sudo kpeer upgrade --kpeer"},
-    {.name = "reboot",
-     .summary = "drain and reboot all hosts, one at a time",
-     .run = cmd_reboot,
-     .flags = reboot_flags,
-     .about =
-         "Drains a host, reboots it, waits until it has passed its health check, uncordons it, and continues "
-         "with the next one: workers, then masters, and this host last. A host that does not return stops "
-         "it.",
-     .example = "  sudo kpeer reboot --dry-run\n  sudo kpeer reboot --needed --yes"},
-    {.name = "poweroff",
-     .summary = "stop all pods and switch all hosts off",
-     .run = cmd_poweroff,
-     .flags = poweroff_flags,
-     .about =
-         "Takes a backup, gives every pod its grace period, and switches the hosts off, masters last. Switch "
-         "them on in any order: each pod starts again on its host.",
-     .example = "  sudo kpeer poweroff --dry-run\n  sudo kpeer poweroff"},
-    {.name = "backup",
-     .summary = "back up the cluster now",
-     .run = cmd_backup,
-     .args = "FILE",
-     .flags = backup_flags,
-     .max_args = 1,
-     .about = "Saves etcd's data, the cluster's CA keys and its configuration in one encrypted file, which a "
-              "majority of the other members can decrypt. The master does this automatically every hour, and "
-              "other members keep copies. With FILE, also writes the backup there and prints a code that "
-              "decrypts it if all hosts are lost.",
-     .example = "  sudo kpeer backup\n  sudo kpeer backup /mnt/usb/cluster.backup"},
-    {.name = "restore",
-     .summary = "restore a lost master on this host from a backup",
-     .run = cmd_restore,
-     .args = "FILE",
-     .flags = restore_flags,
-     .max_args = 1,
-     .about = "Makes this host the master of the same cluster after the old master is permanently lost. The "
-              "other workers and their pods keep running. FILE defaults to the newest backup on this host. "
-              "Shows the backup's age and asks for confirmation. Refuses while the master is alive. On a new "
-              "host, FILE and its code restore the cluster without any of its old hosts.",
-     .example = "  sudo kpeer restore\n  sudo kpeer restore --yes /mnt/usb/cluster.backup",
-     .takes_agent_flags = true},
-    {.name = "masters",
-     .summary = "list the masters, or set their number for high availability",
-     .run = cmd_masters,
-     .args = "N",
-     .flags = masters_flags,
-     .max_args = 1,
-     .about = "With N (1, 3 or 5), on any member, sets the number of masters (control-plane nodes). Eligible "
-              "workers are promoted in place, one at a time, and their pods keep running. With 3 the cluster "
-              "survives the loss of any one host. Shows progress; after ^C the agents continue. Without N, "
-              "lists the masters.",
-     .example = "  kpeer masters\n  sudo kpeer masters 3"},
     {.name = "completion",
      .summary = "print a shell completion script",
      .run = cmd_completion,
@@ -335,7 +255,8 @@ const struct command command_table[] = {
     {.name = "agent",
      .summary = "run the agent in the foreground",
      .run = cmd_agent,
-     .flags = agent_flags,
+     /* from `up`: where to tell how the start went */
+     .flags = FLAGS({"ready-fd", "N", NULL}),
      .about = "Runs the agent in the foreground. `kpeer up` starts it if it is not running.",
      .example = "  sudo kpeer agent --log-level debug",
      .takes_agent_flags = true,

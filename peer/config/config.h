@@ -126,8 +126,6 @@ enum config_type {
     CONFIG_REGISTRIES,  /* a map of maps (config_registries.h); outside a file in YAML's flow style */
 };
 
-enum config_scope { CONFIG_FILE_ONLY = 0, CONFIG_SHARED = 1, CONFIG_AGENT = 2 };
-
 struct config_key {
     const char *key;          /* "flannel.version" */
     const char *flag;         /* "interface" for --interface; NULL: none */
@@ -142,7 +140,7 @@ struct config_key {
     uint32_t min;
     uint32_t max; /* CONFIG_UINT, CONFIG_DURATION; the most elements of a list */
     enum config_type type;
-    enum config_scope scope; /* which commands take the flag: all, or `up` and `agent` */
+    bool common;             /* all commands take the flag, and not only those that start an agent */
     bool makes;              /* CONFIG_PATH: kpeer makes it, so that it may be missing */
     const char *const_value; /* a flag without value sets this; NULL: "true" */
 };
@@ -150,9 +148,8 @@ struct config_key {
 extern const struct config_key config_schema[];
 extern const size_t config_schema_count;
 
-/* The entry with this dotted key, or with this flag; NULL: none. */
+/* The entry with this dotted key; NULL: none. */
 const struct config_key *config_find_key(const char *key);
-const struct config_key *config_find_flag(const char *flag);
 
 /* Whether it may have several values. */
 static inline bool config_is_list(const struct config_key *key)

@@ -39,7 +39,7 @@ const struct config_key config_schema[] = {
      .doc = "directory of the agent's persistent state",
      .type = CONFIG_PATH,
      .makes = true,
-     .scope = CONFIG_SHARED,
+     .common = true,
      FIELD(state_dir)},
     {.key = "run_dir",
      .flag = "run-dir",
@@ -48,7 +48,7 @@ const struct config_key config_schema[] = {
      .doc = "directory of the agent's local socket",
      .type = CONFIG_PATH,
      .makes = true,
-     .scope = CONFIG_SHARED,
+     .common = true,
      FIELD(run_dir)},
     {.key = "log_level",
      .flag = "log-level",
@@ -57,7 +57,7 @@ const struct config_key config_schema[] = {
      .doc = "log level: error, warn, info or debug",
      .words = level_words,
      .type = CONFIG_CHOICE,
-     .scope = CONFIG_SHARED,
+     .common = true,
      FIELD(log_level)},
     {.key = "key_file",
      .also = "key groupKey",
@@ -67,7 +67,6 @@ const struct config_key config_schema[] = {
      .doc = "path of the group key",
      .type = CONFIG_PATH,
      .makes = true,
-     .scope = CONFIG_AGENT,
      FIELD(key_file)},
     {.key = "trust",
      .flag = "trust-subnet",
@@ -76,7 +75,6 @@ const struct config_key config_schema[] = {
      .doc = "use no key: any host on the subnet may join (isolated networks only)",
      .words = trust_words,
      .type = CONFIG_CHOICE,
-     .scope = CONFIG_AGENT,
      FIELD(trust)},
     {.key = "interface",
      .also = "nic iface",
@@ -84,14 +82,12 @@ const struct config_key config_schema[] = {
      .arg = "NAME",
      .doc = "network interface to use instead of the detected one",
      .type = CONFIG_INTERFACE,
-     .scope = CONFIG_AGENT,
      FIELD(interface)},
     {.key = "subnet",
      .flag = "subnet",
      .arg = "CIDR",
      .doc = "use the address in this subnet instead of the detected one",
      .type = CONFIG_CIDR,
-     .scope = CONFIG_AGENT,
      FIELD(subnet)},
     {.key = "role",
      .flag = "role",
@@ -100,7 +96,6 @@ const struct config_key config_schema[] = {
      .doc = "auto, master (or control-plane) or worker",
      .words = role_words,
      .type = CONFIG_CHOICE,
-     .scope = CONFIG_AGENT,
      FIELD(role)},
     {.key = "roles.console",
      .doc =
@@ -116,7 +111,6 @@ const struct config_key config_schema[] = {
      .min = 1,
      .max = 512,
      .type = CONFIG_UINT,
-     .scope = CONFIG_AGENT,
      FIELD(expect)},
     {.key = "masters",
      .also = "controlPlanes",
@@ -126,7 +120,6 @@ const struct config_key config_schema[] = {
      .doc = "number of masters in a new cluster: 1, 3 or 5; change it with kpeer masters",
      .words = masters_words,
      .type = CONFIG_CHOICE,
-     .scope = CONFIG_AGENT,
      FIELD(masters)},
     {.key = "masters_away",
      .def = "10m",
@@ -141,7 +134,6 @@ const struct config_key config_schema[] = {
      .arg = "NAME",
      .doc = "this host's name in the group and its Node's name",
      .type = CONFIG_NAME,
-     .scope = CONFIG_AGENT,
      FIELD(name)},
     {.key = "labels",
      .also = "node-labels node-label",
@@ -168,7 +160,6 @@ const struct config_key config_schema[] = {
             "either; keep: none",
      .words = hostnames_words,
      .type = CONFIG_CHOICE,
-     .scope = CONFIG_AGENT,
      FIELD(hostnames)},
     {.key = "fix",
      .flag = "no-fix",
@@ -176,13 +167,11 @@ const struct config_key config_schema[] = {
      .const_value = "false",
      .doc = "only check this host; install and repair nothing",
      .type = CONFIG_BOOL,
-     .scope = CONFIG_AGENT,
      FIELD(fix)},
     {.key = "dry_run",
      .flag = "dry-run",
      .doc = "dry run: do everything except change the host",
      .type = CONFIG_BOOL,
-     .scope = CONFIG_AGENT,
      FIELD(dry_run)},
     {.key = "timeout",
      .flag = "timeout",
@@ -192,7 +181,6 @@ const struct config_key config_schema[] = {
      .min = 1,
      .max = 86400000,
      .type = CONFIG_DURATION,
-     .scope = CONFIG_AGENT,
      FIELD(timeout_ms)},
     {.key = "seeds",
      .also = "peers",
@@ -201,7 +189,6 @@ const struct config_key config_schema[] = {
      .doc = "a host to contact without multicast; may be repeated",
      .max = CONFIG_SEEDS_MAX,
      .type = CONFIG_SEED_LIST,
-     .scope = CONFIG_AGENT,
      LIST(seeds, seed_count)},
     {.key = "user",
      .doc = "user that the agent runs as (kpeer if it exists, otherwise an unused id)",
@@ -361,7 +348,6 @@ const struct config_key config_schema[] = {
      .doc = "the pod network of a new cluster: flannel, or none to install your own",
      .words = cni_words,
      .type = CONFIG_CHOICE,
-     .scope = CONFIG_AGENT,
      FIELD(executor.cni)},
     {.key = "network_policy",
      .also = "networkPolicy netpol",
@@ -508,14 +494,6 @@ const struct config_key *config_find_key(const char *key)
 {
     for (size_t i = 0; i < config_schema_count; i++)
         if (strcmp(config_schema[i].key, key) == 0)
-            return &config_schema[i];
-    return NULL;
-}
-
-const struct config_key *config_find_flag(const char *flag)
-{
-    for (size_t i = 0; i < config_schema_count; i++)
-        if (config_schema[i].flag && strcmp(config_schema[i].flag, flag) == 0)
             return &config_schema[i];
     return NULL;
 }

@@ -54,7 +54,7 @@ static void put_key(const struct config_key *key)
     printf("key %s %s\n", key->key, key->def ? key->def : "-");
     printf("environment %s\n", name);
     if (key->flag)
-        printf("%s %s\n", key->scope == CONFIG_SHARED ? "shared" : "agent", key->flag);
+        printf("%s %s\n", key->common ? "shared" : "agent", key->flag);
 }
 
 static void put_calls(const struct filter_call *call, size_t n, const char *what)

@@ -225,7 +225,7 @@ static void test_help_is_complete(void **state)
             if (f->doc)
                 assert_true(says(text, f->doc));
         for (size_t k = 0; k < config_schema_count && c->run == cmd_up; k++)
-            if (config_schema[k].flag && config_schema[k].scope == CONFIG_AGENT)
+            if (config_schema[k].flag && !config_schema[k].common)
                 assert_true(says(text, config_schema[k].doc));
         fits(text);
         free(text);
@@ -236,13 +236,14 @@ static void test_help_is_complete(void **state)
  * but for `leave --timeout`, which takes no agent flags. */
 static void test_flags_do_not_clash(void **state)
 {
-    for (size_t i = 0; i < command_count; i++)
-        for (const struct command_flag *f = command_table[i].flags; f && f->name; f++) {
-            const struct config_key *key = config_find_flag(f->name);
+    for (size_t i = 0; i < command_count; i++) {
+        struct command_options all = command_options(&command_table[i], true);
 
-            if (key)
-                assert_true(key->scope == CONFIG_AGENT && !command_table[i].takes_agent_flags);
-        }
+        assert_true(all.count < COUNT_OF(all.of)); /* none was left out */
+        for (size_t a = 0; a < all.count; a++)
+            for (size_t b = 0; b < a; b++)
+                assert_string_not_equal(all.of[a].name, all.of[b].name);
+    }
 }
 
 /* What `up` was told is in its unit, and in the drop-in for another one; all else of the unit is as packages

@@ -538,9 +538,9 @@ static void test_precedence(void **state)
     static char expect[] = "KPEER_EXPECT=4", flannel[] = "KPEER_FLANNEL_VERSION=v0.9.9",
                 name[] = "KPEER_NAME=";
     char *env[] = {expect, flannel, name, NULL};
-    const struct config_setting flags[] = {{config_find_flag("expect"), "5"},
-                                           {config_find_flag("seed"), "10.0.0.1"},
-                                           {config_find_flag("seed"), "10.0.0.2:9"}};
+    const struct config_setting flags[] = {{config_find_key("expect"), "5"},
+                                           {config_find_key("seeds"), "10.0.0.1"},
+                                           {config_find_key("seeds"), "10.0.0.2:9"}};
     struct config_source src = {.file = path, .env = env};
     struct err err = {0};
 
@@ -568,7 +568,7 @@ static void test_sources_fail(void **state)
 {
     static char port[] = "KPEER_PORT=many";
     char *env[] = {port, NULL};
-    const struct config_setting flag = {config_find_flag("expect"), "0"};
+    const struct config_setting flag = {config_find_key("expect"), "0"};
     struct config_source missing = {.file = "/nonexistent/kpeer.yaml"}, bad_env = {.env = env},
                          bad_flag = {.flags = &flag, .flag_count = 1};
     struct err err = {0};
