@@ -1,6 +1,5 @@
 #include "peer/command/command.h"
 #include "peer/command/progress.h"
-#include "peer/config/config_value.h"
 
 static int follow_events(struct control_client *client, struct progress *p, struct err *err)
 {
@@ -21,17 +20,16 @@ static int follow_events(struct control_client *client, struct progress *p, stru
 
 int cmd_events(struct call *call, struct err *err)
 {
-    const char *since = command_flag(call, "since");
     bool follows = !command_flag(call, "no-follow");
     cleanup_client struct control_client *client = NULL;
     struct progress p;
     uint32_t since_ms = 0;
-    int code = since ? config_duration(since, &since_ms, err) : 0;
+    int code = command_duration(call, "since", &since_ms, err);
 
     if (code)
-        return err_wrap(err, "--since");
+        return code;
     /* Without --since, --no-follow would show nothing at all: then everything that is held is meant. */
-    if (!since && !follows)
+    if (!command_flag(call, "since") && !follows)
         since_ms = UINT32_MAX;
     progress_init(&p, &call->out);
     p.live = false;

@@ -3,27 +3,27 @@
 
 #include "peer/base/kubeconfigs.h"
 #include "peer/base/volumes.h"
+#include "peer/command/awaited.h"
 #include "peer/command/command.h"
 #include "peer/command/daemon.h"
 #include "peer/command/leave_alone.h"
 #include "peer/command/progress.h"
-#include "peer/config/config_value.h"
 
 #define DEFAULT_MS 600000
 #define STOP_MS    15000
-#define DRAW_MS    100
 #define ANSWER_MS  5000
 
 struct leaving {
     bool unit; /* what leaves is systemd's unit */
-    struct control_client *asks, *events;
+    bool told; /* that this host has left the group */
     struct progress progress;
     long long begun_ms, until_ms;
     struct kubeconfigs kubeconfigs; /* that this host wrote */
 };
 
-static void show_event(struct leaving *l, const json_t *event)
+static void show_event(void *ctx, const json_t *event)
 {
+    struct leaving *l = ctx;
     const char *word = writer_text(event, "event");
     char text[512];
 
@@ -32,71 +32,30 @@ static void show_event(struct leaving *l, const json_t *event)
         progress_report(&l->progress, "leaving", text, progress_now_ms() - l->begun_ms);
     }
     progress_milestone(&l->progress, event, NULL);
+    l->told |= strcmp(word, "left") == 0;
 }
 
-/* Shows what happens for a moment. The stream may end before the answer comes: that is no error. */
-static void show_events(struct leaving *l)
-{
-    enum control_kind kind;
-    int wait_ms = DRAW_MS;
-
-    while (l->events && wait_ms >= 0) {
-        json_auto_t *event = NULL;
-        int code = control_next(l->events, wait_ms, &kind, &event, NULL);
-
-        if (code == 0 && kind == CONTROL_EVENT)
-            show_event(l, event);
-        if (code) {
-            control_close(l->events);
-            l->events = NULL;
-        }
-        wait_ms = code || kind == CONTROL_NOTHING ? -1 : 0;
-    }
-    progress_draw(&l->progress, NULL);
-}
-
-/* The answer to `leave` comes when all is done, or cannot be. */
-static int await_answer(struct leaving *l, struct err *err)
+/* The answer to `leave` comes when all is done, or cannot be. Then the agent stops by itself. */
+static int await_end(struct leaving *l, struct awaited *a, struct err *err)
 {
     enum control_kind kind = CONTROL_DATA;
+    json_auto_t *data = NULL;
+    int code = 0;
 
-    for (;;) {
-        json_auto_t *data = NULL;
-        int code = control_next(l->asks, l->events ? 0 : DRAW_MS, &kind, &data, err);
-
-        if (command_stopped())
-            return KPEER_ECANCELED;
-        if (code == 0 && kind == CONTROL_DONE)
-            return 0;
-        if (code)
-            return code;
-        if (progress_now_ms() >= l->until_ms) {
-            err_set(err, KPEER_ETIMEOUT, "timed out while leaving; the agent continues in the background");
-            return err_hint(
-                err, "come back with: `sudo kpeer leave`; or only this host: `sudo kpeer leave --force`");
-        }
-        show_events(l);
+    while (!code && kind != CONTROL_DONE && kind != CONTROL_NOTHING) {
+        json_decref(data);
+        code = awaited_next(a, l->until_ms, &kind, &data, err);
     }
-}
-
-/* The agent stops by itself after it said goodbye. */
-static int await_end(struct leaving *l, struct err *err)
-{
-    long long until = progress_now_ms() + STOP_MS;
-    enum control_kind kind;
-
-    for (;;) {
-        json_auto_t *data = NULL;
-        int code = control_next(l->asks, DRAW_MS, &kind, &data, NULL);
-
-        if (command_stopped())
-            return KPEER_ECANCELED;
-        if (code)
-            return 0;
-        if (progress_now_ms() >= until)
-            return err_set(err, KPEER_ETIMEOUT, "this host has left, but its agent does not stop");
-        show_events(l);
+    if (code)
+        return code;
+    if (kind == CONTROL_NOTHING) {
+        err_set(err, KPEER_ETIMEOUT, "timed out while leaving; the agent continues in the background");
+        return err_hint(err,
+                        "come back with: `sudo kpeer leave`; or only this host: `sudo kpeer leave --force`");
     }
+    if (awaited_next(a, progress_now_ms() + STOP_MS, &kind, &data, NULL) == 0)
+        return err_set(err, KPEER_ETIMEOUT, "this host has left, but its agent does not stop");
+    return 0;
 }
 
 /* Whatever folders were named: the agent that answers knows best whether it is a rehearsal. */
@@ -107,15 +66,6 @@ static bool is_rehearsal(const struct call *call)
 
     return command_ask(call, "status", NULL, ANSWER_MS, &status, &none) == 0 &&
            json_is_true(json_object_get(status, "rehearsal"));
-}
-
-static int ask_leave(struct call *call, struct leaving *l, struct err *err)
-{
-    json_t *args = json_pack("{s:b}", "force", command_flag(call, "force") != NULL);
-    int code = command_order(call, "leave", args, &l->asks, &l->events, err);
-
-    progress_set(&l->progress, "leaving", "", 0);
-    return code;
 }
 
 /* Its folder stays: where there is none, no agent of this state folder has ever been. */
@@ -148,15 +98,17 @@ static int leave_without_agent(struct call *call, struct leaving *l, struct err 
 
 static int leave_cluster(struct call *call, struct leaving *l, struct err *err)
 {
-    int code = ask_leave(call, l, err);
+    cleanup_awaited struct awaited a = {.progress = &l->progress, .on_event = show_event, .ctx = l};
+    int code = awaited_open(&a, call, "leave",
+                            json_pack("{s:b}", "force", command_flag(call, "force") != NULL), err);
 
+    progress_set(&l->progress, "leaving", "", 0);
     if (code == KPEER_ENOAGENT)
         return leave_without_agent(call, l, err);
     command_stop_by_signals();
     if (!code)
-        code = await_answer(l, err);
-    if (!code)
-        code = await_end(l, err);
+        code = await_end(l, &a, err);
+    awaited_events(&a);
     progress_end(&l->progress);
     if (!command_stopped())
         return code == KPEER_EIO && has_left(&call->cfg) ? 0 : code; /* it stopped before it could answer */
@@ -198,18 +150,19 @@ static void tell_left(struct leaving *l)
 
         writer_line(l->progress.out, line, NULL);
     }
+    if (!l->told) /* the agent had stopped before this command could see the event */
+        progress_say(&l->progress, TINT_GOOD, "this host has left the group");
     progress_say(&l->progress, TINT_GOOD, "kpeer's changes to this host are reverted");
 }
 
 int cmd_leave(struct call *call, struct err *err)
 {
-    const char *timeout = command_flag(call, "timeout");
     uint32_t timeout_ms = DEFAULT_MS;
     struct leaving l = {0};
-    int code = timeout ? config_duration(timeout, &timeout_ms, err) : 0;
+    int code = command_duration(call, "timeout", &timeout_ms, err);
 
     if (code)
-        return err_wrap(err, "--timeout");
+        return code;
     l.begun_ms = progress_now_ms();
     l.until_ms = l.begun_ms + timeout_ms;
     bool rehearsal = is_rehearsal(call);
@@ -226,7 +179,5 @@ int cmd_leave(struct call *call, struct err *err)
         tell_left(&l);
         tell_what_stays(&l, call);
     }
-    control_close(l.asks);
-    control_close(l.events);
     return code;
 }

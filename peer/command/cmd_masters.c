@@ -6,7 +6,6 @@
 #include "peer/command/awaited.h"
 #include "peer/command/command.h"
 #include "peer/command/progress.h"
-#include "peer/config/config_value.h"
 #include "peer/report/advice.h"
 
 #define ANSWER_MS  5000
@@ -129,7 +128,6 @@ static int watch_masters(struct watch *w, struct err *err)
 
 int cmd_masters(struct call *call, struct err *err)
 {
-    const char *timeout = command_flag(call, "timeout");
     uint32_t timeout_ms = WATCH_MS;
     json_auto_t *answer = NULL;
     char *end = NULL;
@@ -142,8 +140,8 @@ int cmd_masters(struct call *call, struct err *err)
         err_set(err, KPEER_EINVAL, "a cluster has 1, 3 or 5 masters, not \"%s\"", call->args[0]);
         return err_hint(err, "`sudo kpeer masters 3`");
     }
-    if (timeout && config_duration(timeout, &timeout_ms, err))
-        return err_wrap(err, "--timeout");
+    if (command_duration(call, "timeout", &timeout_ms, err))
+        return err->code;
     struct watch w = {.call = call, .wanted = (int)wanted, .begun_ms = progress_now_ms()};
     w.until_ms = w.begun_ms + timeout_ms;
     int code = awaited_ask(call, "masters", json_pack("{s:i}", "masters", (int)wanted),

@@ -1,7 +1,6 @@
 #include <string.h>
 
 #include "peer/command/power.h"
-#include "peer/config/config_value.h"
 #include "protocol/base/clock.h"
 
 #define RETURN_MS 900000 /* unless --timeout says otherwise; servers take minutes to test their memory */
@@ -123,10 +122,9 @@ int cmd_reboot(struct call *call, struct err *err)
     __attribute__((cleanup(rollout_fini))) struct rollout r = {.call = call};
     json_auto_t *plan = NULL;
     uint32_t return_ms = RETURN_MS;
-    const char *timeout = command_flag(call, "timeout");
 
-    if (timeout && config_duration(timeout, &return_ms, err) != 0)
-        return err_wrap(err, "--timeout");
+    if (command_duration(call, "timeout", &return_ms, err))
+        return err->code;
     if (power_begin(&r, err) != 0 || rollout_need_all(&r, err) != 0 || power_plan(&r, &plan, err) != 0)
         return err->code;
     if (command_flag(call, "needed"))

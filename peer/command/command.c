@@ -1,5 +1,6 @@
 #include "peer/command/command.h"
 #include "peer/command/folders.h"
+#include "peer/config/config_value.h"
 #include "peer/control/last_error.h"
 #include "peer/report/advice.h"
 
@@ -21,6 +22,13 @@ const char *command_flag(const struct call *call, const char *name)
         if (strcmp(call->own[i].name, name) == 0)
             return call->own[i].value;
     return NULL;
+}
+
+int command_duration(const struct call *call, const char *name, uint32_t *ms, struct err *err)
+{
+    const char *text = command_flag(call, name);
+
+    return text && config_duration(text, ms, err) ? err_wrap(err, "--%s", name) : 0;
 }
 
 static volatile sig_atomic_t stopped;
@@ -87,21 +95,6 @@ int command_ask(const struct call *call, const char *cmd, json_t *args, int time
 
     if (!code)
         return control_ask(client, cmd, args, timeout_ms, out, err);
-    json_decref(args);
-    return code;
-}
-
-int command_order(const struct call *call, const char *cmd, json_t *args, struct control_client **asks,
-                  struct control_client **events, struct err *err)
-{
-    int code = command_connect(call, events, err);
-
-    if (!code)
-        code = control_request(*events, "events", json_pack("{s:n, s:b}", "since_ms", "follow", 1), err);
-    if (!code)
-        code = command_connect(call, asks, err);
-    if (!code)
-        return control_request(*asks, cmd, args, err);
     json_decref(args);
     return code;
 }

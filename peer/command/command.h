@@ -74,6 +74,9 @@ int command_parse(struct call *call, int argc, char **argv, struct err *err);
 /* The value of a command's own flag ("" for one without), or NULL. */
 const char *command_flag(const struct call *call, const char *name);
 
+/* Reads an own flag that is a duration; *ms stays as it is without the flag. */
+int command_duration(const struct call *call, const char *name, uint32_t *ms, struct err *err);
+
 /* Puts what the last agent ended with, and what to do about it, in the place of the error's text and hint;
  * its code stays. KPEER_ENOTFOUND: it left no word, and nothing is changed. */
 int command_ending(const struct call *call, struct err *err);
@@ -96,11 +99,6 @@ int command_connect(const struct call *call, struct control_client **out, struct
 /* Connects for one question, as control_ask. Takes `args`. */
 int command_ask(const struct call *call, const char *cmd, json_t *args, int timeout_ms, json_t **out,
                 struct err *err);
-
-/* Asks it for `cmd` over `asks`, and for all that it tells from then on over `events`, which is connected
- * first: the agent serves who came first, and nothing that the order brings about is missed. Takes `args`. */
-int command_order(const struct call *call, const char *cmd, json_t *args, struct control_client **asks,
-                  struct control_client **events, struct err *err);
 
 /* A flag as it is parsed and shown: one of the command's own, of the configuration, or of all commands. */
 struct command_option {

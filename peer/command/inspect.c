@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "peer/command/awaited.h"
 #include "peer/command/local.h"
 #include "peer/report/survey.h"
 #include "protocol/check/check.h"
@@ -92,23 +93,19 @@ int inspect_host(struct inspect *in, enum step_role *role, struct step_result *r
 
 int inspect_group(struct inspect *in, json_t **out, struct err *err)
 {
-    cleanup_client struct control_client *client = NULL;
+    cleanup_awaited struct awaited a = {.progress = &in->progress};
     enum control_kind kind = CONTROL_NOTHING;
     struct err none = {0};
-    int code;
 
-    if (command_connect(in->call, &client, &none) != 0)
+    if (command_connect(in->call, &a.asks, &none) != 0)
         return 0;
-    in->begun_ms = progress_now_ms();
-    code = control_request(client, "survey", NULL, err);
-    while (!code && kind == CONTROL_NOTHING) {
-        long long ms = progress_now_ms() - in->begun_ms;
-        progress_set(&in->progress, "group", "the hosts check each other", ms);
-        progress_draw(&in->progress, NULL);
-        code = ms > REPORT_SURVEY_MS ? err_set(err, KPEER_EIO, "the agent did not report the group's state")
-                                     : control_next(client, 200, &kind, out, err);
-    }
+    progress_set(&in->progress, "group", "the hosts check each other", 0);
+    int code = control_request(a.asks, "survey", NULL, err);
+    if (!code)
+        code = awaited_next(&a, progress_now_ms() + REPORT_SURVEY_MS, &kind, out, err);
     progress_end(&in->progress);
+    if (!code && kind == CONTROL_NOTHING)
+        return err_set(err, KPEER_EIO, "the agent did not report the group's state");
     if (!code && kind != CONTROL_DATA)
         return err_set(err, KPEER_EINVAL, "the agent's answer is malformed");
     return code;

@@ -91,9 +91,12 @@ static pid_t start_agent(void)
     return pid;
 }
 
+static char printed[1024];
+
 static int leave(void)
 {
-    struct call call = {.out = {.to = stdout}, .cfg = {.dry_run = true}}; /* no systemd is asked */
+    struct call call = {.out = {.to = fmemopen(printed, sizeof printed, "w")},
+                        .cfg = {.dry_run = true}}; /* no systemd is asked */
     struct err err = {0};
     pid_t agent = start_agent();
     int status = -1, code;
@@ -101,6 +104,7 @@ static int leave(void)
     snprintf(call.cfg.run_dir, sizeof call.cfg.run_dir, "%s", root);
     snprintf(call.cfg.state_dir, sizeof call.cfg.state_dir, "%s", root);
     code = cmd_leave(&call, &err);
+    fclose(call.out.to);
     assert_int_equal(waitpid(agent, &status, 0), agent);
     assert_int_equal(status, 0);
     return code;
@@ -118,6 +122,7 @@ static void test_only_who_was_a_member_has_left(void **state)
     assert_int_equal(leave(), KPEER_EIO);
     unlink(in_root("agent/identity"));
     assert_int_equal(leave(), 0);
+    assert_non_null(strstr(printed, "this host has left the group")); /* although no event said so */
 }
 
 /* Also where the user named the folders of neither: only the agent knows. */
