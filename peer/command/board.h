@@ -10,14 +10,10 @@
 
 #include "peer/report/writer.h"
 
-struct board;
-
-struct board *board_new(void); /* NULL: out of memory */
-void board_free(struct board *b);
-
-/* Takes the agent's answer to "members", in which each says how long it is in its phase, or was not heard.
- * `now_ms` is any clock that goes on. Without memory the board stays as it was. */
-void board_take(struct board *b, const json_t *answer, long long now_ms);
+struct board {
+    const json_t *answer;  /* of the agent to "members"; borrowed, may be NULL */
+    long long answered_ms; /* when it came, by the clock of `now_ms` below */
+};
 
 /* Writes at most `rows` lines of at most `columns` columns, each ended by a newline, to w->to; returns how
  * many. Where there are more members than rows, those that are ready make room first, and the last line says

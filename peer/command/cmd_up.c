@@ -79,6 +79,5 @@ int cmd_up(struct call *call, struct err *err)
     up_disconnect(&up);
     json_decref(up.causes);
     json_decref(up.before);
-    board_free(up.board);
     return code;
 }

@@ -7,11 +7,6 @@
 
 #define NAMED_MAX 8 /* more names are not read */
 
-static bool is_word(const json_t *member, const char *key, const char *word)
-{
-    return strcmp(writer_text(member, key), word) == 0;
-}
-
 /* "node1", "node1 and node2", "node1, node2 and 7 more"; those whose phase is ready, or those on the way. */
 static size_t name_them(const json_t *members, bool ready, char *out, size_t room)
 {
@@ -21,7 +16,7 @@ static size_t name_them(const json_t *members, bool ready, char *out, size_t roo
     out[0] = '\0';
     json_array_foreach(members, i, m)
     {
-        if (!is_word(m, "state", "alive") || is_word(m, "phase", "ready") != ready)
+        if (!writer_is(m, "state", "alive") || writer_is(m, "phase", "ready") != ready)
             continue;
         if (n++ < NAMED_MAX && used < room)
             used +=
@@ -87,7 +82,7 @@ static void tell_rehearsal(struct progress *p, const char *flags)
 
 bool outcome_lacks_network(const json_t *status)
 {
-    return is_word(json_object_get(status, "warning"), "check", "pod-network");
+    return writer_is(json_object_get(status, "warning"), "check", "pod-network");
 }
 
 void outcome_tell(struct progress *p, const struct outcome *o)

@@ -256,30 +256,31 @@ void progress_draw(struct progress *p, const struct board *board)
     free(frame);
 }
 
-/* Above the live line, behind `head`. */
+/* Above the live line, behind `head`, without control characters. Nothing where the output is data. */
 static void print_above(struct progress *p, enum writer_tint tint, const char *head, const char *text,
                         void (*put)(FILE *to, size_t columns, size_t indent, const char *text))
 {
     FILE *to = p->out->to;
+    char safe[1024];
 
+    if (writer_is_data(p->out))
+        return;
+    writer_safe(safe, sizeof safe, text);
     erase_lines(p, to);
     fprintf(to, "%s%s", writer_tint_on(p->out, tint), head);
-    put(to, p->live ? writer_columns(p->out) : 0, strlen(head), text);
+    put(to, p->live ? writer_columns(p->out) : 0, strlen(head), safe);
     fprintf(to, "%s\n", writer_tint_off(p->out, tint));
     fflush(to);
 }
 
 void progress_say(struct progress *p, enum writer_tint tint, const char *fmt, ...)
 {
-    char raw[600], line[600];
+    char line[600];
     va_list ap;
 
-    if (writer_is_data(p->out))
-        return;
     va_start(ap, fmt);
-    vsnprintf(raw, sizeof raw, fmt, ap);
+    vsnprintf(line, sizeof line, fmt, ap);
     va_end(ap);
-    writer_safe(line, sizeof line, raw);
     print_above(p, tint, "", line, advice_put_text);
 }
 
@@ -302,27 +303,22 @@ static void put_whole(FILE *to, size_t columns, size_t indent, const char *text)
 
 void progress_type(struct progress *p, const char *fmt, ...)
 {
-    char raw[1024], line[1024];
+    char line[1024];
     va_list ap;
 
-    if (writer_is_data(p->out))
-        return;
     va_start(ap, fmt);
-    vsnprintf(raw, sizeof raw, fmt, ap);
+    vsnprintf(line, sizeof line, fmt, ap);
     va_end(ap);
-    writer_safe(line, sizeof line, raw);
     print_above(p, TINT_BOLD, "  ", line, put_whole);
 }
 
 void progress_advise(struct progress *p, const char *title, const char *text)
 {
-    char line[1024], typed[1024];
+    char line[1024];
 
-    if (writer_is_data(p->out) || !*text)
-        return;
-    folders_text(typed, sizeof typed, text);
-    writer_safe(line, sizeof line, typed);
-    print_above(p, TINT_WARN, title, line, advice_put);
+    folders_text(line, sizeof line, text);
+    if (*line)
+        print_above(p, TINT_WARN, title, line, advice_put);
 }
 
 int progress_event(struct progress *p, const json_t *event, struct err *err)
@@ -344,7 +340,7 @@ int progress_event(struct progress *p, const json_t *event, struct err *err)
 int progress_milestone(struct progress *p, const json_t *event, struct err *err)
 {
     const struct form *known = form_of(event);
-    char raw[512] = "", text[512];
+    char text[512] = "";
 
     if (writer_is_data(p->out))
         return writer_line(p->out, event, err);
@@ -352,8 +348,7 @@ int progress_milestone(struct progress *p, const json_t *event, struct err *err)
         progress_event_text(event, p->detail, sizeof p->detail);
     if (!known || !known->plain)
         return 0;
-    fill_form(event, *known->plain ? known->plain : known->form, raw, sizeof raw);
-    writer_safe(text, sizeof text, raw);
+    fill_form(event, *known->plain ? known->plain : known->form, text, sizeof text);
     print_above(p, known->tint, "", text, advice_put_text);
     progress_advise(p, "  try: ", writer_text(event, "hint"));
     return ferror(p->out->to) ? err_set(err, KPEER_EIO, "writing the output failed") : 0;

@@ -18,9 +18,10 @@
 /* What the agent is asked again and again. */
 struct up_question {
     struct control_client *client;
-    json_t *last;   /* the last answer */
-    json_t *answer; /* of the question under way, while its end is not there yet */
-    bool asked;     /* a question is under way */
+    json_t *last;      /* the last answer */
+    long long last_ms; /* when that came */
+    json_t *answer;    /* of the question under way, while its end is not there yet */
+    bool asked;        /* a question is under way */
 };
 
 struct up {
@@ -28,11 +29,10 @@ struct up {
     struct progress progress;
     struct control_client *events;
     struct up_question status, members;
-    struct board *board; /* NULL: no terminal to show it on */
-    bool stood;          /* all was well before this call */
-    bool silent;         /* told that the agent does not answer */
-    bool told_invited;   /* told that it waits for invited hosts */
-    int failed_code;     /* of the last step that failed */
+    bool stood;        /* all was well before this call */
+    bool silent;       /* told that the agent does not answer */
+    bool told_invited; /* told that it waits for invited hosts */
+    int failed_code;   /* of the last step that failed */
     char failed_step[64];
     char waiting[300]; /* as last seen */
     long long waiting_ms;

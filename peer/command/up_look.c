@@ -143,6 +143,7 @@ static int ask_question(struct up_question *q, const char *what, struct err *err
     if (!code && q->answer) {
         json_decref(q->last);
         q->last = q->answer;
+        q->last_ms = progress_now_ms();
         q->answer = NULL;
     }
     return code;
@@ -161,8 +162,6 @@ int up_look(struct up *up, struct err *err)
     up->silent = code == KPEER_ETIMEOUT;
     if (code)
         return up->silent ? 0 : code;
-    if (up->board)
-        board_take(up->board, up->members.last, up->looked_ms);
     json_decref(up->causes);
     up->causes = assess_causes(up->status.last, up->members.last, true);
     tell_waiting(up);

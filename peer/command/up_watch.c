@@ -114,7 +114,7 @@ static int watch_loop(struct up *up, struct err *err)
             return command_stopped() ? up_detached(up) : code;
         if (now - up->found_ms >= FOUND_MS)
             tell_found(up);
-        progress_draw(&up->progress, up->board);
+        progress_draw(&up->progress, &(struct board){up->members.last, up->members.last_ms});
         code = take_events(up, up->progress.live ? DRAW_MS : UP_LOOK_MS, err);
         if (code)
             return command_stopped() ? up_detached(up) : code;
@@ -128,8 +128,6 @@ int up_watch(struct up *up, json_int_t since_ms, struct err *err)
 
     if (!code)
         code = up_connect(up, err);
-    if (!code && up->progress.live)
-        up->board = board_new();
     if (!code)
         code = control_request(up->events, "events",
                                json_pack("{s:I, s:b}", "since_ms", since_ms, "follow", 1), err);

@@ -89,11 +89,6 @@ static int look_at(struct call *call, const char *order, json_t *host, struct er
     return code;
 }
 
-static bool has_state(const json_t *host, const char *state)
-{
-    return strcmp(writer_text(host, "kpeer"), state) == 0;
-}
-
 /* This host first, which gives its program to the others; then the workers, and the masters last. */
 static int look_at_all(struct call *call, const char *order, const json_t *members, json_t *hosts,
                        struct err *err)
@@ -121,14 +116,15 @@ static int look_at_all(struct call *call, const char *order, const json_t *membe
             else
                 code = look_at(call, order, host, err);
         }
-    if (!code && !has_state(json_array_get(hosts, 0), HAS_IT)) {
+    if (!code && !writer_is(json_array_get(hosts, 0), "kpeer", HAS_IT)) {
         const json_t *own = json_array_get(hosts, 0);
 
-        code = has_state(own, LEFT_OUT)
+        code = writer_is(own, "kpeer", LEFT_OUT)
                    ? err_set(err, KPEER_ESTATE, "this host: %s", writer_text(own, "why"))
                    : err_set(err, KPEER_ESTATE, "the agent of this host runs another kpeer");
         err_hint(err, "%s",
-                 has_state(own, LEFT_OUT) ? writer_text(own, "next") : "`sudo systemctl restart kpeer`");
+                 writer_is(own, "kpeer", LEFT_OUT) ? writer_text(own, "next")
+                                                   : "`sudo systemctl restart kpeer`");
     }
     return code;
 }
@@ -155,7 +151,7 @@ static void show_plan(FILE *to, const json_t *hosts)
 
     json_array_foreach(hosts, i, host)
     {
-        if (has_state(host, WAITS))
+        if (writer_is(host, "kpeer", WAITS))
             fprintf(to, "%2zu. %s (%s, now %s)\n", ++n, writer_text(host, "name"), writer_text(host, "role"),
                     writer_text(host, "before"));
     }
@@ -173,8 +169,8 @@ static int tell_left_out(const struct call *call, const json_t *hosts, struct er
 
     json_array_foreach(hosts, i, host)
     {
-        wait |= has_state(host, WAITS);
-        if (!has_state(host, LEFT_OUT))
+        wait |= writer_is(host, "kpeer", WAITS);
+        if (!writer_is(host, "kpeer", LEFT_OUT))
             continue;
         if (used < sizeof names)
             used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "",
@@ -216,7 +212,7 @@ int upgrade_kpeer(struct call *call, struct err *err)
         show_plan(call->out.to, hosts);
     json_array_foreach(hosts, i, host)
     {
-        if (!code && !plan && has_state(host, WAITS))
+        if (!code && !plan && writer_is(host, "kpeer", WAITS))
             code = have_taken(call, order, host, err);
     }
     if (!code && writer_is_data(&call->out))

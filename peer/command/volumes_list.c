@@ -25,11 +25,6 @@ int volumes_ask(const struct call *call, bool recheck, json_t **out, struct err 
     return command_ask(call, "volumes", json_pack("{s:b}", "recheck", recheck), ASK_MS, out, err);
 }
 
-static bool has_state(const json_t *object, const char *state)
-{
-    return strcmp(writer_text(object, "state"), state) == 0;
-}
-
 /* A host that has left its cluster keeps its data. */
 static int list_without_agent(const struct call *call, json_t **out, struct err *err)
 {
@@ -59,7 +54,7 @@ static void format_used(const json_t *volume, char *out, size_t room)
     size_t unit = 0;
     for (; size >= KIB && unit + 1 < COUNT_OF(units); unit++)
         size /= KIB;
-    if (has_state(volume, "missing") || has_state(volume, "unused"))
+    if (writer_is(volume, "state", "missing") || writer_is(volume, "state", "unused"))
         snprintf(out, room, "-");
     else
         snprintf(out, room, "%s%.*f %s", json_is_true(json_object_get(volume, "used_is_complete")) ? "" : ">",
@@ -68,11 +63,11 @@ static void format_used(const json_t *volume, char *out, size_t room)
 
 static enum writer_tint tint_of(const json_t *volume)
 {
-    if (has_state(volume, "bound"))
+    if (writer_is(volume, "state", "bound"))
         return TINT_GOOD;
-    if (has_state(volume, "unused"))
+    if (writer_is(volume, "state", "unused"))
         return TINT_DIM;
-    return has_state(volume, "missing") ? TINT_BAD : TINT_WARN;
+    return writer_is(volume, "state", "missing") ? TINT_BAD : TINT_WARN;
 }
 
 static int print_table(const struct call *call, const json_t *volumes, struct err *err)
@@ -104,12 +99,12 @@ static void print_advice(FILE *to, const json_t *volume)
     const char *claim = writer_text(volume, "claim");
     const char *name = writer_text(volume, "name");
     const char *host = writer_text(volume, "host");
-    if (has_state(volume, "missing"))
+    if (writer_is(volume, "state", "missing"))
         fprintf(to,
                 "\nThe claim %s has no data: %s does not exist on %s.\nRestore that directory, or delete the "
                 "claim and apply it again.\n",
                 claim, writer_text(volume, "path"), host);
-    else if (has_state(volume, "reserved"))
+    else if (writer_is(volume, "state", "reserved"))
         fprintf(to,
                 "\n%s is reserved for %s: apply that claim again to get its data back.\nTo delete the data "
                 "instead, on %s:\n  %s\n",
@@ -124,7 +119,7 @@ static void print_problems(FILE *to, const json_t *hosts)
 {
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
-        if (!has_state(host, "listed"))
+        if (!writer_is(host, "state", "listed"))
             fprintf(to, "\nVolumes of %s are not listed: %s\n", writer_text(host, "name"),
                     writer_text(host, "problem"));
     }
@@ -168,7 +163,7 @@ static bool is_unsettled(const json_t *report, bool new_host)
         for (size_t k = 0; k < json_array_size(volumes) && !json_is_true(json_object_get(host, "checked"));
              k++)
             if (strcmp(writer_text(json_array_get(volumes, k), "host"), writer_text(host, "name")) == 0 &&
-                !has_state(json_array_get(volumes, k), "unused"))
+                !writer_is(json_array_get(volumes, k), "state", "unused"))
                 return true;
     }
     return false;
@@ -197,7 +192,8 @@ json_t *volumes_after_restore(const struct call *call, bool new_host, FILE *to)
     json_t *affected = json_array();
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         json_t *volume = json_array_get(volumes, i);
-        if (has_state(volume, "reserved") || has_state(volume, "missing") || has_state(volume, "orphaned")) {
+        if (writer_is(volume, "state", "reserved") || writer_is(volume, "state", "missing") ||
+            writer_is(volume, "state", "orphaned")) {
             print_advice(to, volume);
             json_array_append(affected, volume);
         }

@@ -99,11 +99,10 @@ static int flush_output(FILE *to, struct err *err)
 
 /* A scalar's text; numbers and truth values stay plain, texts are quoted only where they would read as such.
  */
-static int emit_scalar(yaml_emitter_t *emitter, const char *text, bool is_text)
+static int add_scalar(yaml_document_t *d, const char *text, bool is_text)
 {
     static const char *const not_text[] = {"true", "false", "null", "yes", "no", "on", "off", "~", ""};
     yaml_scalar_style_t style = YAML_PLAIN_SCALAR_STYLE;
-    yaml_event_t event;
 
     if (is_text && strchr(text, '\n'))
         style = YAML_LITERAL_SCALAR_STYLE;
@@ -113,126 +112,75 @@ static int emit_scalar(yaml_emitter_t *emitter, const char *text, bool is_text)
     for (size_t i = 0; is_text && i < COUNT_OF(not_text); i++)
         if (strcasecmp(text, not_text[i]) == 0)
             style = YAML_DOUBLE_QUOTED_SCALAR_STYLE;
-    return yaml_scalar_event_initialize(&event, NULL, NULL, (const yaml_char_t *)text, (int)strlen(text), 1,
-                                        1, style) &&
-           yaml_emitter_emit(emitter, &event);
+    return yaml_document_add_scalar(d, NULL, (const yaml_char_t *)text, (int)strlen(text), style);
 }
 
-static int emit_value(yaml_emitter_t *emitter, const json_t *value);
-
-static int emit_object(yaml_emitter_t *emitter, const json_t *value)
+/* Returns the new node, or 0. */
+static int add_value(yaml_document_t *d, const json_t *value)
 {
-    yaml_event_t event;
     const char *key;
     json_t *element;
+    size_t i;
 
-    if (!yaml_mapping_start_event_initialize(&event, NULL, NULL, 1, YAML_BLOCK_MAPPING_STYLE) ||
-        !yaml_emitter_emit(emitter, &event))
-        return 0;
+    if (json_is_string(value))
+        return add_scalar(d, json_string_value(value), true);
+    if (!json_is_object(value) && !json_is_array(value)) { /* spelled as in JSON */
+        cleanup_free char *text = json_dumps(value, JSON_ENCODE_ANY);
+
+        return text ? add_scalar(d, text, false) : 0;
+    }
+    int node = json_is_object(value) ? yaml_document_add_mapping(d, NULL, YAML_BLOCK_MAPPING_STYLE)
+                                     : yaml_document_add_sequence(d, NULL, YAML_BLOCK_SEQUENCE_STYLE);
+
     json_object_foreach((json_t *)(uintptr_t)value, key, element)
     {
-        if (!emit_scalar(emitter, key, true) || !emit_value(emitter, element))
+        int name = node ? add_scalar(d, key, true) : 0, item = name ? add_value(d, element) : 0;
+
+        if (!item || !yaml_document_append_mapping_pair(d, node, name, item))
             return 0;
     }
-    return yaml_mapping_end_event_initialize(&event) && yaml_emitter_emit(emitter, &event);
-}
+    json_array_foreach(value, i, element)
+    {
+        int item = node ? add_value(d, element) : 0;
 
-static int emit_list(yaml_emitter_t *emitter, const json_t *value)
-{
-    yaml_event_t event;
-
-    if (!yaml_sequence_start_event_initialize(&event, NULL, NULL, 1, YAML_BLOCK_SEQUENCE_STYLE) ||
-        !yaml_emitter_emit(emitter, &event))
-        return 0;
-    for (size_t i = 0; i < json_array_size(value); i++)
-        if (!emit_value(emitter, json_array_get(value, i)))
+        if (!item || !yaml_document_append_sequence_item(d, node, item))
             return 0;
-    return yaml_sequence_end_event_initialize(&event) && yaml_emitter_emit(emitter, &event);
-}
-
-static int emit_value(yaml_emitter_t *emitter, const json_t *value)
-{
-    char number[32];
-
-    switch (json_typeof(value)) {
-    case JSON_OBJECT:
-        return emit_object(emitter, value);
-    case JSON_ARRAY:
-        return emit_list(emitter, value);
-    case JSON_STRING:
-        return emit_scalar(emitter, json_string_value(value), true);
-    case JSON_INTEGER:
-        snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
-        return emit_scalar(emitter, number, false);
-    case JSON_TRUE:
-        return emit_scalar(emitter, "true", false);
-    case JSON_FALSE:
-        return emit_scalar(emitter, "false", false);
-    default:
-        return emit_scalar(emitter, "null", false);
     }
+    return node;
 }
 
 static int write_yaml(FILE *to, const json_t *value, struct err *err)
 {
     yaml_emitter_t emitter;
-    yaml_event_t event;
-    int ok;
+    yaml_document_t d = {0};
 
     if (!yaml_emitter_initialize(&emitter))
         return err_set(err, KPEER_ENOMEM, "out of memory");
     yaml_emitter_set_output_file(&emitter, to);
     yaml_emitter_set_unicode(&emitter, 1);
     yaml_emitter_set_width(&emitter, -1);
-    ok = yaml_stream_start_event_initialize(&event, YAML_UTF8_ENCODING) &&
-         yaml_emitter_emit(&emitter, &event) &&
-         yaml_document_start_event_initialize(&event, NULL, NULL, NULL, 0) &&
-         yaml_emitter_emit(&emitter, &event) && emit_value(&emitter, value) &&
-         yaml_document_end_event_initialize(&event, 1) && yaml_emitter_emit(&emitter, &event) &&
-         yaml_stream_end_event_initialize(&event) && yaml_emitter_emit(&emitter, &event);
+    bool ok = yaml_document_initialize(&d, NULL, NULL, NULL, 0, 1) && add_value(&d, value);
+
+    if (!ok)
+        yaml_document_delete(&d); /* otherwise the emitter does */
+    ok = ok && yaml_emitter_dump(&emitter, &d) && yaml_emitter_close(&emitter);
     yaml_emitter_delete(&emitter);
     return ok ? flush_output(to, err) : err_set(err, KPEER_EIO, "writing YAML failed");
 }
 
-/* The marks in hints are not part of the output. */
-static void unmark_hints(json_t *tree)
+/* In YAML each value is a document of its own, by its "---". */
+static int write_data(const struct writer *w, const json_t *value, size_t json_flags, struct err *err)
 {
-    const char *key;
-    json_t *value;
-    size_t i;
-
-    json_array_foreach(tree, i, value) unmark_hints(value);
-    json_object_foreach(tree, key, value)
-    {
-        bool is_hint = json_is_string(value) && (strcmp(key, "hint") == 0 || strcmp(key, "next") == 0);
-        cleanup_free char *text = is_hint ? strdup(json_string_value(value)) : NULL;
-
-        if (text) {
-            hint_plain(text, strlen(text) + 1, text);
-            json_string_set(value, text);
-        }
-        unmark_hints(value);
-    }
-}
-
-/* As YAML, each value is a document of its own. `layout` has jansson's flags. */
-static int write_value(const struct writer *w, const json_t *value, size_t layout, struct err *err)
-{
-    json_auto_t *copy = json_deep_copy(value);
-
-    if (!copy)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    unmark_hints(copy);
     if (w->format == WRITE_YAML)
-        return write_yaml(w->to, copy, err);
-    if (json_dumpf(copy, w->to, layout | JSON_ENCODE_ANY) || fputc('\n', w->to) == EOF)
+        return write_yaml(w->to, value, err);
+    if (json_dumpf(value, w->to, json_flags | JSON_ENCODE_ANY) || fputc('\n', w->to) == EOF)
         return err_set(err, KPEER_EIO, "writing the output failed");
     return flush_output(w->to, err);
 }
 
 int writer_value(const struct writer *w, const json_t *value, struct err *err)
 {
-    return write_value(w, value, JSON_INDENT(2), err);
+    return write_data(w, value, JSON_INDENT(2), err);
 }
 
 int writer_value_new(const struct writer *w, json_t *value, struct err *err)
@@ -244,7 +192,7 @@ int writer_value_new(const struct writer *w, json_t *value, struct err *err)
 
 int writer_line(const struct writer *w, const json_t *value, struct err *err)
 {
-    return write_value(w, value, JSON_COMPACT, err);
+    return write_data(w, value, JSON_COMPACT, err);
 }
 
 void writer_safe(char *out, size_t room, const char *text)
@@ -365,6 +313,16 @@ const char *writer_text(const json_t *object, const char *key)
     const char *text = json_string_value(json_object_get(object, key));
 
     return text ? text : "";
+}
+
+bool writer_is(const json_t *object, const char *key, const char *word)
+{
+    return strcmp(writer_text(object, key), word) == 0;
+}
+
+long long writer_number(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
 }
 
 void writer_duration(char *out, size_t room, long long ms)

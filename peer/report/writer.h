@@ -75,6 +75,12 @@ size_t writer_cut(char *out, size_t room, const char *text, size_t columns);
 /* A text field of an object; "" where it is none. */
 const char *writer_text(const json_t *object, const char *key);
 
+/* Whether a text field is this word. */
+bool writer_is(const json_t *object, const char *key, const char *word);
+
+/* A number field; 0 where it is none. */
+long long writer_number(const json_t *object, const char *key);
+
 /* "1.234 s", "2 min 5 s", "340 ms". */
 void writer_duration(char *out, size_t room, long long ms);
 

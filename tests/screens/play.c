@@ -33,15 +33,16 @@ static json_t *member(int i, const char *phase, long long ms)
 }
 
 /* The others are behind the first by one phase; every fifth is ready early. */
-static void take(struct board *b, int hosts, const char *first, const char *others, long long ms)
+static void take(struct board *b, json_t **answer, int hosts, const char *first, const char *others,
+                 long long ms)
 {
-    json_t *list = json_array(), *answer;
+    json_t *list = json_array();
 
     for (int i = 0; i < hosts; i++)
         json_array_append_new(list, member(i, i == 0 ? first : i % 5 == 4 ? "ready" : others, ms));
-    answer = json_pack("{s:o}", "members", list);
-    board_take(b, answer, progress_now_ms());
-    json_decref(answer);
+    json_decref(*answer);
+    *answer = json_pack("{s:o}", "members", list);
+    *b = (struct board){*answer, progress_now_ms()};
 }
 
 static void tell(struct progress *p, const char *json)
@@ -95,28 +96,29 @@ int main(int argc, char **argv)
 {
     struct writer out = {.to = stdout};
     struct progress p;
-    struct board *board = board_new();
+    struct board board;
+    json_auto_t *answer = NULL;
     int hosts = argc == 3 ? atoi(argv[1]) : 0;
     const char *frame = argc == 3 ? argv[2] : "";
 
-    if (hosts < 1 || !board)
+    if (hosts < 1)
         return 2;
     setlocale(LC_CTYPE, "C.UTF-8");
     out.color = writer_wants_color(stdout, false);
     progress_init(&p, &out);
     found(&p, hosts);
-    take(board, hosts, "initialising", "preparing", 75400);
+    take(&board, &answer, hosts, "initialising", "preparing", 75400);
     progress_set(&p, "initialising",
                  "kubeadm-init: [certs] Generating \"apiserver\" certificate and key, "
                  "[kubeconfig] Writing \"admin.conf\" kubeconfig file",
                  12340);
-    progress_draw(&p, board);
+    progress_draw(&p, &board);
     failed(&p);
-    progress_draw(&p, board);
+    progress_draw(&p, &board);
     if (strcmp(frame, "forming") != 0) {
-        take(board, hosts, "ready", "joining", 150400);
+        take(&board, &answer, hosts, "ready", "joining", 150400);
         progress_set(&p, "joining", "", 100);
-        progress_draw(&p, board);
+        progress_draw(&p, &board);
     }
     if (strcmp(frame, "ready") == 0) {
         progress_end(&p);
@@ -127,6 +129,5 @@ int main(int argc, char **argv)
     fflush(stdout);
     getchar();
     progress_end(&p);
-    board_free(board);
     return 0;
 }

@@ -15,15 +15,17 @@ static json_t *member(const char *name, const char *state, const char *phase, lo
                      "phase", phase, "phase_ms", (json_int_t)ms, "last_heard_ms", (json_int_t)ms / 2);
 }
 
+static json_t *kept; /* what the board borrows */
+
 static void take(struct board *b, json_t *const *members, size_t n, long long now_ms)
 {
-    json_t *list = json_array(), *answer;
+    json_t *list = json_array();
 
     for (size_t i = 0; i < n; i++)
         json_array_append_new(list, members[i]);
-    answer = json_pack("{s:o}", "members", list);
-    board_take(b, answer, now_ms);
-    json_decref(answer);
+    json_decref(kept);
+    kept = json_pack("{s:o}", "members", list);
+    *b = (struct board){kept, now_ms};
 }
 
 /* The caller frees it. */
@@ -41,7 +43,7 @@ static char *shown(const struct board *b, size_t rows, size_t columns, long long
 
 static void test_who_does_what_for_how_long(void **state)
 {
-    struct board *b = board_new();
+    struct board board = {0}, *b = &board;
     size_t lines;
     char *text;
 
@@ -59,12 +61,13 @@ static void test_who_does_what_for_how_long(void **state)
     text = shown(b, 10, 79, 6000, &lines);
     assert_string_equal(text, "  node1  worker  joining 2 min 0 s\n  n2     worker  joining 1 s\n");
     free(text);
-    board_free(b);
+    json_decref(kept);
+    kept = NULL;
 }
 
 static void test_no_line_is_wider_than_the_terminal(void **state)
 {
-    struct board *b = board_new();
+    struct board board = {0}, *b = &board;
 
     take(b, (json_t *[]){member("工作节点一号机器", "alive", "initialising", 0)}, 1, 0);
     for (size_t columns = 1; columns < 60; columns++) {
@@ -78,12 +81,13 @@ static void test_no_line_is_wider_than_the_terminal(void **state)
         assert_true(writer_cut(cut, sizeof cut, text, 1000) <= columns);
         free(text);
     }
-    board_free(b);
+    json_decref(kept);
+    kept = NULL;
 }
 
 static void test_who_is_ready_makes_room(void **state)
 {
-    struct board *b = board_new();
+    struct board board = {0}, *b = &board;
     size_t lines;
     char *text;
 
@@ -106,24 +110,24 @@ static void test_who_is_ready_makes_room(void **state)
     assert_int_equal(lines, 0);
     assert_string_equal(text, "");
     free(text);
-    board_free(b);
+    json_decref(kept);
+    kept = NULL;
 }
 
 static void test_answers_of_another_shape(void **state)
 {
-    struct board *b = board_new();
+    struct board board = {0}, *b = &board;
     json_t *answer = json_pack("{s:[i, s, {s:i}]}", "members", 1, "x", "name", 5);
     size_t lines;
     char *text;
 
-    board_take(b, NULL, 0);
-    board_take(b, answer, 0);
+    free(shown(b, 10, 79, 0, &lines));
+    assert_int_equal(lines, 0);
+    b->answer = answer;
     text = shown(b, 10, 79, 0, &lines);
     assert_int_equal(lines, 3);
     free(text);
     json_decref(answer);
-    board_free(b);
-    board_free(NULL);
 }
 
 int main(void)
