@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/etcd.h"
 #include "peer/executor/backup/parts.h"
@@ -27,8 +28,7 @@
 
 static void find_folder(struct exec_ctx *ctx, struct parts_folder *out)
 {
-    out->ctx = ctx;
-    snprintf(out->path, sizeof out->path, "%.*s/executor/adopted", PATH_MAX - 128, ctx->cfg->state_dir);
+    mem_clip_text(out->path, sizeof out->path, FILES_STATE(ctx, "adopted"));
 }
 
 static bool is_there(const struct parts_folder *f)
@@ -49,21 +49,19 @@ void adopt_forget(struct exec_ctx *ctx)
 /* "VERSION POD-NETWORK SERVICE-NETWORK ENDPOINT", for the founding to be told of. */
 static int read_settings(const struct parts_folder *f, struct step_result *result, struct err *err)
 {
-    char path[PATH_MAX], *line = NULL;
+    char *line = NULL;
     cleanup_free char *text = NULL;
     cleanup_tree struct yamltree tree = {0};
     size_t n = 0;
-    parts_path(f, PARTS_CONFIG, path);
-    int rc = file_read(path, CONFIG_MAX, &text, &n, err);
+    int rc = file_read(PARTS_PATH(f, PARTS_CONFIG), CONFIG_MAX, &text, &n, err);
     if (rc == 0)
         rc = yamltree_load(text, n, &tree, err);
     if (rc)
         return rc;
-    yaml_document_t *d = &tree.documents[0];
-    const char *version = yamltree_text(d, yamltree_at(d, 1, "kubernetesVersion"));
-    const char *pods = yamltree_text(d, yamltree_at(d, 1, "networking/podSubnet"));
-    const char *services = yamltree_text(d, yamltree_at(d, 1, "networking/serviceSubnet"));
-    const char *endpoint = yamltree_text(d, yamltree_at(d, 1, "controlPlaneEndpoint"));
+    const char *version = yamltree_find(&tree, "kubernetesVersion");
+    const char *pods = yamltree_find(&tree, "networking/podSubnet");
+    const char *services = yamltree_find(&tree, "networking/serviceSubnet");
+    const char *endpoint = yamltree_find(&tree, "controlPlaneEndpoint");
     int length = !version || !pods || !services
                      ? -1
                      : asprintf(&line, "%s %s %s %s", version[0] == 'v' ? version + 1 : version, pods,
@@ -77,10 +75,8 @@ static int read_settings(const struct parts_folder *f, struct step_result *resul
 
 static bool has_users_network(const struct parts_folder *f)
 {
-    char path[PATH_MAX];
     json_auto_t *custom = NULL;
-    parts_path(f, PARTS_CUSTOM, path);
-    return custom_load_file(path, &custom, NULL) == 0 &&
+    return custom_load_file(PARTS_PATH(f, PARTS_CUSTOM), &custom, NULL) == 0 &&
            json_is_true(json_object_get(custom, "without_flannel"));
 }
 
@@ -122,15 +118,14 @@ int adopt_step_ca(struct exec_ctx *ctx, const struct step *step, struct step_res
 static void remove_nodes(struct exec_ctx *ctx, const char *own)
 {
     cleanup_result struct spawn_result res = {0};
-    char *rest = NULL;
     int rc =
         api_request(ctx, (const char *const[]){"get", "nodes", "-o", "name", NULL}, CHANGE_MS, &res, NULL);
-    for (char *node = rc ? NULL : strtok_r(res.out, "\r\n", &rest); node;
-         node = strtok_r(NULL, "\r\n", &rest)) {
-        if (strncmp(node, "node/", 5) != 0 || strcmp(node + 5, own) == 0)
+    for (struct text_lines l = {.rest = rc ? NULL : res.out}; text_next_line(&l);) {
+        const char *name = text_after(l.line, "node/");
+        if (!name || strcmp(name, own) == 0)
             continue;
-        exec_say(ctx, "restore", -1, "the Node %s of the lost cluster is removed", node + 5);
-        (void)api_request(ctx, (const char *const[]){"delete", node, "--wait=false", NULL}, CHANGE_MS, NULL,
+        exec_say(ctx, "restore", -1, "the Node %s of the lost cluster is removed", name);
+        (void)api_request(ctx, (const char *const[]){"delete", l.line, "--wait=false", NULL}, CHANGE_MS, NULL,
                           NULL);
     }
 }
@@ -138,15 +133,12 @@ static void remove_nodes(struct exec_ctx *ctx, const char *own)
 /* A backup without this part lacks the files that its configuration may mount, so kpeer's own is used. */
 static int load_custom(const struct parts_folder *f, json_t **out, struct err *err)
 {
-    char path[PATH_MAX];
     cleanup_free char *cluster = NULL;
     size_t n = 0;
-    parts_path(f, PARTS_CUSTOM, path);
-    int rc = custom_load_file(path, out, err);
+    int rc = custom_load_file(PARTS_PATH(f, PARTS_CUSTOM), out, err);
     if (rc || !json_object_size(*out))
         return rc;
-    parts_path(f, PARTS_CONFIG, path);
-    rc = file_read(path, CONFIG_MAX, &cluster, &n, err);
+    rc = file_read(PARTS_PATH(f, PARTS_CONFIG), CONFIG_MAX, &cluster, &n, err);
     return rc ? rc : custom_adopt(*out, cluster, err);
 }
 

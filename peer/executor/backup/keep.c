@@ -10,32 +10,21 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/content.h"
 
-#define LIST_MAX 256
-
-static int backups_folder(const struct exec_ctx *ctx, char out[static PATH_MAX], struct err *err)
-{
-    int n = snprintf(out, PATH_MAX, "%s/backups", ctx->cfg->state_dir);
-    return n > 0 && n < PATH_MAX - 100
-               ? 0
-               : err_set(err, KPEER_ELIMIT, "the path of the state directory is too long");
-}
+#define LIST_MAX     256
+#define BACKUPS(ctx) TEXTF("%s/backups", (ctx)->cfg->state_dir)
 
 int keep_path(const struct exec_ctx *ctx, const struct step_backup *b, char out[static PATH_MAX],
               struct err *err)
 {
     char hex[CONTENT_NAME_BYTES];
-    int rc = backups_folder(ctx, out, err);
-    if (rc == 0)
-        rc = file_make_dirs(out, 0700, err);
-    if (rc)
-        return rc;
     mem_hex(hex, b->digest, sizeof b->digest);
-    snprintf(out + strlen(out), 100, "/%llu-%s", (unsigned long long)b->made_s, hex);
-    return 0;
+    snprintf(out, PATH_MAX, "%s/backups/%llu-%s", ctx->cfg->state_dir, (unsigned long long)b->made_s, hex);
+    return file_make_dirs(BACKUPS(ctx), 0700, err);
 }
 
 /* "NUMBER-DIGEST" */
@@ -58,10 +47,9 @@ static int newer_first(const void *a, const void *b)
 
 static size_t list_backups(const struct exec_ctx *ctx, struct step_backup out[static LIST_MAX])
 {
-    char path[PATH_MAX];
     struct stat st;
     size_t n = 0;
-    cleanup_dir DIR *d = backups_folder(ctx, path, NULL) ? NULL : opendir(path);
+    cleanup_dir DIR *d = opendir(BACKUPS(ctx));
     for (struct dirent *e; d && n < LIST_MAX && (e = readdir(d)) != NULL;)
         if (parse_name(e->d_name, &out[n]) && fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
             S_ISREG(st.st_mode))

@@ -2,13 +2,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/executor/controlplane/etcd.h"
 #include "peer/executor/backup/keep.h"
+#include "peer/executor/kube/files.h"
 #include "peer/executor/pki/ca.h"
 #include "protocol/base/mem.h"
 #include "protocol/formation/record.h"
@@ -21,10 +21,7 @@ const char *const parts_pki[] = {
 
 int parts_make(struct exec_ctx *ctx, struct parts_folder *f, struct err *err)
 {
-    f->ctx = ctx;
-    int n = snprintf(f->path, sizeof f->path, "%s/executor/backup", ctx->cfg->state_dir);
-    if (n < 0 || (size_t)n >= sizeof f->path - SEALED_NAME_BYTES - 2)
-        return err_set(err, KPEER_ELIMIT, "the path of the state directory is too long");
+    mem_clip_text(f->path, sizeof f->path, FILES_STATE(ctx, "backup"));
     int rc = file_remove_tree(f->path, true, err);
     return rc ? rc : file_make_dirs(f->path, 0700, err);
 }
@@ -35,14 +32,11 @@ void parts_close(struct parts_folder *f)
         (void)file_remove_tree(f->path, true, NULL);
 }
 
-void parts_path(const struct parts_folder *f, const char *name, char out[static PATH_MAX])
+char *parts_flatten(char *name)
 {
-    char flat[SEALED_NAME_BYTES];
-    mem_clip_text(flat, sizeof flat, name);
-    for (char *at = flat; *at; at++)
-        if (*at == '/')
-            *at = '-';
-    snprintf(out, PATH_MAX, "%.*s/%s", PATH_MAX - SEALED_NAME_BYTES - 2, f->path, flat);
+    for (char *slash = name; (slash = strchr(slash, '/')) != NULL;)
+        *slash = '-';
+    return name;
 }
 
 static bool is_known(const char *name)
@@ -64,12 +58,10 @@ struct opening {
 static int on_part(void *arg, const char *name, uint64_t size)
 {
     struct opening *o = arg;
-    char path[PATH_MAX];
     (void)size;
     if (!is_known(name) || o->count == PARTS_MAX)
         return -1;
-    parts_path(o->f, name, path);
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
+    int fd = open(PARTS_PATH(o->f, name), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         o->errnum = errno;
     else
@@ -79,19 +71,8 @@ static int on_part(void *arg, const char *name, uint64_t size)
 
 static int check_ca(const struct parts_folder *f, const struct record *record, struct err *err)
 {
-    struct ca ca = {0};
-    char path[PATH_MAX], hash[STEP_HASH_BYTES] = "";
-    parts_path(f, "ca.crt", path);
-    int rc = file_read(path, CA_FILE_MAX, &ca.cert, &ca.cert_bytes, err);
-    parts_path(f, "ca.key", path);
-    if (rc == 0)
-        rc = file_read(path, CA_FILE_MAX, &ca.key, &ca.key_bytes, err);
-    if (rc == 0)
-        rc = ca_check(&ca, time(NULL), err);
-    if (rc == 0)
-        rc = ca_hash(ca.cert, ca.cert_bytes, hash, err);
-    ca_fini(&ca);
-    if (rc)
+    char hash[STEP_HASH_BYTES] = "";
+    if (ca_examine(f->path, hash, err) != 0)
         return err_wrap(err, "the backup");
     return !record || strcmp(hash, record->ca_hash) == 0
                ? 0
@@ -115,7 +96,7 @@ int parts_open(struct exec_ctx *ctx, const struct step *step, const struct recor
     struct opening o = {.f = f};
     struct step_backup b = step->backup;
     struct sealed_head head;
-    char path[PATH_MAX], file[PATH_MAX];
+    char path[PATH_MAX];
     int rc = keep_find(ctx, &b, path, err);
     if (rc == 0)
         rc = parts_head(path, record, &head, err);
@@ -134,9 +115,8 @@ int parts_open(struct exec_ctx *ctx, const struct step *step, const struct recor
         rc = err_errno(err, o.errnum, "cannot unpack the backup");
     if (rc == 0)
         rc = check_ca(f, record, err);
-    parts_path(f, PARTS_ETCD, file);
     if (rc == 0)
-        rc = etcd_check(file, err);
+        rc = etcd_check(PARTS_PATH(f, PARTS_ETCD), err);
     if (rc == 0 && which) {
         *which = b;
         which->made_s = head.made_s;

@@ -7,6 +7,7 @@
 
 #include <limits.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/backup/sealed.h"
 #include "peer/executor/context.h"
 #include "protocol/base/err.h"
@@ -21,15 +22,15 @@ extern const char *const parts_pki[];
 
 /* The folder for what is open, emptied; parts_close removes it. */
 struct parts_folder {
-    struct exec_ctx *ctx;
     char path[PATH_MAX];
 };
 #define cleanup_parts __attribute__((cleanup(parts_close)))
 int parts_make(struct exec_ctx *ctx, struct parts_folder *f, struct err *err);
 void parts_close(struct parts_folder *f);
 
-/* Its file of that part ("etcd/ca.key" is "etcd-ca.key" there). */
-void parts_path(const struct parts_folder *f, const char *name, char out[static PATH_MAX]);
+/* Its file of that part ("etcd/ca.key" is "etcd-ca.key" there); the path lives as long as a TEXTF. */
+#define PARTS_PATH(f, name) TEXTF("%s/%s", (f)->path, parts_flatten(TEXTF("%s", name)))
+char *parts_flatten(char *name);
 
 /* Makes the folder, opens the backup that a step names into it, and checks that one: whole, and with the
  * authority of `record`. NULL, here and below: of any cluster. *which (unless NULL): which one it was. */

@@ -1,9 +1,9 @@
 /* A worker becomes the control plane of its own cluster: the lost master's authorities and data come out of a
  * backup, kubeadm makes the rest. Its pods and those of the other workers go on meanwhile. */
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/etcd.h"
 #include "peer/executor/controlplane/mastership.h"
@@ -11,7 +11,6 @@
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/controlplane/way.h"
 #include "peer/executor/custom/custom.h"
-#include "peer/executor/images/images.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kube/files.h"
@@ -37,61 +36,28 @@ struct restore {
  * done is answered once more. It says which one: a later restore is another matter. */
 static const char begun[] = "begun", done[] = "done";
 
-#define MARK_BYTES 64
-
-static void mark_path(const struct exec_ctx *ctx, char out[static PATH_MAX])
-{
-    snprintf(out, PATH_MAX, "%.*s/executor/restore", PATH_MAX - 32, ctx->cfg->state_dir);
-}
-
-static void mark_text(const struct succession *which, const char *word, char out[static MARK_BYTES])
-{
-    snprintf(out, MARK_BYTES, "%s %.32s %u\n", word, which->cluster_id, which->number);
-}
+#define MARK                   "restore"
+#define MARK_BYTES             64
+#define MARK_TEXT(word, which) TEXTF("%s %.32s %u\n", word, (which)->cluster_id, (which)->number)
 
 static int set_mark(const struct restore *r, const char *word, struct err *err)
 {
-    char path[PATH_MAX], text[MARK_BYTES];
-    mark_path(r->ctx, path);
-    mark_text(&r->next, word, text);
-    return file_put(path, text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
-}
-
-static bool read_mark(const struct exec_ctx *ctx, char out[static MARK_BYTES])
-{
-    char path[PATH_MAX];
-    cleanup_free char *text = NULL;
-    size_t n = 0;
-    mark_path(ctx, path);
-    return file_read(path, MARK_BYTES - 1, &text, &n, NULL) == 0 && mem_copy_text(out, MARK_BYTES, text) == 0;
+    const char *text = MARK_TEXT(word, &r->next);
+    return file_put(FILES_STATE(r->ctx, MARK), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
 }
 
 static bool is_done(const struct restore *r)
 {
-    char there[MARK_BYTES], text[MARK_BYTES];
-    mark_text(&r->next, done, text);
-    return read_mark(r->ctx, there) && strcmp(there, text) == 0 && plane_is_whole(r->ctx);
-}
-
-/* ---- before anything is changed ---- */
-
-static int check_host(const struct restore *r, struct err *err)
-{
-    int rc = plane_check_none(r->ctx, err);
-    if (rc == 0 && (strcmp(r->next.cluster_id, r->record.cluster_id) != 0 ||
-                    strcmp(r->next.address, r->step->address) != 0))
-        rc = err_set(err, KPEER_EINVAL, "the succession is not for this host");
-    return rc;
+    cleanup_free char *mark = file_text(FILES_STATE(r->ctx, MARK), MARK_BYTES);
+    return mark && strcmp(mark, MARK_TEXT(done, &r->next)) == 0 && plane_is_whole(r->ctx);
 }
 
 /* ---- what is changed, and taken back where it fails ---- */
 
 void restore_forget(const struct exec_ctx *ctx)
 {
-    char path[PATH_MAX];
-    mark_path(ctx, path);
     if (!ctx->dry_run)
-        (void)file_remove(path, NULL);
+        (void)file_remove(FILES_STATE(ctx, MARK), NULL);
 }
 
 static void take_back(struct exec_ctx *ctx)
@@ -105,10 +71,10 @@ static void take_back(struct exec_ctx *ctx)
 
 void restore_take_back_unfinished(struct exec_ctx *ctx)
 {
-    char mark[MARK_BYTES];
+    cleanup_free char *mark = file_text(FILES_STATE(ctx, MARK), MARK_BYTES);
     struct parts_folder open = {0};
     /* What an older kpeer left names no restore: since then this host may have become a master. */
-    if (ctx->dry_run || !read_mark(ctx, mark) || strncmp(mark, "begun ", 6) != 0)
+    if (ctx->dry_run || !mark || !text_after(mark, "begun "))
         return;
     take_back(ctx);
     if (parts_make(ctx, &open, NULL) == 0)
@@ -118,12 +84,10 @@ void restore_take_back_unfinished(struct exec_ctx *ctx)
 static int open_backup(struct restore *r, struct err *err)
 {
     restore_take_back_unfinished(r->ctx);
-    int rc = check_host(r, err);
-    if (rc == 0)
-        rc = parts_open(r->ctx, r->step, &r->record, &r->parts, NULL, err);
-    if (rc == 0)
-        rc = plane_document(r->ctx, &r->parts, r->step->node_name, r->step->address, &r->document, err);
-    return rc ? rc : images_prepare(r->ctx, STEP_ROLE_MASTER, err);
+    if (strcmp(r->next.cluster_id, r->record.cluster_id) != 0 ||
+        strcmp(r->next.address, r->step->address) != 0)
+        return err_set(err, KPEER_EINVAL, "the succession is not for this host");
+    return plane_open_backup(r->ctx, r->step, &r->record, &r->parts, &r->document, err);
 }
 
 /* What the API server needs comes first: it starts while the rest is made. */
@@ -199,8 +163,6 @@ static int restore_plane(struct restore *r, struct err *err)
 {
     int rc = set_mark(r, begun, err);
     if (rc == 0)
-        rc = plane_place_keys(r->ctx, &r->parts, err);
-    if (rc == 0)
         rc = plane_customize(r->ctx, &r->parts, r->document, err);
     if (rc == 0)
         rc = etcd_restore(r->ctx, r->parts.path, r->step->node_name, r->step->address, &r->bumped, err);
@@ -224,14 +186,9 @@ static int restore_plane(struct restore *r, struct err *err)
 
 static int sign_succession(struct restore *r, struct step_result *result, struct err *err)
 {
-    struct ca ca = {0};
-    int rc = files_read(r->ctx, KUBE_CA_CERT, CA_FILE_MAX, &ca.cert, &ca.cert_bytes, err);
-    if (rc == 0)
-        rc = files_read(r->ctx, KUBE_CA_KEY, CA_FILE_MAX, &ca.key, &ca.key_bytes, err);
-    if (rc == 0)
-        rc = mastership_sign(&r->next, &ca, &result->blob, &result->blob_bytes, err);
-    ca_fini(&ca);
-    return rc;
+    cleanup_ca struct ca ca = {0};
+    int rc = ca_read(exec_at(r->ctx, KUBE_PKI), &ca, err);
+    return rc ? rc : mastership_sign(&r->next, &ca, &result->blob, &result->blob_bytes, err);
 }
 
 int backup_step_restore(struct exec_ctx *ctx, const struct step *step, struct step_result *result,

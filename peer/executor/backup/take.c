@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/etcd.h"
 #include "peer/executor/backup/keep.h"
@@ -34,9 +35,8 @@ static int add_configuration(struct exec_ctx *ctx, struct sealed *s, struct err 
 /* `kubeadm init` overwrites this ConfigMap, which the administrator may have edited. */
 static void keep_config_map(struct exec_ctx *ctx, const char *name, const char *key, json_t *custom)
 {
-    char path[128];
     cleanup_result struct spawn_result res = {0};
-    snprintf(path, sizeof path, "/api/v1/namespaces/kube-system/configmaps/%s", name);
+    const char *path = TEXTF("/api/v1/namespaces/kube-system/configmaps/%s", name);
     if (api_request_once(ctx, (const char *const[]){"get", "--raw", path, NULL}, QUERY_MS, &res, NULL) != 0)
         return;
     json_auto_t *map = json_loadb(res.out, res.out_bytes, 0, NULL);
@@ -59,27 +59,22 @@ static int add_custom(struct exec_ctx *ctx, struct sealed *s, json_t *custom, st
 
 static int add_pki(const struct exec_ctx *ctx, struct sealed *s, struct err *err)
 {
-    char name[SEALED_NAME_BYTES + sizeof KUBE_PKI];
     int rc = 0;
-    for (size_t i = 0; rc == 0 && parts_pki[i]; i++) {
-        snprintf(name, sizeof name, KUBE_PKI "/%s", parts_pki[i]);
-        rc = sealed_add_file(s, parts_pki[i], exec_at(ctx, name), err);
-    }
+    for (size_t i = 0; rc == 0 && parts_pki[i]; i++)
+        rc = sealed_add_file(s, parts_pki[i], exec_at(ctx, TEXTF(KUBE_PKI "/%s", parts_pki[i])), err);
     return rc;
 }
 
 static int fill_backup(struct exec_ctx *ctx, const struct parts_folder *f, struct sealed *s, json_t *custom,
                        struct err *err)
 {
-    char db[PATH_MAX];
-    parts_path(f, PARTS_ETCD, db);
     int rc = add_pki(ctx, s, err);
     if (rc == 0)
         rc = add_custom(ctx, s, custom, err);
     if (rc == 0)
         rc = add_configuration(ctx, s, err);
     if (rc == 0)
-        rc = sealed_add_file(s, PARTS_ETCD, db, err);
+        rc = sealed_add_file(s, PARTS_ETCD, PARTS_PATH(f, PARTS_ETCD), err);
     if (rc == 0)
         return sealed_finish(s, err);
     sealed_free(s);
@@ -160,7 +155,6 @@ int backup_step_take(struct exec_ctx *ctx, const struct step *step, struct step_
     cleanup_parts struct parts_folder f = {0};
     struct sealed_head head = {.made_s = (uint64_t)time(NULL)};
     struct record record;
-    char fresh[PATH_MAX];
     if (ctx->dry_run)
         return err_set(err, KPEER_ESTATE, "a dry run has no cluster to back up");
     int rc = kube_need_admin(ctx, err);
@@ -175,7 +169,7 @@ int backup_step_take(struct exec_ctx *ctx, const struct step *step, struct step_
     if (rc)
         return rc;
     memcpy(head.cluster_id, record.cluster_id, sizeof head.cluster_id);
-    parts_path(&f, "sealed", fresh);
+    const char *fresh = PARTS_PATH(&f, "sealed");
     rc = write_sealed(ctx, step, &f, fresh, &head, result->text, err);
     struct step_backup b = {.made_s = head.made_s};
     if (rc == 0)

@@ -1,6 +1,5 @@
 #include "peer/executor/controlplane/aside.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,49 +15,26 @@
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 
-#define ETCD_DATA  "/var/lib/etcd"
-#define PREFIX     "kept-"
-#define NAME_BYTES 40
-#define KEPT_MAX   4
-#define AGE_S      (7 * 86400)
-#define LOOKS      28 /* every six hours, while the cluster is well: no clock that jumps ends a week early */
-#define FREE_MIN   ((uint64_t)1 << 30)
-#define FREE_PART  10 /* of the disk is what etcd should have free, at least */
-#define WHY_BYTES  60
-#define ASK_MS     15000
+#define ETCD_DATA "/var/lib/etcd"
+#define PREFIX    "kept-"
+#define KEPT_MAX  4
+#define AGE_S     (7 * 86400)
+#define LOOKS     28 /* every six hours, while the cluster is well: no clock that jumps ends a week early */
+#define FREE_MIN  ((uint64_t)1 << 30)
+#define FREE_PART 10 /* of the disk is what etcd should have free, at least */
+#define WHY_BYTES 60
+#define ASK_MS    15000
 
-struct kept {
-    size_t count;
-    char name[32][NAME_BYTES]; /* the oldest first, as their names are dates */
-};
-
-static int compare_names(const void *a, const void *b)
+/* The oldest comes first, as their names are dates. */
+static struct file_list list_kept(const struct exec_ctx *ctx)
 {
-    return strcmp(a, b);
+    return file_list(exec_at(ctx, ETCD_DATA), PREFIX "*");
 }
 
-static void list_kept(const struct exec_ctx *ctx, struct kept *k)
+static void remove_one(struct exec_ctx *ctx, const struct file_entry *kept, const char *why)
 {
-    cleanup_dir DIR *d = opendir(exec_at(ctx, ETCD_DATA));
-    k->count = 0;
-    for (struct dirent *e; d && k->count < COUNT_OF(k->name) && (e = readdir(d)) != NULL;)
-        if (strncmp(e->d_name, PREFIX, strlen(PREFIX)) == 0 &&
-            mem_copy_text(k->name[k->count], NAME_BYTES, e->d_name) == 0)
-            k->count++;
-    qsort(k->name, k->count, NAME_BYTES, compare_names);
-}
-
-static void path_in(char out[static FILES_PATH_BYTES], const char *name, const char *file)
-{
-    snprintf(out, FILES_PATH_BYTES, ETCD_DATA "/%s%s%s", name, file[0] ? "/" : "", file);
-}
-
-static void remove_one(struct exec_ctx *ctx, const char *name, const char *why)
-{
-    char path[FILES_PATH_BYTES];
-    path_in(path, name, "");
-    exec_say(ctx, "etcd", -1, "%s goes: %s", path, why);
-    (void)file_remove_tree(exec_at(ctx, path), true, NULL);
+    exec_say(ctx, "etcd", -1, ETCD_DATA "/%s goes: %s", kept->name, why);
+    (void)file_remove_tree(kept->path, true, NULL);
 }
 
 static bool is_room_short(const struct exec_ctx *ctx)
@@ -72,106 +48,73 @@ static bool is_room_short(const struct exec_ctx *ctx)
 
 static void keep_within_limits(struct exec_ctx *ctx)
 {
-    struct kept k;
-    list_kept(ctx, &k);
+    cleanup_list struct file_list k = list_kept(ctx);
     for (size_t i = 0; i < k.count; i++) {
         if (k.count - i > KEPT_MAX)
-            remove_one(ctx, k.name[i], "there are newer ones");
+            remove_one(ctx, &k.of[i], "there are newer ones");
         else if (is_room_short(ctx))
-            remove_one(ctx, k.name[i], "the disk is nearly full");
+            remove_one(ctx, &k.of[i], "the disk is nearly full");
     }
-}
-
-static int write_note(const struct exec_ctx *ctx, const char *name, const char *file, const char *text,
-                      struct err *err)
-{
-    char path[FILES_PATH_BYTES];
-    path_in(path, name, file);
-    return file_put(exec_at(ctx, path), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
 }
 
 int aside_put(struct exec_ctx *ctx, const char *why, struct err *err)
 {
-    char name[NAME_BYTES], path[FILES_PATH_BYTES];
+    char path[FILES_PATH_BYTES];
     time_t now = time(NULL);
     struct tm tm;
     if (!files_exists(ctx, ETCD_DATA "/member"))
         return 0;
-    gmtime_r(&now, &tm);
-    size_t n = strftime(name, sizeof name, PREFIX "%Y-%m-%dT%H%M%SZ", &tm);
-    for (unsigned i = 1; path_in(path, name, ""), files_exists(ctx, path) && i < 100; i++)
-        snprintf(name + n, sizeof name - n, "-%u", i);
-    path_in(path, name, "member");
+    size_t n = strftime(path, sizeof path, ETCD_DATA "/" PREFIX "%Y-%m-%dT%H%M%SZ", gmtime_r(&now, &tm));
+    for (unsigned i = 1; files_exists(ctx, path) && i < 100; i++)
+        snprintf(path + n, sizeof path - n, "-%u", i);
     const char *from = exec_at(ctx, ETCD_DATA "/member");
-    const char *to = exec_at(ctx, path);
-    int rc = file_make_parents(to, err);
-    if (rc == 0)
-        rc = write_note(ctx, name, "why", why, err);
-    if (rc == 0 && rename(from, to))
+    int rc = files_put(ctx, TEXTF("%s/why", path), why, 0600, err);
+    if (rc == 0 && rename(from, exec_at(ctx, TEXTF("%s/member", path))))
         rc = err_errno(err, errno, "cannot move etcd's data aside");
     if (rc == 0)
         rc = file_sync_folder(from, err);
     if (rc)
         return rc;
-    path_in(path, name, "");
     exec_say(ctx, "etcd", -1, "its data on this host is kept in %s", path);
     keep_within_limits(ctx);
     return 0;
 }
 
-static size_t read_note(const struct exec_ctx *ctx, const char *name, const char *file,
-                        char out[static WHY_BYTES])
+static bool is_over(const struct exec_ctx *ctx, const struct file_entry *kept)
 {
-    char path[FILES_PATH_BYTES];
-    cleanup_free char *text = NULL;
-    size_t n = 0;
-    path_in(path, name, file);
-    if (files_read(ctx, path, WHY_BYTES, &text, &n, NULL) == 0)
-        mem_clip_text(out, WHY_BYTES, text);
-    else
-        out[0] = '\0';
-    return n;
-}
-
-static bool is_over(const struct exec_ctx *ctx, const char *name)
-{
-    char path[FILES_PATH_BYTES], text[WHY_BYTES];
-    struct stat st;
-    (void)read_note(ctx, name, "looks", text);
-    unsigned long looks = strtoul(text, NULL, 10) + 1;
-    snprintf(text, sizeof text, "%lu\n", looks);
-    (void)write_note(ctx, name, "looks", text, NULL);
-    path_in(path, name, "why"); /* written when it was put aside */
-    return looks >= LOOKS && stat(exec_at(ctx, path), &st) == 0 && time(NULL) - st.st_mtime >= AGE_S;
+    const char *path = TEXTF(ETCD_DATA "/%s/looks", kept->name);
+    cleanup_free char *text = files_text(ctx, path, WHY_BYTES);
+    unsigned long looks = (text ? strtoul(text, NULL, 10) : 0) + 1;
+    struct stat st; /* of the file that was written when it was put aside */
+    (void)files_put(ctx, path, TEXTF("%lu\n", looks), 0600, NULL);
+    return looks >= LOOKS && stat(TEXTF("%s/why", kept->path), &st) == 0 && time(NULL) - st.st_mtime >= AGE_S;
 }
 
 void aside_look(struct exec_ctx *ctx, struct step_result *result)
 {
-    struct kept k;
-    char why[WHY_BYTES];
-    list_kept(ctx, &k);
+    cleanup_list struct file_list k = list_kept(ctx);
     if (!k.count || ctx->dry_run)
         return;
     bool well = api_check_ready(ctx, NULL, ASK_MS, NULL) == 0;
     for (size_t i = 0; well && i < k.count; i++)
-        if (is_over(ctx, k.name[i]))
-            remove_one(ctx, k.name[i], "the cluster has been healthy without it for a week");
+        if (is_over(ctx, &k.of[i]))
+            remove_one(ctx, &k.of[i], "the cluster has been healthy without it for a week");
     keep_within_limits(ctx);
-    list_kept(ctx, &k);
+    file_list_fini(&k);
+    k = list_kept(ctx);
     if (!k.count)
         return;
-    (void)read_note(ctx, k.name[k.count - 1], "why", why);
+    cleanup_free char *why = file_text(TEXTF("%s/why", k.of[k.count - 1].path), WHY_BYTES);
     result->finding_count = 1;
     result->findings[0] = (struct finding){.level = FINDING_WARN, .check = "etcd-data"};
     mem_clip_text(result->findings[0].detail, sizeof result->findings[0].detail,
                   TEXTF(ETCD_DATA "/%s, since %s%s; it is deleted automatically after a week",
-                        k.name[k.count - 1], why, k.count > 1 ? ", and older ones" : ""));
+                        k.of[k.count - 1].name, why ? why : "", k.count > 1 ? ", and older ones" : ""));
 }
 
 void aside_remove_all(struct exec_ctx *ctx)
 {
-    struct kept k;
-    list_kept(ctx, &k);
+    cleanup_list struct file_list k = list_kept(ctx);
     for (size_t i = 0; i < k.count; i++)
-        remove_one(ctx, k.name[i], "this host leaves its cluster");
+        remove_one(ctx, &k.of[i], "this host leaves its cluster");
 }

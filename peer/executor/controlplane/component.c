@@ -1,12 +1,11 @@
 #include "peer/executor/controlplane/component.h"
 
-#include <dirent.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -40,9 +39,10 @@ static int add_words(yaml_document_t *d, int list, struct command_line *c, struc
     return 0;
 }
 
-static int read_manifest(const struct exec_ctx *ctx, const char *path, struct command_line *c,
+static int read_manifest(const struct exec_ctx *ctx, const char *name, struct command_line *c,
                          struct err *err)
 {
+    const char *path = COMPONENT_MANIFEST(name);
     cleanup_tree struct yamltree tree = {0};
     yaml_document_t *d = &tree.documents[0];
     int rc = files_load(ctx, path, &tree, err);
@@ -68,42 +68,28 @@ static bool end_process(const struct exec_ctx *ctx, const char *number)
 /* Whether anything runs by this command line, or, where `end`, was ended. */
 static bool is_running(const struct exec_ctx *ctx, const struct command_line *c, bool end)
 {
-    char path[64];
+    cleanup_list struct file_list processes = file_list(exec_at(ctx, "/proc"), "[1-9]*");
     bool found = false;
-    cleanup_dir DIR *d = opendir(exec_at(ctx, "/proc"));
-    for (struct dirent *e; d && (e = readdir(d)) != NULL;) {
+    for (size_t i = 0; i < processes.count; i++) {
         cleanup_free char *line = NULL;
         size_t n = 0;
-        if (e->d_name[0] < '1' || e->d_name[0] > '9')
-            continue;
-        snprintf(path, sizeof path, "/proc/%.40s/cmdline", e->d_name);
-        if (files_read(ctx, path, LINE_BYTES, &line, &n, NULL) != 0 || n != c->bytes ||
-            memcmp(line, c->text, n) != 0)
-            continue;
-        found |= !end || end_process(ctx, e->d_name);
+        if (file_read(TEXTF("%s/cmdline", processes.of[i].path), LINE_BYTES, &line, &n, NULL) == 0 &&
+            n == c->bytes && memcmp(line, c->text, n) == 0)
+            found |= !end || end_process(ctx, processes.of[i].name);
     }
     return found;
 }
 
-static void manifest_path(const char *name, char out[static FILES_PATH_BYTES])
-{
-    snprintf(out, FILES_PATH_BYTES, "/etc/kubernetes/manifests/%s.yaml", name);
-}
-
 int component_stop(struct exec_ctx *ctx, const char *name, struct err *err)
 {
-    cleanup_free struct command_line *c = calloc(1, sizeof *c);
-    char path[FILES_PATH_BYTES];
-    manifest_path(name, path);
-    if (!c)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
+    struct command_line c;
     int rc = exec_systemctl(ctx, "stop", "kubelet", err); /* it would start again what ends here */
-    if (rc || !files_exists(ctx, path))
+    if (rc || !files_exists(ctx, COMPONENT_MANIFEST(name)))
         return rc;
-    rc = read_manifest(ctx, path, c, err);
+    rc = read_manifest(ctx, name, &c, err);
     if (rc == 0)
-        rc = file_remove(exec_at(ctx, path), err);
-    while (rc == 0 && is_running(ctx, c, true))
+        rc = file_remove(exec_at(ctx, COMPONENT_MANIFEST(name)), err);
+    while (rc == 0 && is_running(ctx, &c, true))
         rc = exec_pause(ctx, LOOK_MS, err);
     return rc;
 }
@@ -118,16 +104,12 @@ static int stir_kubelet(struct exec_ctx *ctx, struct err *err)
 
 int component_await(struct exec_ctx *ctx, const char *name, struct err *err)
 {
-    cleanup_free struct command_line *c = calloc(1, sizeof *c);
-    char path[FILES_PATH_BYTES];
+    struct command_line c;
     uint64_t until_ms = clock_ms() + AWAIT_MS;
-    if (!c)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    manifest_path(name, path);
-    int rc = read_manifest(ctx, path, c, err);
-    if (rc == 0 && !is_running(ctx, c, false))
+    int rc = read_manifest(ctx, name, &c, err);
+    if (rc == 0 && !is_running(ctx, &c, false))
         rc = stir_kubelet(ctx, err);
-    while (rc == 0 && !is_running(ctx, c, false)) {
+    while (rc == 0 && !is_running(ctx, &c, false)) {
         if (clock_ms() >= until_ms) {
             err_set(err, KPEER_ETIMEOUT, "the kubelet does not run %s by its new manifest", name);
             return err_hint(err, "to see why: `sudo journalctl -u kubelet -n 50`");
@@ -139,21 +121,17 @@ int component_await(struct exec_ctx *ctx, const char *name, struct err *err)
 
 int component_await_stable(struct exec_ctx *ctx, const char *name, const char *address, struct err *err)
 {
-    cleanup_free struct command_line *c = calloc(1, sizeof *c);
-    char path[FILES_PATH_BYTES], prefix[80], said[LAST_WORDS_BYTES] = "";
+    struct command_line c;
+    char said[LAST_WORDS_BYTES] = "";
     uint64_t until_ms = clock_ms() + AWAIT_MS, stable_ms = clock_ms() + STABLE_MS;
     time_t since = time(NULL);
-    if (!c)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    manifest_path(name, path);
-    snprintf(prefix, sizeof prefix, "kube-system_%s-", name);
     bool serves = strcmp(name, COMPONENT_API) == 0 || strcmp(name, COMPONENT_ETCD) == 0;
-    int rc = read_manifest(ctx, path, c, err);
+    int rc = read_manifest(ctx, name, &c, err);
     for (; rc == 0; rc = exec_pause(ctx, STABLE_LOOK_MS, err)) {
-        bool runs = is_running(ctx, c, false);
+        bool runs = is_running(ctx, &c, false);
         if (!runs) {
             stable_ms = clock_ms() + STABLE_MS;
-            last_words_pod(ctx, prefix, since, said);
+            last_words_pod(ctx, TEXTF("kube-system_%s-", name), since, said);
         }
         if (clock_ms() >= stable_ms && (!serves || api_check_ready(ctx, address, QUERY_MS, NULL) == 0))
             return 0;

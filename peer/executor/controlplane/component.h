@@ -5,11 +5,13 @@
 #ifndef KPEER_COMPONENT_H
 #define KPEER_COMPONENT_H
 
+#include "peer/base/text.h"
 #include "peer/executor/context.h"
 #include "protocol/base/err.h"
 
-#define COMPONENT_ETCD "etcd"
-#define COMPONENT_API  "kube-apiserver"
+#define COMPONENT_ETCD           "etcd"
+#define COMPONENT_API            "kube-apiserver"
+#define COMPONENT_MANIFEST(name) TEXTF("/etc/kubernetes/manifests/%s.yaml", name)
 
 /* `name` as its manifest is called: "kube-apiserver". Starts the kubelet, and anew where no API server
  * answers. KPEER_ETIMEOUT: it does not run by it. */

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/images/program.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -27,25 +27,15 @@
 #define BUMP "--bump-revision=1000000000"
 
 /* That of the etcd that runs here, or that this version of Kubernetes wants. */
-int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES], struct err *err)
+static int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES], struct err *err)
 {
     cleanup_tree struct yamltree tree = {0};
-    yaml_document_t *d = &tree.documents[0];
-    struct parse_images images = {0};
-    struct kubeadm k;
     (void)files_load(ctx, MANIFEST, &tree, NULL);
-    const char *name = yamltree_text(d, yamltree_at(d, 1, "spec/containers/0/image"));
+    const char *name = yamltree_find(&tree, "spec/containers/0/image");
     if (name && name[0] && mem_copy_text(image, PARSE_IMAGE_BYTES, name) == 0)
         return 0;
-    int rc = kubeadm_at_hand(ctx, &k, err);
-    if (rc == 0)
-        rc = kubeadm_images(ctx, k.version, &images, err);
-    if (rc)
-        return rc;
-    name = parse_image_of(&images, "etcd");
-    return name && mem_copy_text(image, PARSE_IMAGE_BYTES, name) == 0
-               ? 0
-               : err_set(err, KPEER_ENOTFOUND, "kubeadm names no image of etcd");
+    int rc = kubeadm_image(ctx, "etcd", image, err);
+    return rc || image[0] ? rc : err_set(err, KPEER_ENOTFOUND, "kubeadm names no image of etcd");
 }
 
 int etcd_check(const char *path, struct err *err)
@@ -68,8 +58,7 @@ int etcd_check(const char *path, struct err *err)
 int etcd_save(struct exec_ctx *ctx, const char *folder, struct err *err)
 {
     static const struct planes here = {.count = 1, .host = {{"", "127.0.0.1"}}};
-    char file[PATH_MAX];
-    snprintf(file, sizeof file, "%s/etcd.db", folder);
+    const char *file = TEXTF("%s/etcd.db", folder);
     int rc =
         etcd_control(ctx, &here, folder, (const char *const[]){"snapshot", "save", file, NULL}, NULL, err);
     if (rc)
@@ -103,34 +92,23 @@ int etcd_restore(struct exec_ctx *ctx, const char *folder, const char *name, con
         const char *tool;
         bool bumps;
     } tries[] = {{"etcdutl", true}, {"etcdctl", true}, {"etcdctl", false}};
-    char image[PARSE_IMAGE_BYTES], file[PATH_MAX], data[FILES_PATH_BYTES], dir[FILES_PATH_BYTES + 32];
-    char who[STEP_NAME_BYTES + 16], url[160], cluster[STEP_NAME_BYTES + 160];
-    bool v6 = strchr(address, ':') != NULL;
+    char image[PARSE_IMAGE_BYTES];
+    const char *data = TEXTF("%s" ETCD_DATA, ctx->cfg->root), *url = ETCD_URL(address, 2380);
     struct err why = {0};
     int rc = etcd_image(ctx, image, err);
-    if (rc == 0)
-        rc = exec_path(ctx, ETCD_DATA, data, sizeof data, err);
     if (rc == 0)
         rc = file_make_dirs(data, 0700, err);
     if (rc)
         return rc;
-    snprintf(file, sizeof file, "%s/etcd.db", folder);
-    snprintf(dir, sizeof dir, "--data-dir=%s/kpeer-restore", data);
-    snprintf(who, sizeof who, "--name=%s", name);
-    snprintf(url, sizeof url,
-             v6 ? "--initial-advertise-peer-urls=https://[%s]:2380"
-                : "--initial-advertise-peer-urls=https://%s:2380",
-             address);
-    snprintf(cluster, sizeof cluster, "--initial-cluster=%s=%s", name, strchr(url, '=') + 1);
     for (size_t i = 0; i < COUNT_OF(tries); i++) {
         const char *argv[] = {tries[i].tool,
                               "snapshot",
                               "restore",
-                              file,
-                              who,
-                              cluster,
-                              url,
-                              dir,
+                              TEXTF("%s/etcd.db", folder),
+                              TEXTF("--name=%s", name),
+                              TEXTF("--initial-cluster=%s=%s", name, url),
+                              TEXTF("--initial-advertise-peer-urls=%s", url),
+                              TEXTF("--data-dir=%s/kpeer-restore", data),
                               tries[i].bumps ? BUMP : NULL,
                               "--mark-compacted",
                               NULL};
@@ -151,33 +129,20 @@ int etcd_restore(struct exec_ctx *ctx, const char *folder, const char *name, con
     return rc ? err_wrap(err, "restoring etcd's data") : put_in_place(ctx, err);
 }
 
-static void list_endpoints(const struct planes *planes, char *out, size_t room)
-{
-    size_t used = (size_t)snprintf(out, room, "--endpoints=");
-    for (size_t i = 0; i < planes->count && used < room; i++) {
-        const char *a = planes->host[i].address;
-        used +=
-            (size_t)snprintf(out + used, room - used,
-                             strchr(a, ':') ? "%shttps://[%s]:2379" : "%shttps://%s:2379", i ? "," : "", a);
-    }
-}
-
 int etcd_control(struct exec_ctx *ctx, const struct planes *planes, const char *folder,
                  const char *const *words, char **out, struct err *err)
 {
-    char image[PARSE_IMAGE_BYTES], pki[FILES_PATH_BYTES], ends[1024];
-    char ca[FILES_PATH_BYTES + 40], cert[FILES_PATH_BYTES + 40], key[FILES_PATH_BYTES + 40];
-    const char *argv[WORDS_MAX + 1] = {"etcdctl", ends, ca, cert, key};
+    char image[PARSE_IMAGE_BYTES], ends[1024] = "";
+    const char *pki = TEXTF("%s" PKI, ctx->cfg->root);
+    for (size_t i = 0; i < planes->count; i++)
+        text_append(ends, sizeof ends, ",", "%s", ETCD_URL(planes->host[i].address, 2379));
+    const char *argv[WORDS_MAX + 1] = {
+        "etcdctl", TEXTF("--endpoints=%s", ends), TEXTF("--cacert=%s/ca.crt", pki),
+        TEXTF("--cert=%s/healthcheck-client.crt", pki), TEXTF("--key=%s/healthcheck-client.key", pki)};
     size_t n = 5;
     int rc = etcd_image(ctx, image, err);
-    if (rc == 0)
-        rc = exec_path(ctx, PKI, pki, sizeof pki, err);
     if (rc)
         return rc;
-    list_endpoints(planes, ends, sizeof ends);
-    snprintf(ca, sizeof ca, "--cacert=%s/ca.crt", pki);
-    snprintf(cert, sizeof cert, "--cert=%s/healthcheck-client.crt", pki);
-    snprintf(key, sizeof key, "--key=%s/healthcheck-client.key", pki);
     for (size_t i = 0; words[i] && n < WORDS_MAX; i++)
         argv[n++] = words[i];
     const struct image_program p = {

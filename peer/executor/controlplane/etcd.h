@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/context.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/base/err.h"
@@ -14,6 +15,9 @@
 #define ETCD_DATA "/var/lib/etcd"
 /* Up to etcd 3.3 its tool speaks version 2 otherwise. */
 #define ETCD_API "ETCDCTL_API=3"
+/* Of a member: port 2379 is for clients, 2380 for the other members. */
+#define ETCD_URL(address, port)                                                                              \
+    TEXTF(strchr(address, ':') ? "https://[%s]:%d" : "https://%s:%d", address, port)
 
 /* Saves a snapshot of the etcd on this host at `folder`/etcd.db (absolute, root's), and checks it. */
 int etcd_save(struct exec_ctx *ctx, const char *folder, struct err *err);
@@ -58,8 +62,5 @@ int etcd_move(struct exec_ctx *ctx, const struct planes *planes, const char *id,
               struct err *err);
 /* Gives a learner its vote. KPEER_EIO until it has caught up. */
 int etcd_give_vote(struct exec_ctx *ctx, const struct planes *planes, const char *id, struct err *err);
-
-/* The image that etcd runs from here, or would. */
-int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES], struct err *err);
 
 #endif

@@ -1,7 +1,7 @@
 /* Who is a member of etcd: looked at and changed by etcd's own tool. */
-#include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/controlplane/etcd.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/planes.h"
@@ -50,12 +50,8 @@ static bool read_line(const char *line, size_t n, struct etcd_member *out)
 size_t etcd_parse_members(const char *text, struct etcd_member out[static ETCD_MEMBERS_MAX])
 {
     size_t count = 0;
-    for (const char *line = text; *line && count < ETCD_MEMBERS_MAX;) {
-        size_t n = strcspn(line, "\r\n");
-        count += read_line(line, n, &out[count]);
-        line += n;
-        line += strspn(line, "\r\n");
-    }
+    for (struct text_lines l = {.rest = text}; count < ETCD_MEMBERS_MAX && text_next_line(&l);)
+        count += read_line(l.line, strlen(l.line), &out[count]);
     return count;
 }
 
@@ -83,17 +79,10 @@ int etcd_remove(struct exec_ctx *ctx, const struct planes *planes, const char *i
     return rc;
 }
 
-static void peer_url(const char *address, char out[static STEP_ADDRESS_BYTES + 40])
-{
-    snprintf(out, STEP_ADDRESS_BYTES + 40,
-             strchr(address, ':') ? "--peer-urls=https://[%s]:2380" : "--peer-urls=https://%s:2380", address);
-}
-
 int etcd_add(struct exec_ctx *ctx, const struct planes *planes, const char *name, const char *address,
              struct err *err)
 {
-    char url[STEP_ADDRESS_BYTES + 40];
-    peer_url(address, url);
+    const char *url = TEXTF("--peer-urls=%s", ETCD_URL(address, 2380));
     return etcd_control(ctx, planes, NULL,
                         (const char *const[]){"member", "add", name, "--learner", url, NULL}, NULL, err);
 }
@@ -101,8 +90,7 @@ int etcd_add(struct exec_ctx *ctx, const struct planes *planes, const char *name
 int etcd_move(struct exec_ctx *ctx, const struct planes *planes, const char *id, const char *address,
               struct err *err)
 {
-    char url[STEP_ADDRESS_BYTES + 40];
-    peer_url(address, url);
+    const char *url = TEXTF("--peer-urls=%s", ETCD_URL(address, 2380));
     return etcd_control(ctx, planes, NULL, (const char *const[]){"member", "update", id, url, NULL}, NULL,
                         err);
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/etcd.h"
@@ -35,17 +36,6 @@ struct move {
     char *document;
 };
 
-/* As the cluster was founded: for one that is too young for its configuration to have been kept. */
-static int first_document(struct move *m, struct err *err)
-{
-    struct step init = *m->step;
-    memcpy(init.endpoint, m->record.endpoint, sizeof init.endpoint);
-    memcpy(init.kubernetes_version, m->record.kubernetes_version, sizeof init.kubernetes_version);
-    memcpy(init.pod_cidr, m->record.pod_cidr, sizeof init.pod_cidr);
-    memcpy(init.service_cidr, m->record.service_cidr, sizeof init.service_cidr);
-    return kube_init_document(m->ctx, &init, &m->document, err);
-}
-
 static int look_at_plane(struct move *m, struct err *err)
 {
     json_auto_t *custom = NULL;
@@ -54,8 +44,8 @@ static int look_at_plane(struct move *m, struct err *err)
         rc = err_set(err, KPEER_ESTATE, "there is no control plane on this host");
     if (rc == 0)
         rc = custom_cluster_document(m->ctx, m->step->node_name, m->step->address, &m->document, err);
-    if (rc == KPEER_ENOTFOUND)
-        rc = first_document(m, err);
+    if (rc == KPEER_ENOTFOUND) /* the cluster is too young for its configuration to have been kept */
+        rc = plane_own_document(m->ctx, m->step, &m->record, m->record.kubernetes_version, &m->document, err);
     if (rc == 0)
         rc = custom_capture(m->ctx, &custom, err);
     return rc ? rc : custom_begin(m->ctx, custom, m->document, err);
@@ -68,27 +58,16 @@ static const char *const named[] = {KUBE_PKI "/apiserver.crt",   KUBE_PKI "/apis
                                     KUBE_PKI "/etcd/server.crt", KUBE_PKI "/etcd/server.key",
                                     KUBE_PKI "/etcd/peer.crt",   KUBE_PKI "/etcd/peer.key"};
 
-struct replaced {
-    const char *now;
-    char before[PATH_MAX];
-};
-
-static struct replaced find_replaced(const struct exec_ctx *ctx, size_t i)
-{
-    struct replaced r = {.now = exec_at(ctx, named[i])};
-    snprintf(r.before, sizeof r.before, "%s.kpeer-old", r.now);
-    return r;
-}
+#define OLD_COPY(ctx, i) TEXTF("%s.kpeer-old", exec_at(ctx, named[i]))
 
 /* Beside itself, so that it is whole in one place or the other. What an earlier try has put there stays: it
  * is what served last. */
 static int put_old_aside(const struct exec_ctx *ctx, struct err *err)
 {
     for (size_t i = 0; i < COUNT_OF(named); i++) {
-        struct replaced r = find_replaced(ctx, i);
-        if (access(r.before, F_OK) == 0)
-            unlink(r.now);
-        else if (rename(r.now, r.before) && errno != ENOENT)
+        if (access(OLD_COPY(ctx, i), F_OK) == 0)
+            unlink(exec_at(ctx, named[i]));
+        else if (rename(exec_at(ctx, named[i]), OLD_COPY(ctx, i)) && errno != ENOENT)
             return err_errno(err, errno, "cannot move %s aside", named[i]);
     }
     return 0;
@@ -96,10 +75,8 @@ static int put_old_aside(const struct exec_ctx *ctx, struct err *err)
 
 static void put_old_back(const struct exec_ctx *ctx)
 {
-    for (size_t i = 0; i < COUNT_OF(named); i++) {
-        struct replaced r = find_replaced(ctx, i);
-        (void)rename(r.before, r.now);
-    }
+    for (size_t i = 0; i < COUNT_OF(named); i++)
+        (void)rename(OLD_COPY(ctx, i), exec_at(ctx, named[i]));
 }
 
 static int renew_certificates(struct move *m, struct err *err)
@@ -174,7 +151,6 @@ static void drop_leases(struct exec_ctx *ctx)
 
 static int change_plane(struct move *m, struct err *err)
 {
-    static const char *const stopped[] = {COMPONENT_API, "kube-controller-manager", "kube-scheduler"};
     const char *address = m->step->address;
     bool is_only = is_only_member(m);
     exec_say(m->ctx, "move", 10, "the control plane of this host is at %s from now on", address);
@@ -182,8 +158,8 @@ static int change_plane(struct move *m, struct err *err)
     if (rc == 0)
         rc = way_lead(m->ctx, m->record.endpoint, address, false, err);
     /* Who began before the kubeconfigs were renewed would go on asking the old address. */
-    for (size_t i = 0; rc == 0 && i < COUNT_OF(stopped); i++)
-        rc = component_stop(m->ctx, stopped[i], err);
+    for (size_t i = PLANE_API; rc == 0 && i < PLANE_PODS; i++)
+        rc = component_stop(m->ctx, plane_pods[i].name, err);
     bool changed = false; /* the kubelet is stopped, so this saves a restart */
     if (rc == 0)
         rc = kube_move_kubelet(m->ctx, address, &changed, err);
@@ -196,7 +172,7 @@ static int change_plane(struct move *m, struct err *err)
         rc = exec_sync(m->ctx, err);
     }
     for (size_t i = 0; rc == 0 && i < COUNT_OF(named); i++)
-        unlink(find_replaced(m->ctx, i).before);
+        unlink(OLD_COPY(m->ctx, i));
     return rc;
 }
 

@@ -6,16 +6,20 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/etcd.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/controlplane/aside.h"
+#include "peer/executor/images/images.h"
+#include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/documents.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
+#include "protocol/formation/record.h"
 
 #define API_MS     300000
 #define LOOK_MS    500
@@ -32,7 +36,12 @@ static const char *const configs[] = {KUBE_ADMIN, "/etc/kubernetes/super-admin.c
                                       "/etc/kubernetes/controller-manager.conf",
                                       "/etc/kubernetes/scheduler.conf"};
 
-static const struct plane_phase etcd_phase = {"etcd", "local", NULL};
+const struct plane_pod plane_pods[PLANE_PODS] = {
+    {COMPONENT_ETCD, {"etcd", "local", NULL}},
+    {COMPONENT_API, {"control-plane", "apiserver", NULL}},
+    {"kube-controller-manager", {"control-plane", "controller-manager", NULL}},
+    {"kube-scheduler", {"control-plane", "scheduler", NULL}},
+};
 
 bool plane_exists(const struct exec_ctx *ctx)
 {
@@ -53,26 +62,41 @@ int plane_check_none(const struct exec_ctx *ctx, struct err *err)
     return 0;
 }
 
-int plane_document(struct exec_ctx *ctx, const struct parts_folder *parts, const char *name,
-                   const char *address, char **out, struct err *err)
+int plane_open_backup(struct exec_ctx *ctx, const struct step *step, const struct record *record,
+                      struct parts_folder *parts, char **document, struct err *err)
 {
-    char path[PATH_MAX];
     cleanup_free char *cluster = NULL;
     size_t n = 0;
-    parts_path(parts, PARTS_CONFIG, path);
-    int rc = file_read(path, PART_MAX, &cluster, &n, err);
+    int rc = plane_check_none(ctx, err);
+    if (rc == 0)
+        rc = parts_open(ctx, step, record, parts, NULL, err);
+    if (rc == 0)
+        rc = file_read(PARTS_PATH(parts, PARTS_CONFIG), PART_MAX, &cluster, &n, err);
     if (rc == 0)
         rc = custom_cluster_keep(ctx, cluster, n, err);
-    return rc ? rc : custom_cluster_document(ctx, name, address, out, err);
+    if (rc == 0)
+        rc = custom_cluster_document(ctx, step->node_name, step->address, document, err);
+    return rc ? rc : images_prepare(ctx, STEP_ROLE_MASTER, err);
+}
+
+int plane_own_document(struct exec_ctx *ctx, const struct step *step, const struct record *record,
+                       const char *version, char **out, struct err *err)
+{
+    struct step init = *step;
+    memcpy(init.endpoint, record->endpoint, sizeof init.endpoint);
+    mem_clip_text(init.kubernetes_version, sizeof init.kubernetes_version, version);
+    memcpy(init.pod_cidr, record->pod_cidr, sizeof init.pod_cidr);
+    memcpy(init.service_cidr, record->service_cidr, sizeof init.service_cidr);
+    return kube_init_document(ctx, &init, out, err);
 }
 
 int plane_customize(struct exec_ctx *ctx, const struct parts_folder *parts, const char *document,
                     struct err *err)
 {
     json_auto_t *custom = NULL;
-    char path[PATH_MAX];
-    parts_path(parts, PARTS_CUSTOM, path);
-    int rc = custom_load_file(path, &custom, err);
+    int rc = plane_place_keys(ctx, parts, err);
+    if (rc == 0)
+        rc = custom_load_file(PARTS_PATH(parts, PARTS_CUSTOM), &custom, err);
     if (rc == 0)
         rc = custom_place_files(ctx, custom, err);
     return rc ? rc : custom_begin(ctx, custom, document, err);
@@ -89,20 +113,14 @@ static void remove_folders(const struct exec_ctx *ctx)
 int plane_place_keys(struct exec_ctx *ctx, const struct parts_folder *parts, struct err *err)
 {
     remove_folders(ctx);
-    char from[PATH_MAX], name[100];
     int rc = 0;
     for (size_t i = 0; rc == 0 && parts_pki[i]; i++) {
         bool secret = strstr(parts_pki[i], ".key") != NULL;
         cleanup_text char *bytes = NULL;
         size_t n = 0;
-        parts_path(parts, parts_pki[i], from);
-        snprintf(name, sizeof name, KUBE_PKI "/%s", parts_pki[i]);
-        const char *to = exec_at(ctx, name);
-        rc = file_read(from, PART_MAX, &bytes, &n, err);
+        rc = file_read(PARTS_PATH(parts, parts_pki[i]), PART_MAX, &bytes, &n, err);
         if (rc == 0)
-            rc = file_make_parents(to, err);
-        if (rc == 0)
-            rc = file_put(to, bytes, n, secret ? 0600 : 0644, (uid_t)-1, (gid_t)-1, err);
+            rc = files_put(ctx, TEXTF(KUBE_PKI "/%s", parts_pki[i]), bytes, secret ? 0600 : 0644, err);
     }
     return rc;
 }
@@ -119,46 +137,33 @@ int plane_phase(struct exec_ctx *ctx, const struct plane_phase *p, const char *s
 
 int plane_renew_configs(struct exec_ctx *ctx, const char *step, const char *document, struct err *err)
 {
-    static const struct {
-        const char *part, *file;
-    } renewed[] = {{"controller-manager", "controller-manager.conf"}, {"scheduler", "scheduler.conf"}};
-    char folder[FILES_PATH_BYTES], from[FILES_PATH_BYTES + 32], to[FILES_PATH_BYTES];
-    int rc = exec_path(ctx, NEW_CONFIGS, folder, sizeof folder, err);
-    if (rc == 0)
-        rc = file_remove_tree(exec_at(ctx, NEW_CONFIGS), true, err);
+    static const char *const renewed[] = {"controller-manager", "scheduler"};
+    const char *folder = TEXTF("%s" NEW_CONFIGS, ctx->cfg->root);
+    const char *const extra[] = {"--kubeconfig-dir", folder, NULL};
+    int rc = file_remove_tree(folder, true, err);
     if (rc == 0)
         rc = file_make_dirs(folder, 0700, err);
-    const char *const extra[] = {"--kubeconfig-dir", folder, NULL};
     for (size_t i = 0; rc == 0 && i < COUNT_OF(renewed); i++)
-        rc = plane_phase(ctx, &(struct plane_phase){"kubeconfig", renewed[i].part, extra}, step, document,
-                         err);
+        rc = plane_phase(ctx, &(struct plane_phase){"kubeconfig", renewed[i], extra}, step, document, err);
     if (rc == 0)
         remove_folders(ctx);
-    for (size_t i = 0; rc == 0 && i < COUNT_OF(renewed); i++) {
-        snprintf(from, sizeof from, "%s/%s", folder, renewed[i].file);
-        snprintf(to, sizeof to, "%.*s/%s", (int)(strrchr(folder, '/') - folder), folder, renewed[i].file);
-        if (rename(from, to) != 0)
-            rc = err_errno(err, errno, "cannot put %s in place", renewed[i].file);
-    }
-    (void)file_remove_tree(exec_at(ctx, NEW_CONFIGS), true, NULL);
+    for (size_t i = 0; rc == 0 && i < COUNT_OF(renewed); i++)
+        if (rename(TEXTF("%s/%s.conf", folder, renewed[i]),
+                   exec_at(ctx, TEXTF("/etc/kubernetes/%s.conf", renewed[i]))) != 0)
+            rc = err_errno(err, errno, "cannot put %s.conf in place", renewed[i]);
+    (void)file_remove_tree(folder, true, NULL);
     return rc;
 }
 
 int plane_run_api(struct exec_ctx *ctx, const char *step, const char *address, const char *document,
                   struct err *err)
 {
-    static const struct {
-        struct plane_phase phase;
-        const char *component;
-    } parts[] = {{{"control-plane", "apiserver", NULL}, "kube-apiserver"},
-                 {{"control-plane", "controller-manager", NULL}, "kube-controller-manager"},
-                 {{"control-plane", "scheduler", NULL}, "kube-scheduler"}};
     int rc = 0;
-    for (size_t i = 0; rc == 0 && i < COUNT_OF(parts); i++) {
-        rc = plane_phase(ctx, &parts[i].phase, step, document, err);
+    for (size_t i = PLANE_API; rc == 0 && i < PLANE_PODS; i++) {
+        rc = plane_phase(ctx, &plane_pods[i].phase, step, document, err);
         if (rc == 0)
-            rc = component_await(ctx, parts[i].component, err);
-        if (rc == 0 && i == 0)
+            rc = component_await(ctx, plane_pods[i].name, err);
+        if (rc == 0 && i == PLANE_API)
             rc = plane_await_api(ctx, address, err);
     }
     return rc;
@@ -166,18 +171,13 @@ int plane_run_api(struct exec_ctx *ctx, const char *step, const char *address, c
 
 static int write_patch(struct exec_ctx *ctx, const char *const *flags, struct err *err)
 {
-    char text[2 * PLANE_FLAG_MAX];
-    size_t n = (size_t)snprintf(text, sizeof text, "[");
-    for (size_t i = 0; flags[i] && n < sizeof text; i++)
-        n += (size_t)snprintf(
-            text + n, sizeof text - n,
-            "%s{\"op\": \"add\", \"path\": \"/spec/containers/0/command/-\", \"value\": \"%s\"}",
-            i ? ",\n" : "", flags[i]);
-    if (n < sizeof text)
-        n += (size_t)snprintf(text + n, sizeof text - n, "]\n");
-    if (n >= sizeof text)
-        return err_set(err, KPEER_ELIMIT, "the options of etcd are too long");
-    return custom_add_patch(ctx, PATCH_NAME, text, err);
+    json_auto_t *patch = json_array();
+    int failed = 0;
+    for (; *flags; flags++)
+        failed |= json_array_append_new(patch, json_pack("{s:s,s:s,s:s}", "op", "add", "path",
+                                                         "/spec/containers/0/command/-", "value", *flags));
+    cleanup_free char *text = failed ? NULL : json_dumps(patch, 0);
+    return text ? custom_add_patch(ctx, PATCH_NAME, text, err) : err_set(err, KPEER_ENOMEM, "out of memory");
 }
 
 int plane_etcd(struct exec_ctx *ctx, const char *const *flags, const char *step, const char *document,
@@ -185,7 +185,7 @@ int plane_etcd(struct exec_ctx *ctx, const char *const *flags, const char *step,
 {
     int rc = flags ? write_patch(ctx, flags, err) : 0;
     if (rc == 0)
-        rc = plane_phase(ctx, &etcd_phase, step, document, err);
+        rc = plane_phase(ctx, &plane_pods[PLANE_ETCD].phase, step, document, err);
     if (rc == 0 && flags)
         rc = custom_add_patch(ctx, PATCH_NAME, NULL, err);
     return rc ? rc : component_await(ctx, COMPONENT_ETCD, err);
@@ -223,7 +223,6 @@ int plane_take_away(struct exec_ctx *ctx, struct err *err)
                                        "apiserver-etcd-client.key",
                                        "front-proxy-client.crt",
                                        "front-proxy-client.key"};
-    char path[FILES_PATH_BYTES];
     for (size_t i = 0; i < COUNT_OF(manifests); i++)
         remove_file(ctx, manifests[i]);
     custom_end(ctx, false);
@@ -233,13 +232,9 @@ int plane_take_away(struct exec_ctx *ctx, struct err *err)
         return rc;
     for (size_t i = 0; i < COUNT_OF(configs); i++)
         remove_file(ctx, configs[i]);
-    for (size_t i = 0; i < COUNT_OF(made); i++) {
-        snprintf(path, sizeof path, KUBE_PKI "/%s", made[i]);
-        remove_file(ctx, path);
-    }
-    for (size_t i = 1; parts_pki[i]; i++) {
-        snprintf(path, sizeof path, KUBE_PKI "/%s", parts_pki[i]);
-        remove_file(ctx, path);
-    }
+    for (size_t i = 0; i < COUNT_OF(made); i++)
+        remove_file(ctx, TEXTF(KUBE_PKI "/%s", made[i]));
+    for (size_t i = 1; parts_pki[i]; i++)
+        remove_file(ctx, TEXTF(KUBE_PKI "/%s", parts_pki[i]));
     return file_remove_tree(exec_at(ctx, KUBE_PKI "/etcd"), true, err);
 }

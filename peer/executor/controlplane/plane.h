@@ -21,12 +21,17 @@ int plane_check_none(const struct exec_ctx *ctx, struct err *err);
 /* The parts that Kubernetes runs by are all there. */
 bool plane_is_whole(const struct exec_ctx *ctx);
 
-/* What kubeadm reads: this host's own part, and the cluster's configuration from an open backup. The caller
- * frees *out by files_wipe. */
-int plane_document(struct exec_ctx *ctx, const struct parts_folder *parts, const char *name,
-                   const char *address, char **out, struct err *err);
+/* Checks that this host has no control plane, opens the step's backup, and gets a master's images. *document,
+ * freed by files_wipe, is what kubeadm reads: this host's own part, and the cluster's configuration. */
+struct record;
+int plane_open_backup(struct exec_ctx *ctx, const struct step *step, const struct record *record,
+                      struct parts_folder *parts, char **document, struct err *err);
 
-/* Writes the backup's mounted files, and prepares its patches and hand edits (custom_begin). */
+/* kpeer's own documents for `kubeadm init`, as the cluster was created, but with this `version`. */
+int plane_own_document(struct exec_ctx *ctx, const struct step *step, const struct record *record,
+                       const char *version, char **out, struct err *err);
+
+/* Writes the backup's keys and mounted files, and prepares its patches and hand edits (custom_begin). */
 int plane_customize(struct exec_ctx *ctx, const struct parts_folder *parts, const char *document,
                     struct err *err);
 
@@ -40,6 +45,13 @@ struct plane_phase {
 };
 int plane_phase(struct exec_ctx *ctx, const struct plane_phase *p, const char *step, const char *document,
                 struct err *err);
+
+/* The static pods, in the order of kubeadm's own upgrade, and the phase that writes each manifest. */
+enum { PLANE_ETCD, PLANE_API, PLANE_CONTROLLERS, PLANE_SCHEDULER, PLANE_PODS };
+extern const struct plane_pod {
+    const char *name;
+    struct plane_phase phase;
+} plane_pods[PLANE_PODS];
 
 /* New kubeconfigs of the controller manager and the scheduler, which run meanwhile. */
 int plane_renew_configs(struct exec_ctx *ctx, const char *step, const char *document, struct err *err);

@@ -3,14 +3,13 @@
  * that kubeadm cannot make anew; its pods go on. Its etcd begins as a learner: nobody counts on it before it
  * runs, so a host that dies in the middle costs the cluster nothing.
  */
-#include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/etcd.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/custom/custom.h"
-#include "peer/executor/images/images.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -38,23 +37,6 @@ struct promotion {
     char *document;
 };
 
-/* ---- before anything is changed ---- */
-
-static int look_at_backup(struct promotion *p, struct err *err)
-{
-    const struct step *step = p->step;
-    int rc = record_verify(step->record, step->record_bytes, &p->record, err);
-    if (rc == 0)
-        rc = planes_decode(step->blob, step->blob_bytes, &p->planes, err);
-    if (rc == 0)
-        rc = plane_check_none(p->ctx, err);
-    if (rc == 0)
-        rc = parts_open(p->ctx, step, &p->record, &p->parts, NULL, err);
-    if (rc == 0)
-        rc = plane_document(p->ctx, &p->parts, step->node_name, step->address, &p->document, err);
-    return rc ? rc : images_prepare(p->ctx, STEP_ROLE_MASTER, err);
-}
-
 /* ---- etcd ---- */
 
 /* A learner that nobody starts keeps others from coming: there may be one at a time. */
@@ -78,34 +60,23 @@ static const struct etcd_member *find_member(const struct promotion *p, const st
     return NULL;
 }
 
-/* All members with their addresses, as etcd is told when it starts for the first time. */
-static int write_cluster(const struct promotion *p, const struct etcd_member *m, size_t count, char *out,
-                         size_t room, struct err *err)
-{
-    size_t used = (size_t)snprintf(out, room, "--initial-cluster=");
-    for (size_t i = 0; i < count && used < room; i++) {
-        const char *name = m[i].name[0] ? m[i].name : p->step->node_name;
-        used +=
-            (size_t)snprintf(out + used, room - used,
-                             strchr(m[i].address, ':') ? "%s%s=https://[%s]:2380" : "%s%s=https://%s:2380",
-                             i ? "," : "", name, m[i].address);
-    }
-    return used < room ? 0 : err_set(err, KPEER_ELIMIT, "etcd has too many members");
-}
-
 static int start_etcd(struct promotion *p, struct err *err)
 {
     struct etcd_member m[ETCD_MEMBERS_MAX];
-    char cluster[PLANE_FLAG_MAX];
+    char cluster[PLANE_FLAG_MAX] = ""; /* all members, as etcd is told when it starts for the first time */
     size_t count = 0;
     int rc = clear_way(p, err);
     if (rc == 0)
         rc = etcd_add(p->ctx, &p->planes, p->step->node_name, p->step->address, err);
     if (rc == 0)
         rc = etcd_members(p->ctx, &p->planes, m, &count, err);
-    if (rc == 0)
-        rc = write_cluster(p, m, count, cluster, sizeof cluster, err);
-    const char *const flags[] = {cluster, "--initial-cluster-state=existing", NULL};
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        text_append(cluster, sizeof cluster, ",", "%s=%s", m[i].name[0] ? m[i].name : p->step->node_name,
+                    ETCD_URL(m[i].address, 2380));
+    if (strlen(cluster) == sizeof cluster - 1)
+        return err_set(err, KPEER_ELIMIT, "etcd has too many members");
+    const char *const flags[] = {TEXTF("--initial-cluster=%s", cluster), "--initial-cluster-state=existing",
+                                 NULL};
     return rc ? rc : plane_etcd(p->ctx, flags, "promote", p->document, err);
 }
 
@@ -135,9 +106,7 @@ static int add_plane(struct promotion *p, struct err *err)
                                                 {"kubeconfig", "admin", NULL},
                                                 {"kubeconfig", "controller-manager", NULL},
                                                 {"kubeconfig", "scheduler", NULL}};
-    int rc = plane_place_keys(p->ctx, &p->parts, err);
-    if (rc == 0)
-        rc = plane_customize(p->ctx, &p->parts, p->document, err);
+    int rc = plane_customize(p->ctx, &p->parts, p->document, err);
     for (size_t i = 0; rc == 0 && i < COUNT_OF(before); i++)
         rc = plane_phase(p->ctx, &before[i], "promote", p->document, err);
     if (rc == 0)
@@ -200,7 +169,11 @@ int backup_step_promote(struct exec_ctx *ctx, const struct step *step, struct st
     (void)result;
     if (ctx->dry_run)
         return err_set(err, KPEER_ESTATE, "a dry run has no cluster");
-    int rc = look_at_backup(&p, err);
+    int rc = record_verify(step->record, step->record_bytes, &p.record, err);
+    if (rc == 0)
+        rc = planes_decode(step->blob, step->blob_bytes, &p.planes, err);
+    if (rc == 0)
+        rc = plane_open_backup(ctx, step, &p.record, &p.parts, &p.document, err);
     if (rc == 0 && (rc = add_plane(&p, err)) != 0)
         take_back(&p);
     if (rc == 0)
@@ -248,8 +221,7 @@ int backup_step_demote(struct exec_ctx *ctx, const struct step *step, struct ste
 /* Takes the marks of a control plane off a Node, and what keeps pods away from it. */
 static void unmark_node(struct exec_ctx *ctx, const char *node, const char *mark)
 {
-    char remove[sizeof ROLE_LABEL + 1];
-    snprintf(remove, sizeof remove, "%s-", mark);
+    const char *remove = TEXTF("%s-", mark);
     (void)api_request(ctx, (const char *const[]){"label", node, remove, BALANCER_LABEL "-", NULL}, CHANGE_MS,
                       NULL, NULL);
     (void)api_request(ctx, (const char *const[]){"taint", node, remove, NULL}, CHANGE_MS, NULL, NULL);
@@ -261,12 +233,10 @@ static void unmark_others(struct exec_ctx *ctx, const struct planes *planes)
     for (size_t i = 0; i < COUNT_OF(marks); i++) {
         const char *const argv[] = {"get", "nodes", "-l", marks[i], "-o", "name", NULL};
         cleanup_result struct spawn_result res = {0};
-        char *rest = NULL;
         int rc = api_request(ctx, argv, CHANGE_MS, &res, NULL);
-        for (char *node = rc ? NULL : strtok_r(res.out, "\r\n", &rest); node;
-             node = strtok_r(NULL, "\r\n", &rest))
-            if (strncmp(node, "node/", 5) == 0 && !planes_has(planes, node + 5))
-                unmark_node(ctx, node, marks[i]);
+        for (struct text_lines l = {.rest = rc ? NULL : res.out}; text_next_line(&l);)
+            if (text_after(l.line, "node/") && !planes_has(planes, text_after(l.line, "node/")))
+                unmark_node(ctx, l.line, marks[i]);
     }
 }
 

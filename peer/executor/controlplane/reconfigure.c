@@ -10,7 +10,7 @@
 #include "peer/executor/custom/encrypt.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/kube/files.h"
 #include "peer/executor/node/last_words.h"
 #include "peer/executor/patience.h"
 #include "protocol/base/mem.h"
@@ -25,18 +25,11 @@
 static int base_document(struct exec_ctx *ctx, const struct step *step, struct kubeadm *k, char **out,
                          struct err *err)
 {
-    struct step init = *step;
     struct record record;
     int rc = record_verify(step->record, step->record_bytes, &record, err);
     if (rc == 0)
         rc = kubeadm_at_hand(ctx, k, err);
-    if (rc)
-        return rc;
-    memcpy(init.endpoint, record.endpoint, sizeof init.endpoint);
-    memcpy(init.kubernetes_version, k->version, sizeof init.kubernetes_version);
-    memcpy(init.pod_cidr, record.pod_cidr, sizeof init.pod_cidr);
-    memcpy(init.service_cidr, record.service_cidr, sizeof init.service_cidr);
-    return kube_init_document(ctx, &init, out, err);
+    return rc ? rc : plane_own_document(ctx, step, &record, k->version, out, err);
 }
 
 /* kubeadm keeps a certificate that exists. The API server reloads the new one. */
@@ -130,32 +123,19 @@ static int refuse_losses(struct exec_ctx *ctx, const struct step *step, const js
 
 /* ---- the control plane ---- */
 
-static char *read_manifest(const struct exec_ctx *ctx, const char *component)
-{
-    char path[FILES_PATH_BYTES], *text = NULL;
-    size_t n = 0;
-    snprintf(path, sizeof path, "/etc/kubernetes/manifests/%s.yaml", component);
-    return files_read(ctx, path, YAMLTREE_MAX_BYTES, &text, &n, NULL) == 0 ? text : NULL;
-}
-
 static int try_components(struct exec_ctx *ctx, const char *address, const char *document, struct err *err)
 {
-    static const struct {
-        struct plane_phase phase;
-        const char *component;
-    } parts[] = {{{"etcd", "local", NULL}, COMPONENT_ETCD},
-                 {{"control-plane", "apiserver", NULL}, COMPONENT_API},
-                 {{"control-plane", "controller-manager", NULL}, "kube-controller-manager"},
-                 {{"control-plane", "scheduler", NULL}, "kube-scheduler"}};
     int rc = 0;
-    for (size_t i = 0; rc == 0 && i < COUNT_OF(parts); i++) {
-        cleanup_free char *before = read_manifest(ctx, parts[i].component);
-        rc = plane_phase(ctx, &parts[i].phase, "config", document, err);
-        cleanup_free char *after = read_manifest(ctx, parts[i].component);
+    for (size_t i = 0; rc == 0 && i < PLANE_PODS; i++) {
+        cleanup_free char *before =
+            files_text(ctx, COMPONENT_MANIFEST(plane_pods[i].name), YAMLTREE_MAX_BYTES);
+        rc = plane_phase(ctx, &plane_pods[i].phase, "config", document, err);
+        cleanup_free char *after =
+            files_text(ctx, COMPONENT_MANIFEST(plane_pods[i].name), YAMLTREE_MAX_BYTES);
         if (rc || (before && after && strcmp(before, after) == 0))
             continue;
-        exec_say(ctx, "config", -1, "waiting for %s", parts[i].component);
-        rc = component_await_stable(ctx, parts[i].component, address, err);
+        exec_say(ctx, "config", -1, "waiting for %s", plane_pods[i].name);
+        rc = component_await_stable(ctx, plane_pods[i].name, address, err);
     }
     return rc;
 }

@@ -1,7 +1,6 @@
 /* A running kubelet gets the configuration in its ConfigMap. */
 #include <string.h>
 
-#include "peer/base/file.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -37,11 +36,6 @@ static int restart_and_await(struct exec_ctx *ctx, struct err *err)
     return rc;
 }
 
-static int write_config(struct exec_ctx *ctx, const char *path, const char *text, struct err *err)
-{
-    return file_put(exec_at(ctx, path), text, strlen(text), 0644, (uid_t)-1, (gid_t)-1, err);
-}
-
 int node_reconfigure_kubelet(struct exec_ctx *ctx, struct err *err)
 {
     static const char *const argv[] = {"kubeadm", "upgrade", "node", "phase", "kubelet-config", NULL};
@@ -55,13 +49,13 @@ int node_reconfigure_kubelet(struct exec_ctx *ctx, struct err *err)
         rc = files_read(ctx, KUBELET_CONFIG, YAMLTREE_MAX_BYTES, &after, &n, err);
     if (rc || strcmp(before, after) == 0)
         return rc;
-    rc = write_config(ctx, KUBELET_CONFIG ".kpeer-old", before, err); /* it may have hand edits */
+    rc = files_put(ctx, KUBELET_CONFIG ".kpeer-old", before, 0644, err); /* it may have hand edits */
     if (rc == 0)
         rc = restart_and_await(ctx, err);
     if (rc == 0 || rc == KPEER_ECANCELED)
         return rc;
     exec_say(ctx, "config", -1, "rolling back");
-    if (write_config(ctx, KUBELET_CONFIG, before, &why) != 0 || restart_and_await(ctx, &why) != 0)
+    if (files_put(ctx, KUBELET_CONFIG, before, 0644, &why) != 0 || restart_and_await(ctx, &why) != 0)
         return err_wrap(err, "the rollback failed (%.80s)", why.text);
     err_hint(err, "correct the configuration, then repeat this command");
     return err_wrap(err, "rolled back");

@@ -125,7 +125,7 @@ void custom_patch_option(struct exec_ctx *ctx, char out[static KUBEADM_ARG_MAX])
     out[0] = '\0';
     if (!ctx->dry_run && files_has_entry(ctx, PATCHES, is_file_name))
         snprintf(out, KUBEADM_ARG_MAX, "--%spatches=%s" PATCHES,
-                 render_has_old_patches(ctx) ? "experimental-" : "", ctx->cfg->root);
+                 kubeadm_rules(ctx)->old_patches ? "experimental-" : "", ctx->cfg->root);
 }
 
 /* An old kubeadm refuses the option for other phases. */
@@ -145,7 +145,7 @@ int custom_run(struct exec_ctx *ctx, const char *const *verbs, const char *name,
     custom_patch_option(ctx, option);
     if (!option[0] || !writes_manifests(verbs))
         return kubeadm_run_document(ctx, verbs, name, document, extra, err);
-    if (render_has_old_patches(ctx)) {
+    if (kubeadm_rules(ctx)->old_patches) {
         for (size_t i = 0; extra && extra[i] && i < EXTRA_MAX; i++)
             words[i + 1] = extra[i];
         return kubeadm_run_document(ctx, verbs, name, document, words, err);

@@ -15,13 +15,6 @@
 #define RUN_MS       60000
 #define MANIFEST_MAX (256 * 1024)
 
-bool render_has_old_patches(struct exec_ctx *ctx)
-{
-    struct kubeadm k;
-    const struct kubernetes *rules = kubeadm_at_hand(ctx, &k, NULL) == 0 ? kubernetes_of(k.version) : NULL;
-    return rules && rules->old_patches;
-}
-
 static int write_into(const char *directory, const char *name, const char *text, struct err *err)
 {
     char path[PATH_MAX];
@@ -134,7 +127,7 @@ int render_pods(struct exec_ctx *ctx, const char *document, json_t *patches, boo
 {
     static const char *const phases[][2] = {{"control-plane", "all"}, {"etcd", "local"}};
     char root[FILES_PATH_BYTES];
-    bool patch_option = json_object_size(patches) && render_has_old_patches(ctx);
+    bool patch_option = json_object_size(patches) && kubeadm_rules(ctx)->old_patches;
     int rc = exec_path(ctx, "/run/kpeer-render.XXXXXX", root, sizeof root, err);
     if (rc)
         return rc;

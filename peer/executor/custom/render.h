@@ -22,7 +22,4 @@ int render_write_patches(const char *directory, json_t *patches, struct err *err
 /* Reads a manifest. *text (may be NULL) is the caller's to free, and is set even if it is not valid. */
 int render_read_pod(const char *path, char **text, json_t **pod, struct err *err);
 
-/* Whether the installed kubeadm takes its patch directory by --experimental-patches. */
-bool render_has_old_patches(struct exec_ctx *ctx);
-
 #endif

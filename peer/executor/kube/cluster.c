@@ -12,6 +12,7 @@
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/network/policy.h"
 #include "peer/executor/apps/volumes.h"
+#include "protocol/base/mem.h"
 
 #define MARKER_YAML                                                                                          \
     "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: " FAILOVER_MARKER ", namespace: kube-system}\n"
@@ -19,20 +20,6 @@
 #define QUERY_MS  15000
 #define DRAIN_MS  90000
 #define DELETE_MS 30000
-
-void kube_probe_image(struct exec_ctx *ctx, char *image, size_t room)
-{
-    struct kubeadm k;
-    struct parse_images images = {0};
-    const char *pause = NULL;
-    if (ctx->cfg->probe_image[0]) {
-        snprintf(image, room, "%s", ctx->cfg->probe_image);
-        return;
-    }
-    if (kubeadm_at_hand(ctx, &k, NULL) == 0 && kubeadm_images(ctx, k.version, &images, NULL) == 0)
-        pause = parse_image_of(&images, "pause");
-    snprintf(image, room, "%s", pause ? pause : PROBE_IMAGE);
-}
 
 /* A user's manifest is validated; kpeer's own
  * need not be, which spares every API server the telling of its whole schema. */
@@ -66,8 +53,11 @@ int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result
         rc = policy_initial_manifest(ctx, &policy, err);
     if (rc != 0)
         return rc;
-    kube_probe_image(ctx, image, sizeof image);
-    rc = manifest_probe(image, &probe, &n, err);
+    /* By default a pod that does nothing: pause, which is on every Node already, since every pod needs it. */
+    mem_clip_text(image, sizeof image, ctx->cfg->probe_image);
+    if (!image[0])
+        (void)kubeadm_image(ctx, "pause", image, NULL);
+    rc = manifest_probe(image[0] ? image : PROBE_IMAGE, &probe, &n, err);
     if (rc != 0)
         return rc;
     /* Each begins with "---". The probe comes last, because it marks a cluster as no longer new. */
@@ -79,13 +69,6 @@ int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result
     if (ctx->dry_run)
         exec_say_document(ctx, "network and probe", all);
     return apply_manifest(ctx, all, err);
-}
-
-static const char *drop_data_option(struct exec_ctx *ctx)
-{
-    struct kubeadm k;
-    const struct kubernetes *rules = kubeadm_at_hand(ctx, &k, NULL) == 0 ? kubernetes_of(k.version) : NULL;
-    return rules && rules->old_drain ? "--delete-local-data" : "--delete-emptydir-data";
 }
 
 static int find_node(struct exec_ctx *ctx, const char *name, bool *there, struct err *err)
@@ -108,7 +91,9 @@ int kube_drain(struct exec_ctx *ctx, const struct step *step, struct step_result
     if (rc != 0 || !there)
         return rc;
     const struct api_call call = {
-        .argv = (const char *const[]){"drain", step->node_name, "--ignore-daemonsets", drop_data_option(ctx),
+        .argv = (const char *const[]){"drain", step->node_name, "--ignore-daemonsets",
+                                      kubeadm_rules(ctx)->old_drain ? "--delete-local-data"
+                                                                    : "--delete-emptydir-data",
                                       "--force", "--timeout=60s", NULL},
         .timeout_ms = DRAIN_MS,
         .progress = true,

@@ -17,6 +17,18 @@ int files_read(const struct exec_ctx *ctx, const char *path, size_t max, char **
     return file_read(exec_at(ctx, path), max, out, n, err);
 }
 
+char *files_text(const struct exec_ctx *ctx, const char *path, size_t max)
+{
+    return file_text(exec_at(ctx, path), max);
+}
+
+int files_put(const struct exec_ctx *ctx, const char *path, const char *text, mode_t mode, struct err *err)
+{
+    const char *full = exec_at(ctx, path);
+    int rc = file_make_parents(full, err);
+    return rc ? rc : file_put(full, text, strlen(text), mode, (uid_t)-1, (gid_t)-1, err);
+}
+
 void files_wipe(char **text)
 {
     if (*text)
@@ -102,18 +114,13 @@ void files_private_sweep(const struct exec_ctx *ctx)
     char dir[FILES_PATH_BYTES];
     if (!files_exists(ctx, FILES_PRIVATE_DIR) || private_dir(ctx, dir, sizeof dir, NULL) != 0)
         return;
-    cleanup_dir DIR *d = opendir(dir);
-    if (!d)
-        return;
-    for (struct dirent *e; (e = readdir(d)) != NULL;) {
-        struct files_private doc = {0};
+    cleanup_list struct file_list left = file_list(dir, "*");
+    for (size_t i = 0; i < left.count; i++) {
         struct stat st;
-        if (e->d_name[0] == '.' ||
-            snprintf(doc.path, sizeof doc.path, "%s/%s", dir, e->d_name) >= (int)sizeof doc.path ||
-            lstat(doc.path, &st) < 0 || !S_ISREG(st.st_mode))
+        if (lstat(left.of[i].path, &st) < 0 || !S_ISREG(st.st_mode))
             continue;
-        doc.bytes = (size_t)st.st_size;
-        files_private_remove(&doc);
+        overwrite_file(left.of[i].path, (size_t)st.st_size);
+        unlink(left.of[i].path);
     }
 }
 

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/context.h"
 #include "peer/executor/kube/yamltree.h"
 #include "protocol/base/err.h"
@@ -23,6 +24,15 @@
  * and the caller's to free. KPEER_ENOTFOUND: no such file; KPEER_ELIMIT: larger than max. */
 int files_read(const struct exec_ctx *ctx, const char *path, size_t max, char **out, size_t *n,
                struct err *err);
+
+/* The same where the reason for a failure does not matter: then NULL. */
+char *files_text(const struct exec_ctx *ctx, const char *path, size_t max);
+
+/* Writes a text atomically below the context's root, and creates the directories above it. */
+int files_put(const struct exec_ctx *ctx, const char *path, const char *text, mode_t mode, struct err *err);
+
+/* The path of `name` in the executor's state directory; it lives as long as a TEXTF. */
+#define FILES_STATE(ctx, name) TEXTF("%s/executor/%s", (ctx)->cfg->state_dir, name)
 
 /* `cleanup_text char *text = NULL;` wipes a text that may hold a secret, and frees it, at the end of the
  * scope. */

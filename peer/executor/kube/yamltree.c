@@ -194,6 +194,12 @@ int yamltree_at(yaml_document_t *d, int node, const char *path)
     return node;
 }
 
+const char *yamltree_find(struct yamltree *tree, const char *path)
+{
+    yaml_document_t *d = &tree->documents[0];
+    return tree->count ? yamltree_text(d, yamltree_at(d, 1, path)) : NULL;
+}
+
 static int add_scalar(yaml_document_t *d, const char *text, yaml_scalar_style_t style)
 {
     const yaml_char_t *value = (const yaml_char_t *)text;

@@ -50,6 +50,9 @@ int yamltree_item(yaml_document_t *d, int seq, size_t i);
  * 0. */
 int yamltree_at(yaml_document_t *d, int node, const char *path);
 
+/* The text at such a path in the first document; NULL: there is none. */
+const char *yamltree_find(struct yamltree *tree, const char *path);
+
 /* Changes; false when out of memory. yamltree_set replaces or adds. `block` writes a text as a literal block.
  */
 bool yamltree_set(yaml_document_t *d, int map, const char *key, const char *text, bool block);

@@ -5,7 +5,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "peer/base/file.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/pki/ca.h"
@@ -30,37 +29,17 @@
  * see. */
 #define WAIT_S (PATIENCE_STILL_MS / 1000 * PATIENCE_MOST)
 
-static int read_ca(const struct exec_ctx *ctx, struct ca *ca, struct err *err)
-{
-    int rc = files_read(ctx, KUBE_CA_CERT, CA_FILE_MAX, &ca->cert, &ca->cert_bytes, err);
-    if (rc == 0)
-        rc = files_read(ctx, KUBE_CA_KEY, CA_FILE_MAX, &ca->key, &ca->key_bytes, err);
-    return rc;
-}
-
 static int reuse_ca(struct exec_ctx *ctx, char *hash, struct err *err)
 {
-    struct ca ca = {0};
-    int rc = read_ca(ctx, &ca, err);
+    int rc = ca_examine(exec_at(ctx, KUBE_PKI), hash, err);
     if (rc == KPEER_ENOTFOUND)
         rc = err_set(err, KPEER_ESTATE,
                      "half a cluster CA is left in " KUBE_PKI ": ca.crt or ca.key is missing");
-    if (rc == 0)
-        rc = ca_check(&ca, time(NULL), err);
-    if (rc == 0)
-        rc = ca_hash(ca.cert, ca.cert_bytes, hash, err);
-    ca_fini(&ca);
     if (rc == 0)
         exec_say(ctx, "certs", -1, "the cluster CA that is in " KUBE_PKI " is used");
     else if (rc == KPEER_ESTATE || rc == KPEER_EINVAL)
         err_hint(err, "another cluster was here; if it is gone: `sudo kubeadm reset`, then: `sudo kpeer up`");
     return rc;
-}
-
-static int place_file(struct exec_ctx *ctx, const char *path, const char *bytes, size_t n, mode_t mode,
-                      struct err *err)
-{
-    return journal_replace_file(ctx->journal, exec_at(ctx, path), bytes, n, mode, err);
 }
 
 /* The key first: a certificate without a key would look like a joined host's. */
@@ -70,9 +49,10 @@ static int store_ca(struct exec_ctx *ctx, const struct ca *ca, struct err *err)
         exec_say(ctx, "certs", -1, "would write " KUBE_CA_KEY " (0600) and " KUBE_CA_CERT);
         return 0;
     }
-    int rc = place_file(ctx, KUBE_CA_KEY, ca->key, ca->key_bytes, 0600, err);
+    int rc = journal_replace_file(ctx->journal, exec_at(ctx, KUBE_CA_KEY), ca->key, ca->key_bytes, 0600, err);
     if (rc == 0)
-        rc = place_file(ctx, KUBE_CA_CERT, ca->cert, ca->cert_bytes, 0644, err);
+        rc = journal_replace_file(ctx->journal, exec_at(ctx, KUBE_CA_CERT), ca->cert, ca->cert_bytes, 0644,
+                                  err);
     return rc;
 }
 
@@ -80,19 +60,14 @@ int kube_ca(struct exec_ctx *ctx, const struct step *step, struct step_result *r
 {
     (void)step;
     char hash[STEP_HASH_BYTES] = "";
-    if (files_exists(ctx, KUBE_CA_CERT) || files_exists(ctx, KUBE_CA_KEY)) {
-        int reused = reuse_ca(ctx, hash, err);
-        if (reused == 0)
-            memcpy(result->ca_hash, hash, sizeof hash);
-        return reused;
-    }
-    struct ca ca = {0};
+    if (files_exists(ctx, KUBE_CA_CERT) || files_exists(ctx, KUBE_CA_KEY))
+        return reuse_ca(ctx, result->ca_hash, err);
+    cleanup_ca struct ca ca = {0};
     int rc = ca_make(time(NULL), &ca, err);
     if (rc == 0)
         rc = ca_hash(ca.cert, ca.cert_bytes, hash, err);
     if (rc == 0)
         rc = store_ca(ctx, &ca, err);
-    ca_fini(&ca);
     if (rc == 0) {
         exec_say(ctx, "certs", -1, "cluster CA created, %s", hash);
         memcpy(result->ca_hash, hash, sizeof hash);
@@ -105,12 +80,11 @@ static int check_ca(const struct exec_ctx *ctx, const char *hash, struct err *er
 {
     if (ctx->dry_run)
         return 0;
-    struct ca ca = {0};
+    cleanup_ca struct ca ca = {0};
     char found[STEP_HASH_BYTES] = "";
-    int rc = read_ca(ctx, &ca, err);
+    int rc = ca_read(exec_at(ctx, KUBE_PKI), &ca, err);
     if (rc == 0)
         rc = ca_hash(ca.cert, ca.cert_bytes, found, err);
-    ca_fini(&ca);
     if (rc == KPEER_ENOTFOUND || (rc == 0 && strcmp(found, hash) != 0))
         return err_set(err, KPEER_ESTATE, "the cluster CA on this host is not the one that was asked for");
     return rc;

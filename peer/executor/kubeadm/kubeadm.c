@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/host.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
@@ -46,12 +47,31 @@ int kubeadm_at_hand(struct exec_ctx *ctx, struct kubeadm *k, struct err *err)
     return rc;
 }
 
+const struct kubernetes *kubeadm_rules(struct exec_ctx *ctx)
+{
+    static const struct kubernetes unknown;
+    struct kubeadm k;
+    const struct kubernetes *rules = kubeadm_at_hand(ctx, &k, NULL) == 0 ? kubernetes_of(k.version) : NULL;
+    return rules ? rules : &unknown;
+}
+
+int kubeadm_image(struct exec_ctx *ctx, const char *program, char out[static PARSE_IMAGE_BYTES],
+                  struct err *err)
+{
+    struct kubeadm k;
+    struct parse_images images = {0};
+    int rc = kubeadm_at_hand(ctx, &k, err);
+    if (rc == 0)
+        rc = kubeadm_images(ctx, k.version, &images, err);
+    const char *name = parse_image_of(&images, program);
+    mem_clip_text(out, PARSE_IMAGE_BYTES, name ? name : "");
+    return rc;
+}
+
 int kubeadm_images(struct exec_ctx *ctx, const char *version, struct parse_images *images, struct err *err)
 {
-    char wanted[STEP_VERSION_BYTES + 24];
-    char repository[sizeof ctx->cfg->image_repository + 24];
-    snprintf(wanted, sizeof wanted, "--kubernetes-version=%s", version);
-    snprintf(repository, sizeof repository, "--image-repository=%s", ctx->cfg->image_repository);
+    const char *wanted = TEXTF("--kubernetes-version=%s", version);
+    const char *repository = TEXTF("--image-repository=%s", ctx->cfg->image_repository);
     const char *const argv[] = {
         "", "config", "images", "list", wanted, ctx->cfg->image_repository[0] ? repository : NULL, NULL};
     cleanup_result struct spawn_result res = {0};

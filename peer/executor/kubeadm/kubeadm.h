@@ -31,11 +31,15 @@ struct kubeadm {
  * v1.20.2. */
 int kubeadm_at_hand(struct exec_ctx *ctx, struct kubeadm *k, struct err *err);
 
+/* The rules of its version; all zero where it cannot be asked. */
+const struct kubernetes *kubeadm_rules(struct exec_ctx *ctx);
+
 /* The images that this version needs. */
 int kubeadm_images(struct exec_ctx *ctx, const char *version, struct parse_images *images, struct err *err);
 
-/* The image of a pod that does nothing: pause, which is on every Node already, since every pod needs it. */
-void kube_probe_image(struct exec_ctx *ctx, char *image, size_t room);
+/* That of one program ("pause") for the kubeadm at hand; "" if it names none, or on failure. */
+int kubeadm_image(struct exec_ctx *ctx, const char *program, char out[static PARSE_IMAGE_BYTES],
+                  struct err *err);
 
 /* The socket of the runtime as kubeadm wants it; "" where kubeadm should look for itself. */
 const char *kubeadm_cri_socket(struct exec_ctx *ctx);

@@ -1,10 +1,9 @@
 #include "peer/executor/pki/admin.h"
 
-#include <openssl/err.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
@@ -17,12 +16,9 @@ void admin_fini(struct admin *a)
 
 bool admin_read(struct yamltree *tree, size_t i, struct admin *out)
 {
-    yaml_document_t *d = &tree->documents[0];
-    int users = tree->count ? yamltree_get(d, 1, "users") : 0;
-    int user = yamltree_get(d, yamltree_item(d, users, i), "user");
-    memset(out, 0, sizeof *out);
-    out->cert_text = yamltree_text(d, yamltree_get(d, user, "client-certificate-data"));
-    out->key_text = yamltree_text(d, yamltree_get(d, user, "client-key-data"));
+    *out =
+        (struct admin){.cert_text = yamltree_find(tree, TEXTF("users/%zu/user/client-certificate-data", i)),
+                       .key_text = yamltree_find(tree, TEXTF("users/%zu/user/client-key-data", i))};
     if (out->cert_text && out->key_text)
         out->cert = x509_decode(out->cert_text, &out->cert_bytes);
     return out->cert != NULL;
@@ -33,9 +29,7 @@ EVP_PKEY *admin_key(const struct admin *a)
     size_t n = 0;
     char *text = a->cert ? x509_decode(a->key_text, &n) : NULL;
     EVP_PKEY *key = text ? x509_read_key(text, n) : NULL;
-    if (text)
-        sodium_memzero(text, n);
-    free(text);
+    mem_free_secret(text, n);
     return key;
 }
 
@@ -59,39 +53,27 @@ bool admin_is_of(const char *cert, size_t n, X509 *authority)
 int admin_sign(const char *kubeconfig, size_t kubeconfig_n, const uint8_t *text, size_t n, char **cert,
                size_t *cert_n, uint8_t *proof, size_t *proof_n, struct err *err)
 {
-    cleanup_free struct yamltree *tree = calloc(1, sizeof *tree);
-    cleanup_digest EVP_MD_CTX *c = EVP_MD_CTX_new();
+    cleanup_tree struct yamltree tree = {0};
     struct admin a;
-    if (!tree || !c)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    int rc = yamltree_load(kubeconfig, kubeconfig_n, tree, err);
+    int rc = yamltree_load(kubeconfig, kubeconfig_n, &tree, err);
     if (rc)
         return rc;
-    (void)admin_read(tree, 0, &a);
+    (void)admin_read(&tree, 0, &a);
     cleanup_key EVP_PKEY *key = admin_key(&a);
-    if (!key || EVP_DigestSignInit(c, NULL, EVP_sha256(), NULL, key) != 1 ||
-        EVP_DigestSign(c, proof, proof_n, text, n) != 1) {
-        rc = err_set(err, KPEER_EINVAL, "cannot sign with the key of the admin kubeconfig");
-    } else {
-        *cert = a.cert;
-        *cert_n = a.cert_bytes;
-        a.cert = NULL;
+    if (!x509_sign_text(key, text, n, proof, proof_n)) {
+        admin_fini(&a);
+        return err_set(err, KPEER_EINVAL, "cannot sign with the key of the admin kubeconfig");
     }
-    ERR_clear_error();
-    admin_fini(&a);
-    yamltree_fini(tree);
-    return rc;
+    *cert = a.cert;
+    *cert_n = a.cert_bytes;
+    return 0;
 }
 
 int admin_verify(const struct exec_ctx *ctx, const char *cert, size_t cert_n, const uint8_t *text, size_t n,
                  const uint8_t *proof, size_t proof_n, struct err *err)
 {
     cleanup_x509 X509 *authority = admin_authority(ctx), *c = x509_read(cert, cert_n);
-    cleanup_digest EVP_MD_CTX *digest = EVP_MD_CTX_new();
-    bool good = authority && c && digest && admin_is_of(cert, cert_n, authority) &&
-                X509_cmp_current_time(X509_get0_notAfter(c)) > 0 &&
-                EVP_DigestVerifyInit(digest, NULL, EVP_sha256(), NULL, X509_get0_pubkey(c)) == 1 &&
-                EVP_DigestVerify(digest, proof, proof_n, text, n) == 1;
-    ERR_clear_error();
+    bool good = x509_verify_text(c, text, n, proof, proof_n) && authority &&
+                admin_is_of(cert, cert_n, authority) && X509_cmp_current_time(X509_get0_notAfter(c)) > 0;
     return good ? 0 : err_set(err, KPEER_EAUTH, "no administrator of this cluster has signed it");
 }

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/pki/x509.h"
 #include "protocol/base/mem.h"
 
@@ -74,14 +76,9 @@ static int copy_out(BIO *bio, char **out, size_t *n, struct err *err)
     long got = BIO_get_mem_data(bio, &data);
     if (got <= 0)
         return tell_openssl_error(err, "cannot write PEM");
-    char *copy = malloc((size_t)got + 1);
-    if (!copy)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    memcpy(copy, data, (size_t)got);
-    copy[got] = '\0';
-    *out = copy;
+    *out = strndup(data, (size_t)got);
     *n = (size_t)got;
-    return 0;
+    return *out ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
 }
 
 static int write_pem(X509 *cert, EVP_PKEY *key, struct ca *out, struct err *err)
@@ -149,6 +146,21 @@ int ca_hash(const char *cert, size_t n, char hash[static STEP_HASH_BYTES], struc
     memcpy(hash, "sha256:", 7);
     mem_hex(hash + 7, digest, sizeof digest);
     return 0;
+}
+
+int ca_read(const char *directory, struct ca *out, struct err *err)
+{
+    int rc = file_read(TEXTF("%s/ca.crt", directory), CA_FILE_MAX, &out->cert, &out->cert_bytes, err);
+    return rc ? rc : file_read(TEXTF("%s/ca.key", directory), CA_FILE_MAX, &out->key, &out->key_bytes, err);
+}
+
+int ca_examine(const char *directory, char hash[static STEP_HASH_BYTES], struct err *err)
+{
+    cleanup_ca struct ca ca = {0};
+    int rc = ca_read(directory, &ca, err);
+    if (rc == 0)
+        rc = ca_check(&ca, time(NULL), err);
+    return rc ? rc : ca_hash(ca.cert, ca.cert_bytes, hash, err);
 }
 
 void ca_fini(struct ca *ca)

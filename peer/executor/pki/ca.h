@@ -38,7 +38,14 @@ int ca_check(const struct ca *ca, time_t now, struct err *err);
  * --discovery-token-ca-cert-hash and caCertHashes want it. */
 int ca_hash(const char *cert, size_t n, char hash[static STEP_HASH_BYTES], struct err *err);
 
+/* Reads ca.crt and ca.key in a directory; ca_fini is due in any case. KPEER_ENOTFOUND: one is missing. */
+int ca_read(const char *directory, struct ca *out, struct err *err);
+
+/* ca_read, ca_check as of now, and ca_hash. */
+int ca_examine(const char *directory, char hash[static STEP_HASH_BYTES], struct err *err);
+
 /* Wipes and frees. */
 void ca_fini(struct ca *ca);
+#define cleanup_ca __attribute__((cleanup(ca_fini)))
 
 #endif

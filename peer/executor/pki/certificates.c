@@ -1,7 +1,5 @@
 /* The steps that look at the certificates of this host, and renew them. A certificate is renewed when less
  * than a third of its life is left; kubeadm's last a year. */
-#include <dirent.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -12,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/context.h"
 #include "peer/executor/controlplane/aside.h"
 #include "peer/executor/kube/files.h"
@@ -41,27 +40,19 @@ static const struct reader {
 };
 
 /* argv[0] without its folder. */
-static bool is_called(const struct exec_ctx *ctx, const char *pid, const char *program)
+static bool is_called(const struct file_entry *process, const char *program)
 {
-    char name[64];
-    cleanup_free char *line = NULL;
-    size_t n = 0;
-    snprintf(name, sizeof name, "/proc/%.20s/cmdline", pid);
-    if (file_read(exec_at(ctx, name), 64 * 1024, &line, &n, NULL))
-        return false;
-    const char *slash = strrchr(line, '/');
-    return strcmp(slash ? slash + 1 : line, program) == 0;
+    cleanup_free char *line = file_text(TEXTF("%s/cmdline", process->path), 64 * 1024);
+    return line && strcmp(basename(line), program) == 0;
 }
 
 /* Whether the file that the process sees at that path is this host's: another cluster may run in containers
  * here. */
-static bool sees_own_file(const struct exec_ctx *ctx, const char *pid, const char *file,
+static bool sees_own_file(const struct exec_ctx *ctx, const struct file_entry *process, const char *file,
                           const struct stat *own)
 {
-    char inside[PATH_MAX];
     struct stat st;
-    int n = snprintf(inside, sizeof inside, "/proc/%.20s/root%s%s", pid, ctx->cfg->root, file);
-    return n > 0 && (size_t)n < sizeof inside && stat(exec_at(ctx, inside), &st) == 0 &&
+    return stat(TEXTF("%s/root%s%s", process->path, ctx->cfg->root, file), &st) == 0 &&
            st.st_ino == own->st_ino && st.st_dev == own->st_dev;
 }
 
@@ -71,17 +62,12 @@ static int64_t ms_of(const struct timespec *t)
 }
 
 /* When a process began, in Unix milliseconds; 0: it is gone. */
-static int64_t began_ms(const struct exec_ctx *ctx, const char *pid)
+static int64_t began_ms(const struct file_entry *process)
 {
-    char name[64];
-    cleanup_free char *text = NULL;
-    size_t n = 0;
+    cleanup_free char *text = file_text(TEXTF("%s/stat", process->path), 4096);
     struct timespec wall, boot;
     unsigned long long ticks = 0, hz = (unsigned long long)sysconf(_SC_CLK_TCK);
-    snprintf(name, sizeof name, "/proc/%.20s/stat", pid);
-    if (file_read(exec_at(ctx, name), 4096, &text, &n, NULL))
-        return 0;
-    const char *at = strrchr(text, ')');
+    const char *at = text ? strrchr(text, ')') : NULL;
     for (int field = 2; at && field < 22; field++)
         at = strchr(at + 1, ' ');
     if (!at || sscanf(at, "%llu", &ticks) != 1)
@@ -95,16 +81,11 @@ static int64_t began_ms(const struct exec_ctx *ctx, const char *pid)
 static pid_t find_reader(const struct exec_ctx *ctx, const struct reader *r, const struct stat *own,
                          int64_t *began)
 {
-    pid_t found = 0;
-    cleanup_dir DIR *d = opendir(exec_at(ctx, "/proc"));
-    for (struct dirent *e; d && !found && (e = readdir(d)) != NULL;) {
-        if (e->d_name[0] < '1' || e->d_name[0] > '9' || !is_called(ctx, e->d_name, r->program) ||
-            !sees_own_file(ctx, e->d_name, r->file, own))
-            continue;
-        *began = began_ms(ctx, e->d_name);
-        found = *began ? (pid_t)strtol(e->d_name, NULL, 10) : 0;
-    }
-    return found;
+    cleanup_list struct file_list all = file_list(exec_at(ctx, "/proc"), "[1-9]*");
+    for (const struct file_entry *p = all.of; p && p < all.of + all.count; p++)
+        if (is_called(p, r->program) && sees_own_file(ctx, p, r->file, own) && (*began = began_ms(p)) != 0)
+            return (pid_t)strtol(p->name, NULL, 10);
+    return 0;
 }
 
 /* The process that still goes by the file as it was; 0: none does. A file from the future was written before
@@ -236,13 +217,6 @@ static bool is_plane(const struct exec_ctx *ctx)
            files_exists(ctx, "/etc/kubernetes/manifests/kube-apiserver.yaml");
 }
 
-static bool is_old(struct exec_ctx *ctx)
-{
-    struct kubeadm k;
-    const struct kubernetes *rules = kubeadm_at_hand(ctx, &k, NULL) == 0 ? kubernetes_of(k.version) : NULL;
-    return rules && rules->old_certs;
-}
-
 int kube_certificates(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                       struct err *err)
 {
@@ -257,7 +231,7 @@ int kube_certificates(struct exec_ctx *ctx, const struct step *step, struct step
     if (rc != 0)
         return rc;
     follow_look(ctx, add_installed, &f);
-    bool stale = plane && readers_stale(ctx, is_old(ctx));
+    bool stale = plane && readers_stale(ctx, kubeadm_rules(ctx)->old_certs);
     result->until_s = f.until_s > 0 ? (uint64_t)f.until_s : 0;
     result->renew_s = stale ? 1 : f.renew_s > 0 ? (uint64_t)f.renew_s : 0;
     aside_look(ctx, result);
@@ -303,7 +277,7 @@ static int follow_admin(struct exec_ctx *ctx, struct err *err)
 
 int kube_renew(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
-    bool old = is_old(ctx);
+    bool old = kubeadm_rules(ctx)->old_certs;
     int rc = is_plane(ctx) ? renew_plane(ctx, old, err)
                            : err_set(err, KPEER_ESTATE, "this host is not a control plane");
     if (rc == 0 && !ctx->dry_run)

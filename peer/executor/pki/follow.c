@@ -11,6 +11,7 @@
 #include "peer/base/account.h"
 #include "peer/base/file.h"
 #include "peer/base/kubeconfigs.h"
+#include "peer/base/text.h"
 #include "peer/executor/pki/admin.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
@@ -40,15 +41,13 @@ int follow_life(const char *kubeconfig, size_t n, struct x509_life *out, struct 
 
 static bool become_owner(const struct kubeconfigs_file *file)
 {
-    char id[16];
     struct account user;
     if (geteuid() != 0)
         return file->uid == geteuid();
     if (file->uid == 0)
         return true;
-    snprintf(id, sizeof id, "%u", (unsigned)file->uid);
-    return account_user(id, &user) && setgroups(0, NULL) == 0 && setegid(user.gid) == 0 &&
-           seteuid(file->uid) == 0;
+    return account_user(TEXTF("%u", (unsigned)file->uid), &user) && setgroups(0, NULL) == 0 &&
+           setegid(user.gid) == 0 && seteuid(file->uid) == 0;
 }
 
 static void return_to_root(void)
@@ -106,17 +105,14 @@ void follow_look(struct exec_ctx *ctx, void (*each)(void *arg, const struct x509
 /* Replaces a value where it stands in the file, so that the rest keeps its form. */
 static bool replace_value(char **text, size_t *n, const char *old, const char *new)
 {
-    char *at = strstr(*text, old);
-    size_t old_n = strlen(old), new_n = strlen(new), before = at ? (size_t)(at - *text) : 0;
-    char *out = at ? malloc(*n - old_n + new_n + 1) : NULL;
-    if (!out)
+    const char *at = strstr(*text, old);
+    char *out = NULL;
+    int length = at ? asprintf(&out, "%.*s%s%s", (int)(at - *text), *text, new, at + strlen(old)) : -1;
+    if (length < 0)
         return false;
-    memcpy(out, *text, before);
-    memcpy(out + before, new, new_n);
-    memcpy(out + before + new_n, at + old_n, *n - before - old_n + 1);
     mem_free_secret(*text, *n);
     *text = out;
-    *n += new_n - old_n;
+    *n = (size_t)length;
     return true;
 }
 

@@ -1,21 +1,16 @@
 #include "peer/executor/pki/renewal.h"
 
 #include <errno.h>
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/kube/files.h"
 
 #define FILE_MAX (1024 * 1024)
-
-static void find_folder(const struct exec_ctx *ctx, char out[static PATH_MAX])
-{
-    snprintf(out, PATH_MAX, "%.*s/executor/renewal", PATH_MAX - 64, ctx->cfg->state_dir);
-}
+#define KEPT     "renewal"
 
 /* With its owner and mode. Absent is success. */
 static int copy_file(const char *from, const char *to, struct err *err)
@@ -36,34 +31,25 @@ static int copy_file(const char *from, const char *to, struct err *err)
 static int copy_one(struct exec_ctx *ctx, const char *path, bool back, struct err *err)
 {
     const char *here = exec_at(ctx, path);
-    char kept[PATH_MAX];
-    find_folder(ctx, kept);
-    if (strlen(kept) + strlen(path) >= sizeof kept)
-        return err_set(err, KPEER_ELIMIT, "the path of the state directory is too long");
-    memcpy(kept + strlen(kept), path, strlen(path) + 1);
+    const char *kept = TEXTF("%s%s", FILES_STATE(ctx, KEPT), path);
     return copy_file(back ? kept : here, back ? here : kept, err);
 }
 
 static int copy_all(struct exec_ctx *ctx, const char *const *paths, bool back, struct err *err)
 {
-    char key[FILES_PATH_BYTES];
     int rc = 0;
     for (; rc == 0 && *paths; paths++) {
         size_t stem = strlen(*paths) - strlen(".crt");
         rc = copy_one(ctx, *paths, back, err);
-        if (rc || strcmp(*paths + stem, ".crt") != 0)
-            continue;
-        snprintf(key, sizeof key, "%.*s.key", (int)stem, *paths);
-        rc = copy_one(ctx, key, back, err);
+        if (rc == 0 && strcmp(*paths + stem, ".crt") == 0)
+            rc = copy_one(ctx, TEXTF("%.*s.key", (int)stem, *paths), back, err);
     }
     return rc;
 }
 
 int renewal_keep(struct exec_ctx *ctx, const char *const *paths, struct err *err)
 {
-    char folder[PATH_MAX];
-    find_folder(ctx, folder);
-    int rc = file_make_dirs(folder, 0700, err);
+    int rc = file_make_dirs(FILES_STATE(ctx, KEPT), 0700, err);
     if (rc == 0)
         rc = copy_all(ctx, paths, false, err);
     if (rc)
@@ -73,9 +59,7 @@ int renewal_keep(struct exec_ctx *ctx, const char *const *paths, struct err *err
 
 bool renewal_was_cut(const struct exec_ctx *ctx)
 {
-    char folder[PATH_MAX];
-    find_folder(ctx, folder);
-    return access(folder, F_OK) == 0;
+    return access(FILES_STATE(ctx, KEPT), F_OK) == 0;
 }
 
 int renewal_put_back(struct exec_ctx *ctx, const char *const *paths, struct err *err)
@@ -88,7 +72,5 @@ int renewal_put_back(struct exec_ctx *ctx, const char *const *paths, struct err 
 
 void renewal_end(struct exec_ctx *ctx)
 {
-    char folder[PATH_MAX];
-    find_folder(ctx, folder);
-    (void)file_remove_tree(folder, true, NULL);
+    (void)file_remove_tree(FILES_STATE(ctx, KEPT), true, NULL);
 }

@@ -18,11 +18,6 @@ void x509_cleanup_key(EVP_PKEY **k)
     EVP_PKEY_free(*k);
 }
 
-void x509_cleanup_digest(EVP_MD_CTX **c)
-{
-    EVP_MD_CTX_free(*c);
-}
-
 void x509_cleanup_bio(BIO **b)
 {
     BIO_free_all(*b);
@@ -88,6 +83,26 @@ int x509_life(const char *pem, size_t n, struct x509_life *out, struct err *err)
 int64_t x509_renew_s(const struct x509_life *life)
 {
     return life->until_s - (life->until_s - life->from_s) / 3;
+}
+
+bool x509_sign_text(EVP_PKEY *key, const uint8_t *text, size_t n, uint8_t *proof, size_t *proof_n)
+{
+    EVP_MD_CTX *c = EVP_MD_CTX_new();
+    bool ok = key && c && EVP_DigestSignInit(c, NULL, EVP_sha256(), NULL, key) == 1 &&
+              EVP_DigestSign(c, proof, proof_n, text, n) == 1;
+    EVP_MD_CTX_free(c);
+    ERR_clear_error();
+    return ok;
+}
+
+bool x509_verify_text(X509 *cert, const uint8_t *text, size_t n, const uint8_t *proof, size_t proof_n)
+{
+    EVP_MD_CTX *c = EVP_MD_CTX_new();
+    bool ok = cert && c && EVP_DigestVerifyInit(c, NULL, EVP_sha256(), NULL, X509_get0_pubkey(cert)) == 1 &&
+              EVP_DigestVerify(c, proof, proof_n, text, n) == 1;
+    EVP_MD_CTX_free(c);
+    ERR_clear_error();
+    return ok;
 }
 
 bool x509_is_signed_by(X509 *cert, X509 *ca)

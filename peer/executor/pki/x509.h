@@ -16,14 +16,12 @@
 
 #define X509_TEXT_MAX (64 * 1024)
 
-#define cleanup_x509   __attribute__((cleanup(x509_cleanup)))
-#define cleanup_key    __attribute__((cleanup(x509_cleanup_key)))
-#define cleanup_bio    __attribute__((cleanup(x509_cleanup_bio)))
-#define cleanup_digest __attribute__((cleanup(x509_cleanup_digest)))
+#define cleanup_x509 __attribute__((cleanup(x509_cleanup)))
+#define cleanup_key  __attribute__((cleanup(x509_cleanup_key)))
+#define cleanup_bio  __attribute__((cleanup(x509_cleanup_bio)))
 void x509_cleanup(X509 **x);
 void x509_cleanup_key(EVP_PKEY **k);
 void x509_cleanup_bio(BIO **b);
-void x509_cleanup_digest(EVP_MD_CTX **c);
 
 /* The first certificate, or the key, of a PEM text; NULL: there is none, or it is encrypted. */
 X509 *x509_read(const char *pem, size_t n);
@@ -43,6 +41,10 @@ int x509_life(const char *pem, size_t n, struct x509_life *out, struct err *err)
 
 /* When less than a third of it is left. */
 int64_t x509_renew_s(const struct x509_life *life);
+
+/* Signs a text with SHA-256. *proof_n is the room of `proof`, and then its length. `key` may be NULL. */
+bool x509_sign_text(EVP_PKEY *key, const uint8_t *text, size_t n, uint8_t *proof, size_t *proof_n);
+bool x509_verify_text(X509 *cert, const uint8_t *text, size_t n, const uint8_t *proof, size_t proof_n);
 
 /* Whether `ca` has signed it. */
 bool x509_is_signed_by(X509 *cert, X509 *ca);

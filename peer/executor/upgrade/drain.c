@@ -104,12 +104,10 @@ static int wait_for_proxies(struct exec_ctx *ctx, struct err *err)
 
 static int drain_node(struct exec_ctx *ctx, const char *name, struct err *err)
 {
-    struct kubeadm k;
-    const struct kubernetes *rules = kubeadm_at_hand(ctx, &k, NULL) == 0 ? kubernetes_of(k.version) : NULL;
     const struct api_call call = {
         .argv = (const char *const[]){"drain", name, "--ignore-daemonsets",
-                                      rules && rules->old_drain ? "--delete-local-data"
-                                                                : "--delete-emptydir-data",
+                                      kubeadm_rules(ctx)->old_drain ? "--delete-local-data"
+                                                                    : "--delete-emptydir-data",
                                       "--timeout=300s", NULL},
         .timeout_ms = DRAIN_MS,
         .progress = true,

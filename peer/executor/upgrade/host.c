@@ -1,10 +1,9 @@
 /* One host gets another version: the sandbox image, kubeadm upgrade, the packages, a restart of the kubelet.
  */
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/host/host.h"
@@ -128,7 +127,7 @@ static int change_sandbox(struct exec_ctx *ctx, const char *version, char previo
     if (rc != 0)
         return rc;
     ctx->cfg = &cfg;
-    rc = upgrade_pause_image(ctx, image, err);
+    rc = kubeadm_image(ctx, "pause", image, err);
     ctx->cfg = before;
     return rc == 0 ? upgrade_sandbox(ctx, image, previous, err) : rc;
 }
@@ -139,10 +138,8 @@ static int change_sandbox(struct exec_ctx *ctx, const char *version, char previo
  * network's pod installs it when it starts. */
 static void restore_cni_binary(struct exec_ctx *ctx)
 {
-    char why[PATH_MAX];
-    snprintf(why, sizeof why, "to restore %s", cni_builtin.binary);
     if (!files_exists(ctx, cni_builtin.binary))
-        cni_restart(ctx, "upgrade", why);
+        cni_restart(ctx, "upgrade", TEXTF("to restore %s", cni_builtin.binary));
 }
 
 static int change_packages(struct exec_ctx *ctx, const char *version, struct err *err)
@@ -259,7 +256,7 @@ int upgrade_align(struct exec_ctx *ctx, const struct step *step, struct step_res
     char image[PARSE_IMAGE_BYTES], previous[PARSE_IMAGE_BYTES];
     bool had_plugin = files_exists(ctx, cni_builtin.binary);
     (void)result;
-    int rc = upgrade_pause_image(ctx, image, err);
+    int rc = kubeadm_image(ctx, "pause", image, err);
     if (rc == 0)
         rc = upgrade_sandbox(ctx, image, previous, err);
     if (rc == 0 && files_exists(ctx, API_SERVER))

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -112,7 +113,6 @@ static int refuse_lone_pods(struct exec_ctx *ctx, struct err *err)
     static const char form[] = "jsonpath={range .items[*]}{.metadata.ownerReferences[0].kind}{\"\\t\"}"
                                "{.metadata.namespace}/{.metadata.name}{\"\\n\"}{end}";
     char names[160] = "";
-    size_t used = 0;
     cleanup_result struct spawn_result res = {0};
     int rc =
         upgrade_ask(ctx,
@@ -120,9 +120,8 @@ static int refuse_lone_pods(struct exec_ctx *ctx, struct err *err)
                                           "status.phase!=Succeeded,status.phase!=Failed", "-o", form, NULL},
                     "cannot check the pods", &res, err);
     for (const char *at = rc == 0 ? res.out : ""; *at; at += strcspn(at, "\n"), at += *at == '\n')
-        if (*at == '\t' && used < sizeof names)
-            used += (size_t)snprintf(names + used, sizeof names - used, "%s%.*s", used ? ", " : "",
-                                     (int)strcspn(at + 1, "\n"), at + 1);
+        if (*at == '\t')
+            text_append(names, sizeof names, ", ", "%.*s", (int)strcspn(at + 1, "\n"), at + 1);
     if (rc != 0 || !names[0])
         return rc;
     err_set(err, KPEER_EREFUSED, "these pods belong to no Deployment or the like, and would be lost: %s",

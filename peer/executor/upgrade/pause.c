@@ -2,9 +2,9 @@
  * Each version of Kubernetes names a pause image, and only that one is downloaded to a host. containerd
  * starts every pod with it (its sandbox image) and the probe pods run it, so both follow the version.
  */
-#include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/images/images.h"
 #include "peer/executor/kube/files.h"
@@ -17,27 +17,10 @@
 #define FLAGS_MAX      65536
 #define OLD_REPOSITORY "k8s.gcr.io/pause:" /* kubeadm's default up to 1.24 */
 
-int upgrade_pause_image(struct exec_ctx *ctx, char out[static PARSE_IMAGE_BYTES], struct err *err)
-{
-    struct kubeadm k;
-    struct parse_images images = {0};
-    int rc = kubeadm_at_hand(ctx, &k, err);
-    if (rc == 0)
-        rc = kubeadm_images(ctx, k.version, &images, err);
-    if (rc != 0)
-        return rc;
-    const char *pause = parse_image_of(&images, "pause");
-    mem_clip_text(out, PARSE_IMAGE_BYTES, pause ? pause : "");
-    return 0;
-}
-
 bool upgrade_kubelet_flag(struct exec_ctx *ctx, const char *name, const char *value)
 {
-    cleanup_text char *text = NULL;
-    char flag[PARSE_IMAGE_BYTES + 64];
-    size_t n = 0;
-    snprintf(flag, sizeof flag, "--%s=%s", name, value);
-    const char *at = files_read(ctx, FLAGS_FILE, FLAGS_MAX, &text, &n, NULL) == 0 ? strstr(text, flag) : NULL;
+    cleanup_text char *text = files_text(ctx, FLAGS_FILE, FLAGS_MAX);
+    const char *flag = TEXTF("--%s=%s", name, value), *at = text ? strstr(text, flag) : NULL;
     return at && strchr(" \"\n", at[strlen(flag)]);
 }
 
@@ -46,7 +29,7 @@ static bool is_default(struct exec_ctx *ctx, const char *image)
 {
     char installed[PARSE_IMAGE_BYTES];
     return upgrade_kubelet_flag(ctx, "pod-infra-container-image", image) ||
-           (upgrade_pause_image(ctx, installed, NULL) == 0 && strcmp(image, installed) == 0);
+           (kubeadm_image(ctx, "pause", installed, NULL) == 0 && strcmp(image, installed) == 0);
 }
 
 int upgrade_sandbox(struct exec_ctx *ctx, const char *image, char previous[static PARSE_IMAGE_BYTES],
@@ -98,7 +81,6 @@ int upgrade_probe(struct exec_ctx *ctx, const char *image, struct err *err)
                                       "-o",
                                       "jsonpath={.spec.template.spec.containers[0].image}",
                                       NULL};
-    char change[PARSE_IMAGE_BYTES + 8];
     cleanup_result struct spawn_result res = {0};
     if (ctx->cfg->probe_image[0])
         return 0;
@@ -106,7 +88,7 @@ int upgrade_probe(struct exec_ctx *ctx, const char *image, struct err *err)
     if (rc != 0 || !is_other_tag(res.out, image))
         return rc;
     exec_say(ctx, "upgrade", -1, "changing the image of the probe pods to %s", image);
-    snprintf(change, sizeof change, "pause=%s", image);
+    const char *change = TEXTF("pause=%s", image);
     return upgrade_ask(
         ctx,
         (const char *const[]){"set", "image", "daemonset", PROBE_NAME, "-n", PROBE_NAMESPACE, change, NULL},

@@ -5,13 +5,14 @@
  */
 #include <errno.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
+#include "peer/executor/kube/files.h"
 #include "peer/executor/pki/admin.h"
 #include "peer/executor/shared.h"
 #include "peer/executor/upgrade/upgrade.h"
@@ -24,14 +25,9 @@
 #define LOOK_MS    500
 #define REASON_MAX 4096
 #define DELETED    " (deleted)"
+#define FOLDER     "program" /* in the state directory; program.sh works there */
 
 /* ---- files ---- */
-
-/* In the folder of program.sh; the folder itself where the name is empty. */
-static void path_of(const struct exec_ctx *ctx, const char *name, char out[static PATH_MAX])
-{
-    snprintf(out, PATH_MAX, "%s/executor/program%s%s", ctx->cfg->state_dir, name[0] ? "/" : "", name);
-}
 
 /* Where this program lies; it may have been replaced since it was started. */
 static int own_path(char out[static PATH_MAX], struct err *err)
@@ -58,10 +54,9 @@ static bool is_package(struct exec_ctx *ctx, const char *path)
 static int run_script(struct exec_ctx *ctx, const char *word, const char *program, const char *pid,
                       struct err *err)
 {
-    char script[PATH_MAX];
+    const char *script = FILES_STATE(ctx, FOLDER "/program.sh");
     const char *const argv[] = {"sh", script, word, program, pid, NULL};
     const struct spawn_request req = {.program = "sh", .argv = argv, .timeout_ms = SCRIPT_MS};
-    path_of(ctx, "program.sh", script);
     int rc = file_make_parents(script, err);
     if (rc == 0)
         rc = file_put(script, program_sh, strlen(program_sh), 0700, (uid_t)-1, (gid_t)-1, err);
@@ -94,14 +89,14 @@ int program_offer(struct exec_ctx *ctx, const struct step *step, struct step_res
     uint8_t proof[PROGRAM_PROOF_MAX];
     cleanup_free uint8_t *text = NULL;
     cleanup_free char *cert = NULL;
-    char path[PATH_MAX], deb[PATH_MAX];
+    char path[PATH_MAX];
+    const char *deb = FILES_STATE(ctx, FOLDER "/kpeer.deb");
     size_t n = 0;
     o.proof_bytes = sizeof proof;
     int rc = own_path(path, err);
     if (rc == 0)
         rc = file_measure(path, o.program.digest.b, &o.program.size, err);
     if (rc == 0 && is_package(ctx, path)) {
-        path_of(ctx, "kpeer.deb", deb);
         rc = run_script(ctx, "pack", NULL, NULL, err);
         if (rc == 0)
             rc = file_measure(deb, o.package.digest.b, &o.package.size, err);
@@ -128,17 +123,15 @@ static bool runs_it(const struct program_order *o)
 /* It was asked by another member, and only where this host is ready: so the old program is no more needed. */
 static void keep_program(const struct exec_ctx *ctx)
 {
-    char trial[PATH_MAX];
-    path_of(ctx, "trial", trial);
-    (void)file_remove(trial, NULL);
+    (void)file_remove(FILES_STATE(ctx, FOLDER "/trial"), NULL);
 }
 
 /* Who has it gives it to the others. */
 static int share_program(struct exec_ctx *ctx, const struct program_order *o, struct err *err)
 {
-    char path[PATH_MAX], deb[PATH_MAX];
+    char path[PATH_MAX];
+    const char *deb = FILES_STATE(ctx, FOLDER "/kpeer.deb");
     int rc = own_path(path, err);
-    path_of(ctx, "kpeer.deb", deb);
     if (rc == 0 && !shared_is_whole(ctx, &o->program))
         rc = shared_add(ctx, path, &o->program, err);
     if (rc == 0 && o->package.size && access(deb, F_OK) == 0 && !shared_is_whole(ctx, &o->package))
@@ -205,12 +198,9 @@ static int get_file(struct exec_ctx *ctx, const struct content_item *item, const
 /* What program.sh says of the last try: which order that was, and why the old program is back. */
 static int read_failure(const struct exec_ctx *ctx, const struct program_order *o, struct err *err)
 {
-    cleanup_free char *text = NULL;
-    char path[PATH_MAX], *why;
-    size_t n = 0;
-    path_of(ctx, "failed", path);
-    if (file_read(path, REASON_MAX, &text, &n, NULL) || strtoull(text, &why, 10) != o->made_s || !why[0] ||
-        !why[1])
+    cleanup_free char *text = file_text(FILES_STATE(ctx, FOLDER "/failed"), REASON_MAX);
+    char *why;
+    if (!text || strtoull(text, &why, 10) != o->made_s || !why[0] || !why[1])
         return 0;
     why[1 + strcspn(why + 1, "\n")] = '\0';
     err_set(err, KPEER_EIO, "kpeer %s failed, and the old one runs again: %s", o->version, why + 1);
@@ -219,14 +209,12 @@ static int read_failure(const struct exec_ctx *ctx, const struct program_order *
 
 static int begin_trial(struct exec_ctx *ctx, const struct program_order *o, struct err *err)
 {
-    char folder[PATH_MAX], to[PATH_MAX], trial[PATH_MAX], program[PATH_MAX], executor[16], order[32];
+    char program[PATH_MAX];
     int rc = own_path(program, err);
     bool package = rc == 0 && is_package(ctx, program);
-    path_of(ctx, "", folder);
-    path_of(ctx, package ? "new.deb" : "new", to);
-    path_of(ctx, "trial", trial);
-    snprintf(order, sizeof order, "%llu\n", (unsigned long long)o->made_s);
-    snprintf(executor, sizeof executor, "%d", (int)getppid());
+    const char *folder = FILES_STATE(ctx, FOLDER);
+    const char *to = TEXTF("%s/%s", folder, package ? "new.deb" : "new");
+    const char *order = TEXTF("%llu\n", (unsigned long long)o->made_s);
     if (rc == 0)
         rc = file_remove_tree(folder, true, err);
     if (rc == 0)
@@ -234,11 +222,11 @@ static int begin_trial(struct exec_ctx *ctx, const struct program_order *o, stru
     if (rc == 0)
         rc = get_file(ctx, package ? &o->package : &o->program, to, err);
     if (rc == 0)
-        rc = file_put(trial, order, strlen(order), 0600, (uid_t)-1, (gid_t)-1, err);
+        rc = file_put(TEXTF("%s/trial", folder), order, strlen(order), 0600, (uid_t)-1, (gid_t)-1, err);
     if (rc)
         return rc;
     exec_say(ctx, "upgrade", -1, "taking kpeer %s", o->version);
-    rc = run_script(ctx, "begin", program, executor, err);
+    rc = run_script(ctx, "begin", program, TEXTF("%d", (int)getppid()), err);
     return rc ? err_wrap(err, "kpeer %s does not run there", o->version) : 0;
 }
 

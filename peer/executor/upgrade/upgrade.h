@@ -38,9 +38,6 @@ step_function upgrade_close;
  * and, on a control plane, the probe's image. Pods keep running. */
 step_function upgrade_align;
 
-/* The pause image that the kubeadm of ctx->cfg names; "" if it names none. */
-int upgrade_pause_image(struct exec_ctx *ctx, char out[static PARSE_IMAGE_BYTES], struct err *err);
-
 /* Downloads `image` and makes it containerd's sandbox image, unless the user chose the present one. Call it
  * while the old kubeadm is installed. `previous` is the image to roll back to; "" if nothing was changed. */
 int upgrade_sandbox(struct exec_ctx *ctx, const char *image, char previous[static PARSE_IMAGE_BYTES],
