@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
 /* What a program of this host prints; NULL: nothing can be had of it. In memory, since fgetpwent reads no
@@ -52,14 +53,6 @@ static FILE *ask_database(const char *database, const char *who)
     return *who && *who != '-' ? run_getent(paths, args) : NULL;
 }
 
-static bool is_id(const char *who, unsigned id)
-{
-    char text[16];
-
-    snprintf(text, sizeof text, "%u", id);
-    return strcmp(text, who) == 0;
-}
-
 static bool find_user(FILE *in, const char *who, struct account *out)
 {
     const struct passwd *pw;
@@ -67,7 +60,7 @@ static bool find_user(FILE *in, const char *who, struct account *out)
     while ((pw = fgetpwent(in)) != NULL) {
         struct account found = {.uid = pw->pw_uid, .gid = pw->pw_gid};
 
-        if ((strcmp(pw->pw_name, who) == 0 || is_id(who, pw->pw_uid)) &&
+        if ((strcmp(pw->pw_name, who) == 0 || strcmp(TEXTF("%u", pw->pw_uid), who) == 0) &&
             !mem_copy_text(found.name, sizeof found.name, pw->pw_name) &&
             !mem_copy_text(found.home, sizeof found.home, pw->pw_dir)) {
             *out = found;
@@ -82,7 +75,7 @@ static bool find_group(FILE *in, const char *who, gid_t *out)
     const struct group *group;
 
     while ((group = fgetgrent(in)) != NULL)
-        if (strcmp(group->gr_name, who) == 0 || is_id(who, group->gr_gid)) {
+        if (strcmp(group->gr_name, who) == 0 || strcmp(TEXTF("%u", group->gr_gid), who) == 0) {
             *out = group->gr_gid;
             return true;
         }

@@ -217,14 +217,5 @@ int file_make_dirs(const char *path, mode_t mode, struct err *err)
 
 int file_make_parents(const char *path, struct err *err)
 {
-    char dir[PATH_MAX];
-    char *slash;
-
-    if (mem_copy_text(dir, sizeof(dir), path))
-        return err_set(err, KPEER_ELIMIT, "the path %s is too long", path);
-    slash = strrchr(dir, '/');
-    if (!slash || slash == dir)
-        return 0;
-    *slash = 0;
-    return file_make_dirs(dir, 0755, err);
+    return file_make_dirs(dirname(TEXTF("%s", path)), 0755, err);
 }

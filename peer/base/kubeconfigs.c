@@ -6,15 +6,12 @@
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
+#define LIST_FILE  "/executor/kubeconfigs"
 #define FIRST_LINE "kpeer kubeconfigs 1"
 #define FILE_MAX   (KUBECONFIGS_MAX * 600)
-
-static void list_path(const char *state_dir, char out[static PATH_MAX])
-{
-    snprintf(out, PATH_MAX, "%s/executor/kubeconfigs", state_dir);
-}
 
 /* "UID PATH" */
 static bool read_line(const char *line, struct kubeconfigs_file *out)
@@ -29,12 +26,12 @@ static bool read_line(const char *line, struct kubeconfigs_file *out)
 
 int kubeconfigs_read(const char *state_dir, struct kubeconfigs *out, struct err *err)
 {
-    char path[PATH_MAX], *rest = NULL;
+    const char *path = TEXTF("%s" LIST_FILE, state_dir);
+    char *rest = NULL;
     cleanup_free char *text = NULL;
     size_t n = 0;
 
     memset(out, 0, sizeof *out);
-    list_path(state_dir, path);
     int code = file_read(path, FILE_MAX, &text, &n, err);
     if (code)
         return code == KPEER_ENOTFOUND ? 0 : code;
@@ -49,48 +46,34 @@ int kubeconfigs_read(const char *state_dir, struct kubeconfigs *out, struct err 
 
 static int write_list(const char *path, const struct kubeconfigs *list, struct err *err)
 {
-    cleanup_free char *text = NULL;
-    size_t n = 0;
-    FILE *f = open_memstream(&text, &n);
+    char text[FILE_MAX] = FIRST_LINE "\n";
 
-    if (!f)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    fprintf(f, "%s\n", FIRST_LINE);
     for (size_t i = 0; i < list->count; i++)
-        fprintf(f, "%u %s\n", (unsigned)list->file[i].uid, list->file[i].path);
-    return fclose(f) ? err_set(err, KPEER_ENOMEM, "out of memory")
-                     : file_put(path, text, n, 0600, (uid_t)-1, (gid_t)-1, err);
+        text_append(text, sizeof text, "", "%u %s\n", (unsigned)list->file[i].uid, list->file[i].path);
+    return file_put(path, text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
 }
 
 int kubeconfigs_add(const char *state_dir, uid_t uid, const char *file, struct err *err)
 {
-    char path[PATH_MAX], folder[PATH_MAX];
-    cleanup_free struct kubeconfigs *list = calloc(1, sizeof *list);
+    struct kubeconfigs list;
     struct kubeconfigs_file added = {.uid = uid};
 
-    if (!list)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
     if (file[0] != '/' || strchr(file, '\n') || mem_copy_text(added.path, sizeof added.path, file))
         return err_set(err, KPEER_EINVAL, "the path %.80s cannot be recorded", file);
-    int code = kubeconfigs_read(state_dir, list, err);
+    int code = kubeconfigs_read(state_dir, &list, err);
     if (code)
         return code;
-    for (size_t i = 0; i < list->count; i++)
-        if (list->file[i].uid == uid && strcmp(list->file[i].path, file) == 0)
+    for (size_t i = 0; i < list.count; i++)
+        if (list.file[i].uid == uid && strcmp(list.file[i].path, file) == 0)
             return 0;
-    if (list->count == KUBECONFIGS_MAX)
-        memmove(list->file, list->file + 1, --list->count * sizeof *list->file);
-    list->file[list->count++] = added;
-    snprintf(folder, sizeof folder, "%s/executor", state_dir);
-    list_path(state_dir, path);
-    code = file_make_dirs(folder, 0700, err);
-    return code ? code : write_list(path, list, err);
+    if (list.count == KUBECONFIGS_MAX)
+        memmove(list.file, list.file + 1, --list.count * sizeof *list.file);
+    list.file[list.count++] = added;
+    code = file_make_dirs(TEXTF("%s/executor", state_dir), 0700, err);
+    return code ? code : write_list(TEXTF("%s" LIST_FILE, state_dir), &list, err);
 }
 
 int kubeconfigs_forget(const char *state_dir, struct err *err)
 {
-    char path[PATH_MAX];
-
-    list_path(state_dir, path);
-    return file_remove(path, err);
+    return file_remove(TEXTF("%s" LIST_FILE, state_dir), err);
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
 #define LINE_BYTES    512
@@ -27,19 +28,15 @@ static const struct {
 
 size_t volumes_in_use(const char *list, char *claims, size_t room)
 {
-    cleanup_free char *text = NULL;
-    size_t n = 0, used = 0, count = 0;
+    cleanup_free char *text = file_text(list, LIST_MAX);
+    size_t count = 0;
+
     claims[0] = '\0';
-    if (file_read(list, LIST_MAX, &text, &n, NULL) != 0)
-        return 0;
-    char *rest = text;
-    for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        const char *claim = strchr(line, ' ');
-        if (!claim)
-            continue;
-        if (used + strlen(claim) + 4 < room)
-            used += (size_t)snprintf(claims + used, room - used, "%s%s", count ? ", " : "", claim + 1);
-        count++;
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        const char *claim = text_split(l.line, ' ');
+        if (claim && strlen(claims) + strlen(claim) + 5 < room)
+            text_append(claims, room, ", ", "%s", claim);
+        count += claim != NULL;
     }
     return count;
 }
@@ -116,18 +113,15 @@ static int read_claims(struct volume_store *store, struct err *err)
 
 static int read_directories(struct volume_store *store, struct err *err)
 {
-    cleanup_dir DIR *dir = opendir(store->path);
-    while (dir) {
+    cleanup_list struct file_list list = file_list(store->path, "*");
+
+    for (size_t i = 0; i < list.count; i++) {
         struct volume v = {0};
-        errno = 0;
-        const struct dirent *entry = readdir(dir);
-        if (!entry)
-            break;
-        if (apps_is_volume(entry->d_name) && mem_copy_text(v.id, sizeof v.id, entry->d_name) == 0 &&
+        if (apps_is_volume(list.of[i].name) && mem_copy_text(v.id, sizeof v.id, list.of[i].name) == 0 &&
             !volume_add(&store->directories, &v))
             return err_set(err, KPEER_ELIMIT, "%s has too many volumes", store->path);
     }
-    return errno ? err_errno(err, errno, "cannot read %s", store->path) : 0;
+    return list.error ? err_errno(err, list.error, "cannot read %s", store->path) : 0;
 }
 
 /* The volumes are writable by everyone, so this directory keeps the host's users out. */
@@ -234,9 +228,7 @@ bool volumes_is_empty(const struct volume_store *store, const char *id)
 /* A pod gets a volume by a bind mount, whose source ends in the random id. */
 bool volumes_is_mounted(const char *mounts, const char *id)
 {
-    char part[APPS_VOLUME_BYTES + 1];
-    snprintf(part, sizeof part, "/%s", id);
-    return strstr(mounts, part) != NULL;
+    return strstr(mounts, TEXTF("/%s", id)) != NULL;
 }
 
 static void draw_id(char id[static APPS_VOLUME_BYTES])

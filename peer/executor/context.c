@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/parse_net.h"
 #include "peer/executor/patience.h"
 #include "protocol/base/mem.h"
@@ -132,12 +133,12 @@ void exec_say_document(struct exec_ctx *ctx, const char *what, const char *text)
 static void say_command(struct exec_ctx *ctx, const char *program, const char *const *argv)
 {
     char line[SPAWN_LINE_BYTES];
-    size_t used = (size_t)snprintf(line, sizeof(line), "would run: %s", program);
 
-    for (size_t i = 1; argv[i] && used < sizeof(line); i++) {
+    snprintf(line, sizeof(line), "would run: %s", program);
+    for (size_t i = 1; argv[i]; i++) {
         const char *quote = argv[i][0] && !strpbrk(argv[i], " '\"\\$*?;&|<>()") ? "" : "'";
 
-        used += (size_t)snprintf(line + used, sizeof(line) - used, " %s%s%s", quote, argv[i], quote);
+        text_append(line, sizeof(line), " ", "%s%s%s", quote, argv[i], quote);
     }
     exec_say(ctx, "command", -1, "%s", line);
 }
@@ -165,15 +166,11 @@ struct proxies {
 static void read_proxies(const struct exec_ctx *ctx, struct proxies *out)
 {
     static const char *const names[] = {"https_proxy", "http_proxy", "no_proxy"};
-    char path[PATH_MAX], value[PROXY_BYTES - sizeof("https_proxy=")];
-    cleanup_free char *text = NULL;
-    size_t n;
+    char value[PROXY_BYTES - sizeof("https_proxy=")];
+    cleanup_free char *text = file_text(exec_at(ctx, "/etc/environment"), ROUTES_MAX);
 
     out->count = 0;
-    if (exec_path(ctx, "/etc/environment", path, sizeof(path), NULL) ||
-        file_read(path, ROUTES_MAX, &text, &n, NULL))
-        return;
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
+    for (size_t i = 0; text && i < COUNT_OF(names); i++) {
         if (parse_variable(text, names[i], value, sizeof(value)))
             snprintf(out->variable[out->count++], PROXY_BYTES, "%s=%s", names[i], value);
     }
@@ -247,6 +244,15 @@ int exec_do(struct exec_ctx *ctx, enum executor_tool tool, const char *const *ar
     return exec_run(ctx, &run, NULL, err);
 }
 
+char *exec_output(const struct exec_ctx *ctx, const char *const *argv, uint32_t timeout_ms, bool constant)
+{
+    const struct spawn_request req = {
+        .program = argv[0], .argv = argv, .timeout_ms = timeout_ms, .constant = constant};
+    cleanup_result struct spawn_result res = {0};
+
+    return ctx->cfg->root[0] || spawn_check(&req, &res, NULL) ? NULL : strdup(res.out);
+}
+
 int exec_systemctl(struct exec_ctx *ctx, const char *verb, const char *unit, struct err *err)
 {
     return exec_do(ctx, TOOL_SYSTEMCTL, (const char *const[]){"", verb, unit, NULL}, SYSTEMCTL_MS, err);
@@ -270,11 +276,11 @@ static const char *const synced[] = {"/etc/kubernetes", "/var/lib/kubelet", "/va
                                      "/var/lib/containers", "/var/lib/docker"};
 
 /* In the child, which may outlive the step: so it keeps neither the turn nor the way to the executor. */
-static void sync_each(char (*paths)[PATH_MAX])
+static void sync_each(const struct exec_ctx *ctx)
 {
     close_range(3, UINT_MAX, 0);
     for (size_t i = 0; i < COUNT_OF(synced); i++) {
-        int fd = open(paths[i], O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        int fd = open(exec_at(ctx, synced[i]), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
         if (fd >= 0 && syncfs(fd))
             _exit(errno);
@@ -285,17 +291,14 @@ static void sync_each(char (*paths)[PATH_MAX])
 /* By a process of its own, since nothing breaks off a wait for the disk. */
 int exec_sync(struct exec_ctx *ctx, struct err *err)
 {
-    char paths[COUNT_OF(synced)][PATH_MAX];
     int status = 0, code = 0;
     pid_t pid;
 
-    for (size_t i = 0; i < COUNT_OF(synced) && code == 0; i++)
-        code = exec_path(ctx, synced[i], paths[i], sizeof(paths[i]), err);
-    if (code || ctx->dry_run)
-        return code;
+    if (ctx->dry_run)
+        return 0;
     pid = fork();
     if (pid == 0)
-        sync_each(paths);
+        sync_each(ctx);
     if (pid < 0)
         return err_errno(err, errno, "cannot start a process that syncs");
     while (code == 0 && waitpid(pid, &status, WNOHANG) == 0)
@@ -310,31 +313,22 @@ int exec_sync(struct exec_ctx *ctx, struct err *err)
 /* A line is: interface, destination, gateway, …, all in hex digits. */
 bool exec_has_default_route(const struct exec_ctx *ctx)
 {
-    cleanup_free char *text = NULL;
-    char path[PATH_MAX];
-    size_t n = 0;
+    cleanup_free char *text = file_text(exec_at(ctx, "/proc/net/route"), ROUTES_MAX);
 
-    if (exec_path(ctx, "/proc/net/route", path, sizeof(path), NULL) ||
-        file_read(path, ROUTES_MAX, &text, &n, NULL))
-        return true;
-    for (const char *at = text; (at = strchr(at, '\n')) != NULL;) {
-        at += 1 + strcspn(at + 1, "\t\n");
-        if (strncmp(at, "\t00000000\t", 10) == 0)
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        if (text_after(l.line + strcspn(l.line, "\t"), "\t00000000\t"))
             return true;
-    }
-    return false;
+    return text == NULL;
 }
 
 /* Whether a list of words has this one, in any case of letters, as kubeadm takes its names. */
 static bool has_word(const char *words, const char *word)
 {
-    size_t n;
+    char one[EXECUTOR_IGNORE_BYTES];
 
-    for (; *words; words += n + (words[n] != 0)) {
-        n = strcspn(words, " ");
-        if (n == strlen(word) && strncasecmp(words, word, n) == 0)
+    while (text_next_word(&words, " ", one, sizeof(one)))
+        if (strcasecmp(one, word) == 0)
             return true;
-    }
     return false;
 }
 

@@ -103,6 +103,10 @@ int exec_ask(struct exec_ctx *ctx, enum executor_tool tool, const char *const *a
 int exec_do(struct exec_ctx *ctx, enum executor_tool tool, const char *const *argv, uint32_t timeout_ms,
             struct err *err);
 
+/* The output of a query to argv[0], a program that is not one of the tools; the caller frees it. NULL: the
+ * program failed, or the root is a test's. `constant` as in struct spawn_request. */
+char *exec_output(const struct exec_ctx *ctx, const char *const *argv, uint32_t timeout_ms, bool constant);
+
 /* `systemctl VERB UNIT`, quietly; `unit` may be NULL. */
 int exec_systemctl(struct exec_ctx *ctx, const char *verb, const char *unit, struct err *err);
 

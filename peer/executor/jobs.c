@@ -132,16 +132,12 @@ int jobs_add(struct jobs *jobs, const uint8_t *bytes, size_t n, struct err *err)
 
 int jobs_note(struct jobs *jobs, const uint8_t *bytes, size_t n, struct err *err)
 {
-    cleanup_free struct content_note *note = calloc(1, sizeof(*note));
-    const struct job *job;
-    int code;
+    struct content_note note = {0};
+    int code = content_decode(bytes, n, &note, err);
 
-    if (!note)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    code = content_decode(bytes, n, note, err);
-    if (code == 0 && note->word < CONTENT_FETCH)
+    if (code == 0 && note.word < CONTENT_FETCH)
         code = err_set(err, KPEER_EINVAL, "a word on files that only a step says");
-    job = code ? NULL : find_job(jobs, note->id);
+    const struct job *job = code ? NULL : find_job(jobs, note.id);
     if (job && job->state == JOB_RUNNING && job->fd >= 0)
         send(job->fd, bytes, n, MSG_DONTWAIT | MSG_NOSIGNAL);
     return code;
@@ -306,10 +302,9 @@ void jobs_start(struct jobs *jobs)
 
 static bool is_note_of(const struct job *job, const uint8_t *bytes, size_t n)
 {
-    cleanup_free struct content_note *note = calloc(1, sizeof(*note));
+    struct content_note note = {0};
 
-    return note && content_decode(bytes, n, note, NULL) == 0 && note->id == job->id &&
-           note->word < CONTENT_FETCH;
+    return content_decode(bytes, n, &note, NULL) == 0 && note.id == job->id && note.word < CONTENT_FETCH;
 }
 
 /* Passes on what a worker says, if it is what a worker may say of its own step. */

@@ -24,16 +24,14 @@ struct get {
 static int say_all(struct get *g, enum content_word word, enum state state, struct err *err)
 {
     const bool *along = g->run->comes_along;
-    cleanup_free struct content_note *note = calloc(1, sizeof *note);
-    if (!note)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    note->word = word;
+    struct content_note note = {.word = word};
+
     for (size_t i = 0; i < g->run->count; i++)
         if (g->state[i] == state && (word != CONTENT_WANT || !along || !along[i]) &&
             (word != CONTENT_AWAIT || (along && along[i])))
-            note->item[note->count++] = g->run->item[i];
+            note.item[note.count++] = g->run->item[i];
     g->said_ms = clock_ms();
-    return note->count ? shared_send(g->ctx, note, err) : 0;
+    return note.count ? shared_send(g->ctx, &note, err) : 0;
 }
 
 static int say_where_we_are(struct get *g, struct err *err)
@@ -161,31 +159,25 @@ static int get_all(struct get *g, struct err *err)
 
 int shared_get(struct exec_ctx *ctx, const struct shared_run *run, struct err *err)
 {
-    struct get *g = calloc(1, sizeof *g);
+    cleanup_free enum state *state = calloc(run->count + 1, sizeof *state);
+    struct get g = {.ctx = ctx, .run = run, .state = state};
     int rc = 0;
-    if (g)
-        g->state = calloc(run->count + 1, sizeof *g->state);
-    if (!g || !g->state) {
-        free(g);
+
+    if (!state)
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    }
-    g->ctx = ctx;
-    g->run = run;
     for (size_t i = 0; i < run->count; i++) {
-        g->bytes += run->item[i].size;
+        g.bytes += run->item[i].size;
         if (shared_is_whole(ctx, &run->item[i]))
-            settle_item(g, i, DONE);
+            settle_item(&g, i, DONE);
     }
-    if (!shared_is_on(ctx) || run->count > CONTENT_ITEMS_MAX || count_open(g) == 0)
+    if (!shared_is_on(ctx) || run->count > CONTENT_ITEMS_MAX || count_open(&g) == 0)
         rc = 0;
-    else if (!store_has_room(ctx, 2 * g->bytes)) /* what comes is there twice for a moment */
+    else if (!store_has_room(ctx, 2 * g.bytes)) /* what comes is there twice for a moment */
         exec_say(ctx, "download", -1, "%s has too little free space to share what is downloaded",
                  ctx->cfg->state_dir);
     else
-        rc = get_all(g, err);
-    if (g->taken)
-        exec_say(ctx, "download", -1, "%zu of %zu files came from other members", g->taken, run->count);
-    free(g->state);
-    free(g);
+        rc = get_all(&g, err);
+    if (g.taken)
+        exec_say(ctx, "download", -1, "%zu of %zu files came from other members", g.taken, run->count);
     return rc;
 }

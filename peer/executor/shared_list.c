@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/shared_state.h"
 #include "protocol/base/mem.h"
 
@@ -71,27 +72,24 @@ static int read_all(struct exec_ctx *ctx, const struct content_note *note, char 
 int shared_lists(struct exec_ctx *ctx, const char *name, uint32_t wait_ms, char **text, size_t *n,
                  struct err *err)
 {
-    cleanup_free struct content_note *note = calloc(1, sizeof *note);
+    struct content_note note = {0};
     uint64_t end = clock_ms() + wait_ms;
-    int rc = !note ? err_set(err, KPEER_ENOMEM, "out of memory") : 0;
+    int rc = 0;
     *text = NULL;
     *n = 0;
     while (rc == 0 && shared_is_on(ctx)) {
-        rc = seek_lists(ctx, name, note, err);
-        if (rc || note->count || clock_ms() >= end)
+        rc = seek_lists(ctx, name, &note, err);
+        if (rc || note.count || clock_ms() >= end)
             break;
         rc = exec_pause(ctx, AGAIN_MS, err);
     }
-    char what[64];
-    const char *names[CONTENT_ITEMS_MAX];
-    snprintf(what, sizeof what, "a list of %s", name);
+    const char *names[CONTENT_ITEMS_MAX], *what = TEXTF("a list of %s", name);
     for (size_t i = 0; i < CONTENT_ITEMS_MAX; i++)
         names[i] = what;
-    const struct shared_run run = {
-        .item = note ? note->item : NULL, .count = note ? note->count : 0, .name = names};
+    const struct shared_run run = {.item = note.item, .count = note.count, .name = names};
     rc = rc || run.count == 0 ? rc : shared_get(ctx, &run, err);
     if (rc == 0)
-        rc = read_all(ctx, note, text, n, err);
+        rc = read_all(ctx, &note, text, n, err);
     if (rc == 0 && *n == 0)
         rc = err_set(err, KPEER_ENOTFOUND, "no member has %s to give", name);
     if (rc) {

@@ -1,6 +1,6 @@
+#include "peer/base/text.h"
 #include "peer/executor/shared_state.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -33,12 +33,33 @@ static int open_folder(int at, const char *name)
 
 static int open_checked(const struct exec_ctx *ctx, struct err *err)
 {
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/" CONTENT_CHECKED, ctx->cfg->state_dir);
-    int fd = open_folder(AT_FDCWD, path);
+    int fd = open_folder(AT_FDCWD, TEXTF("%s/" CONTENT_CHECKED, ctx->cfg->state_dir));
+
     if (fd < 0)
-        err_errno(err, errno, "cannot open %s", path);
+        err_errno(err, errno, "cannot open %s/" CONTENT_CHECKED, ctx->cfg->state_dir);
     return fd;
+}
+
+/* Where a file belongs in the directory of checked files. */
+struct slot {
+    int folder; /* negative: it cannot be opened */
+    char name[CONTENT_NAME_BYTES];
+    char fresh[FRESH_BYTES]; /* its name until it is checked */
+};
+
+static void close_slot(const struct slot *slot)
+{
+    file_close(&slot->folder);
+}
+#define cleanup_slot __attribute__((cleanup(close_slot)))
+
+static struct slot open_slot(const struct exec_ctx *ctx, const struct content_item *item, struct err *err)
+{
+    struct slot slot = {.folder = open_checked(ctx, err)};
+
+    content_name(&item->digest, slot.name);
+    snprintf(slot.fresh, sizeof slot.fresh, "%s.new", slot.name);
+    return slot;
 }
 
 static int open_incoming(const struct exec_ctx *ctx, const char *name)
@@ -53,12 +74,10 @@ static int open_incoming(const struct exec_ctx *ctx, const char *name)
 
 bool shared_has(const struct exec_ctx *ctx, const struct content_item *item)
 {
-    char name[CONTENT_NAME_BYTES];
     struct stat st;
-    cleanup_fd int folder = open_checked(ctx, NULL);
-    content_name(&item->digest, name);
-    return folder >= 0 && fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) &&
-           (uint64_t)st.st_size == item->size;
+    cleanup_slot struct slot slot = open_slot(ctx, item, NULL);
+    return slot.folder >= 0 && fstatat(slot.folder, slot.name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+           S_ISREG(st.st_mode) && (uint64_t)st.st_size == item->size;
 }
 
 /* Hashes what it writes, not what it might read another time. `to` negative: hashes alone. */
@@ -76,51 +95,37 @@ static int copy_checked(int from, int to, const struct content_item *item, struc
 
 bool shared_is_whole(const struct exec_ctx *ctx, const struct content_item *item)
 {
-    char name[CONTENT_NAME_BYTES];
     cleanup_fd int fd = shared_open(ctx, item);
-    cleanup_fd int folder = open_checked(ctx, NULL);
-    if (fd < 0 || folder < 0)
+    cleanup_slot struct slot slot = open_slot(ctx, item, NULL);
+    if (fd < 0 || slot.folder < 0)
         return false;
     if (copy_checked(fd, -1, item, NULL) == 0)
         return true;
-    content_name(&item->digest, name);
     if (!ctx->dry_run)
-        unlinkat(folder, name, 0);
+        unlinkat(slot.folder, slot.name, 0);
     return false;
-}
-
-/* A file has this name until it is checked. */
-static void fresh_name(const struct content_item *item, char out[static FRESH_BYTES])
-{
-    char name[CONTENT_NAME_BYTES];
-    content_name(&item->digest, name);
-    snprintf(out, FRESH_BYTES, "%s.new", name);
 }
 
 int shared_create(struct exec_ctx *ctx, const struct content_item *item, struct err *err)
 {
-    char fresh[FRESH_BYTES];
-    cleanup_fd int folder = open_checked(ctx, err);
-    if (folder < 0)
+    cleanup_slot struct slot slot = open_slot(ctx, item, err);
+    if (slot.folder < 0)
         return KPEER_EIO;
     if (!store_has_room(ctx, item->size))
         return err_set(err, KPEER_ELIMIT, "%s has too little free space", ctx->cfg->state_dir);
-    fresh_name(item, fresh);
-    unlinkat(folder, fresh, 0);
-    int fd = openat(folder, fresh, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0644);
+    unlinkat(slot.folder, slot.fresh, 0);
+    int fd = openat(slot.folder, slot.fresh, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0644);
     return fd < 0 ? err_errno(err, errno, "cannot keep it") : fd;
 }
 
 /* Gives it its name, and tells the agent; or leaves nothing of it. */
 static int settle_name(struct exec_ctx *ctx, const struct content_item *item, int code, struct err *err)
 {
-    char name[CONTENT_NAME_BYTES], fresh[FRESH_BYTES];
-    cleanup_fd int folder = open_checked(ctx, NULL);
-    content_name(&item->digest, name);
-    fresh_name(item, fresh);
-    if (code == 0 && renameat(folder, fresh, folder, name))
+    cleanup_slot struct slot slot = open_slot(ctx, item, NULL);
+    if (code == 0 && renameat(slot.folder, slot.fresh, slot.folder, slot.name))
         code = err_errno(err, errno, "cannot keep it");
-    unlinkat(folder, fresh, 0); /* also after a rename: it does nothing where both are one file already */
+    /* also after a rename: it does nothing where both are one file already */
+    unlinkat(slot.folder, slot.fresh, 0);
     return code ? code : shared_say(ctx, CONTENT_HAVE, "", item, err);
 }
 
@@ -134,14 +139,12 @@ int shared_finish(struct exec_ctx *ctx, const struct content_item *item, int fd,
 int shared_link(struct exec_ctx *ctx, const char *path, const struct content_item *item, bool or_copy,
                 struct err *err)
 {
-    char fresh[FRESH_BYTES];
     struct stat st;
-    cleanup_fd int folder = open_checked(ctx, err);
-    if (folder < 0 || lstat(path, &st) || !S_ISREG(st.st_mode) || (uint64_t)st.st_size != item->size)
+    cleanup_slot struct slot slot = open_slot(ctx, item, err);
+    if (slot.folder < 0 || lstat(path, &st) || !S_ISREG(st.st_mode) || (uint64_t)st.st_size != item->size)
         return err_set(err, KPEER_ENOTFOUND, "there is no such file");
-    fresh_name(item, fresh);
-    unlinkat(folder, fresh, 0);
-    if (linkat(AT_FDCWD, path, folder, fresh, 0) == 0)
+    unlinkat(slot.folder, slot.fresh, 0);
+    if (linkat(AT_FDCWD, path, slot.folder, slot.fresh, 0) == 0)
         return settle_name(ctx, item, 0, err);
     if (shared_has(ctx, item))
         return shared_say(ctx, CONTENT_HAVE, "", item, err);
@@ -157,31 +160,18 @@ static int keep_file(struct exec_ctx *ctx, int from, const struct content_item *
     return to < 0 ? to : settle_name(ctx, item, copy_checked(from, to, item, err), err);
 }
 
-static bool is_list(const char *file, const char *name)
-{
-    struct content_digest d;
-    size_t n = strlen(name);
-    return strncmp(file, name, n) == 0 && content_parse(file + n, &d);
-}
-
 int store_name_list(struct exec_ctx *ctx, const char *name, const struct content_item *item, struct err *err)
 {
-    char file[CONTENT_NAME_BYTES], list[CONTENT_NAME_BYTES + 16];
-    cleanup_fd int folder = open_checked(ctx, err);
-    int again = folder < 0 ? -1 : dup(folder);
-    cleanup_dir DIR *d = again < 0 ? NULL : fdopendir(again);
-    struct dirent *entry;
-    content_name(&item->digest, file);
-    snprintf(list, sizeof list, "%s%s", name, file);
-    if (!d) {
-        file_close(&again);
-        return err_errno(err, errno, "cannot keep a list");
-    }
-    rewinddir(d);
-    while ((entry = readdir(d)) != NULL)
-        if (is_list(entry->d_name, name) && strcmp(entry->d_name, list) != 0)
-            unlinkat(folder, entry->d_name, 0);
-    return linkat(folder, file, folder, list, 0) && errno != EEXIST
+    cleanup_slot struct slot slot = open_slot(ctx, item, err);
+    cleanup_list struct file_list lists =
+        file_list(TEXTF("%s/" CONTENT_CHECKED, ctx->cfg->state_dir), TEXTF("%s*", name));
+    const char *list = TEXTF("%s%s", name, slot.name);
+    struct content_digest d;
+
+    for (size_t i = 0; i < lists.count; i++)
+        if (content_parse(lists.of[i].name + strlen(name), &d) && strcmp(lists.of[i].name, list) != 0)
+            unlinkat(slot.folder, lists.of[i].name, 0);
+    return linkat(slot.folder, slot.name, slot.folder, list, 0) && errno != EEXIST
                ? err_errno(err, errno, "cannot keep a list")
                : 0;
 }
@@ -202,25 +192,21 @@ int shared_add(struct exec_ctx *ctx, const char *path, const struct content_item
 
 int shared_open(const struct exec_ctx *ctx, const struct content_item *item)
 {
-    char name[CONTENT_NAME_BYTES];
-    cleanup_fd int folder = open_checked(ctx, NULL);
-    content_name(&item->digest, name);
-    return folder < 0 ? -1 : openat(folder, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    cleanup_slot struct slot slot = open_slot(ctx, item, NULL);
+    return slot.folder < 0 ? -1 : openat(slot.folder, slot.name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 }
 
 /* A second name for it, where both are on one file system. */
 int shared_put(struct exec_ctx *ctx, const struct content_item *item, const char *path, struct err *err)
 {
-    char name[CONTENT_NAME_BYTES];
-    cleanup_fd int folder = open_checked(ctx, err);
-    content_name(&item->digest, name);
-    if (folder < 0 || !shared_has(ctx, item))
+    cleanup_slot struct slot slot = open_slot(ctx, item, err);
+    if (slot.folder < 0 || !shared_has(ctx, item))
         return err_set(err, KPEER_ENOTFOUND, "it is not among what is shared");
     if (unlink(path) && errno != ENOENT)
         return err_errno(err, errno, "cannot replace %s", path);
-    if (linkat(folder, name, AT_FDCWD, path, 0) == 0)
+    if (linkat(slot.folder, slot.name, AT_FDCWD, path, 0) == 0)
         return 0;
-    cleanup_fd int from = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    cleanup_fd int from = openat(slot.folder, slot.name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     cleanup_fd int to = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     int rc = from < 0 || to < 0 ? err_errno(err, errno, "cannot make %s", path)
                                 : copy_checked(from, to, item, err);
@@ -245,25 +231,20 @@ static int compare_age(const void *a, const void *b)
     return (x->at.tv_nsec > y->at.tv_nsec) - (x->at.tv_nsec < y->at.tv_nsec);
 }
 
-static size_t list_kept(int folder, struct kept *kept, uint64_t *bytes)
+static size_t list_kept(const struct exec_ctx *ctx, int folder, struct kept *kept, uint64_t *bytes)
 {
-    int again = dup(folder);
-    DIR *d = again < 0 ? NULL : fdopendir(again);
-    struct dirent *entry;
+    cleanup_list struct file_list list = file_list(TEXTF("%s/" CONTENT_CHECKED, ctx->cfg->state_dir), "*");
     struct stat st;
     size_t n = 0;
-    while (d && n < FILES_MAX && (entry = readdir(d)) != NULL) {
-        if (mem_copy_text(kept[n].name, sizeof kept[n].name, entry->d_name) ||
-            fstatat(folder, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) || !S_ISREG(st.st_mode))
+
+    for (size_t i = 0; i < list.count && n < FILES_MAX; i++) {
+        if (mem_copy_text(kept[n].name, sizeof kept[n].name, list.of[i].name) ||
+            fstatat(folder, kept[n].name, &st, AT_SYMLINK_NOFOLLOW) || !S_ISREG(st.st_mode))
             continue;
         kept[n].bytes = st.st_nlink > 1 ? 0 : (uint64_t)st.st_size; /* else it is somebody else's room */
         kept[n].at = st.st_mtim;
         *bytes += kept[n++].bytes;
     }
-    if (d)
-        closedir(d);
-    else if (again >= 0)
-        close(again);
     return n;
 }
 
@@ -283,7 +264,7 @@ static void remove_oldest(struct exec_ctx *ctx, bool all, uint64_t most_bytes, u
     uint64_t bytes = 0;
     if (!kept || folder < 0 || ctx->dry_run)
         return;
-    size_t n = list_kept(folder, kept, &bytes);
+    size_t n = list_kept(ctx, folder, kept, &bytes);
     qsort(kept, n, sizeof *kept, compare_age);
     for (size_t i = 0; i < n && (all || bytes > most_bytes || !store_has_room(ctx, room_bytes)); i++)
         if ((all || kept[i].bytes) && unlinkat(folder, kept[i].name, 0) == 0) {
@@ -306,9 +287,7 @@ bool shared_make_room(struct exec_ctx *ctx, uint64_t bytes)
 
 void shared_remove(struct exec_ctx *ctx, const struct content_item *item)
 {
-    char name[CONTENT_NAME_BYTES];
-    cleanup_fd int folder = open_checked(ctx, NULL);
-    content_name(&item->digest, name);
-    if (folder >= 0 && unlinkat(folder, name, 0) == 0)
-        say_gone(ctx, name);
+    cleanup_slot struct slot slot = open_slot(ctx, item, NULL);
+    if (slot.folder >= 0 && unlinkat(slot.folder, slot.name, 0) == 0)
+        say_gone(ctx, slot.name);
 }

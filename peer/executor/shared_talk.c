@@ -30,14 +30,12 @@ int shared_send(struct exec_ctx *ctx, struct content_note *note, struct err *err
 int shared_say(struct exec_ctx *ctx, enum content_word word, const char *name,
                const struct content_item *item, struct err *err)
 {
-    cleanup_free struct content_note *note = calloc(1, sizeof *note);
-    if (!note)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    note->word = word;
-    mem_copy_text(note->from, sizeof note->from, name);
+    struct content_note note = {.word = word};
+
+    mem_copy_text(note.from, sizeof note.from, name);
     if (item)
-        note->item[note->count++] = *item;
-    return shared_send(ctx, note, err);
+        note.item[note.count++] = *item;
+    return shared_send(ctx, &note, err);
 }
 
 int shared_hear(struct exec_ctx *ctx, struct content_note *note, bool *some, struct err *err)

@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/executor/answers.h"
 #include "peer/executor/spawn_child.h"
 #include "protocol/base/clock.h"
@@ -251,18 +252,11 @@ static int drain_stream(struct run *run, struct stream *s)
 /* stdin as a file in memory: a program may read it at any pace, or not at all. */
 static int open_input(const struct spawn_request *req, int *fd, struct err *err)
 {
-    size_t done = 0;
-
     *fd = req->in_fd > 0 ? fcntl(req->in_fd, F_DUPFD_CLOEXEC, 3) : memfd_create("input", MFD_CLOEXEC);
     if (*fd < 0)
         return err_errno(err, errno, "cannot create an input for %s", req->program);
-    while (done < req->input_bytes) {
-        ssize_t n = write(*fd, (const char *)req->input + done, req->input_bytes - done);
-
-        if (n < 0 && errno != EINTR)
-            return err_errno(err, errno, "cannot write the input for %s", req->program);
-        done += n > 0 ? (size_t)n : 0;
-    }
+    if (!file_write_all(*fd, req->input, req->input_bytes))
+        return err_errno(err, errno, "cannot write the input for %s", req->program);
     if (lseek(*fd, 0, SEEK_SET) < 0)
         return err_errno(err, errno, "cannot rewind the input for %s", req->program);
     return 0;

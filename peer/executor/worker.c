@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
 #include "peer/executor/floating/floating.h"
 #include "peer/executor/health/failover.h"
@@ -101,20 +102,19 @@ static int refuse_unfit(const struct step_result *result, struct err *err)
 {
     const struct finding *first = NULL;
     char others[ERR_TEXT_BYTES / 2] = "";
-    size_t used = 0;
 
-    for (size_t i = 0; i < result->finding_count && used < sizeof(others); i++) {
+    for (size_t i = 0; i < result->finding_count; i++) {
         const struct finding *f = &result->findings[i];
 
         if (f->level != FINDING_RED || (first && strcmp(first->check, "packages") == 0))
             continue;
         if (first)
-            used += (size_t)snprintf(others + used, sizeof(others) - used, "%s%s",
-                                     used ? ", " : "; also red: ", f->check);
+            text_append(others, sizeof(others), ", ", "%s", f->check);
         else
             first = f;
     }
-    err_set(err, KPEER_EPREFLIGHT, "preflight failed: %s%s", first ? first->detail : "", others);
+    err_set(err, KPEER_EPREFLIGHT, "preflight failed: %s%s%s", first ? first->detail : "",
+            others[0] ? "; also red: " : "", others);
     err_hint(err, "%s", first ? first->next : "");
     return KPEER_EPREFLIGHT;
 }

@@ -1,3 +1,4 @@
+#include "peer/base/text.h"
 #include "peer/executor/journal/store.h"
 
 #include <errno.h>
@@ -22,25 +23,28 @@ static int check_path(const struct journal *j, const char *path, struct err *err
     return 0;
 }
 
+/* Appends a change, unless *c is one already. */
+static int add_change(struct journal *j, enum change_kind kind, const char *name, struct journal_change **c,
+                      struct err *err)
+{
+    if (*c)
+        return 0;
+    if (j->c.state.changes == JOURNAL_CHANGES_MAX)
+        return err_set(err, KPEER_ELIMIT, "the journal holds %d changes already", JOURNAL_CHANGES_MAX);
+    *c = &j->c.changes[j->c.state.changes++];
+    **c = (struct journal_change){.kind = kind};
+    mem_copy_text((*c)->path, sizeof((*c)->path), name);
+    return 0;
+}
+
 /* The change noted for `path`, or a new one at the end. */
 static int note_change(struct journal *j, enum change_kind kind, const char *path,
                        struct journal_change **out, struct err *err)
 {
-    struct journal_change *c = journal_change_find(j, kind, path);
     int code = check_path(j, path, err);
 
-    if (code)
-        return code;
-    if (!c && j->c.state.changes == JOURNAL_CHANGES_MAX)
-        return err_set(err, KPEER_ELIMIT, "the journal holds %d changes already", JOURNAL_CHANGES_MAX);
-    if (!c) {
-        c = &j->c.changes[j->c.state.changes++];
-        memset(c, 0, sizeof(*c));
-        c->kind = kind;
-        memcpy(c->path, path, strlen(path) + 1);
-    }
-    *out = c;
-    return 0;
+    *out = journal_change_find(j, kind, path);
+    return code ? code : add_change(j, kind, path, out, err);
 }
 
 int journal_present_read(const char *path, struct journal_present *p, struct err *err)
@@ -77,17 +81,14 @@ bool journal_change_as_written(const struct journal_change *c, const struct jour
 }
 
 /* Copies of replaced files are named after the path's hash. */
-int journal_kept_path(const struct journal *j, const char *path, char *out, size_t n, struct err *err)
+void journal_kept_path(const struct journal *j, const char *path, char out[static PATH_MAX])
 {
     uint8_t hash[JOURNAL_HASH_BYTES];
-    char hex[33], name[64];
+    char hex[33];
 
     journal_store_hash(path, strlen(path), hash);
     mem_hex(hex, hash, 16);
-    snprintf(name, sizeof(name), "kept/%s", hex);
-    if (journal_store_path(j, name, out, n))
-        return err_set(err, KPEER_ELIMIT, "the path %s is too long", j->dir);
-    return 0;
+    snprintf(out, PATH_MAX, "%s/kept/%s", j->dir, hex);
 }
 
 /* Notes what is there, with a copy, as that to put back. */
@@ -96,10 +97,8 @@ static int keep_present(struct journal *j, struct journal_change *c, const struc
 {
     const struct file_look look = {.mode = 0600, .uid = NO_OWNER, .gid = NO_OWNER};
     char path[PATH_MAX];
-    int code = journal_kept_path(j, c->path, path, sizeof(path), err);
 
-    if (code)
-        return code;
+    journal_kept_path(j, c->path, path);
     c->had = p->there;
     c->mode = p->there ? p->st.st_mode & 07777 : 0;
     c->uid = p->there ? p->st.st_uid : 0;
@@ -175,11 +174,9 @@ static int make_dir(struct journal *j, const char *path, mode_t mode, struct err
 
 static int make_parents(struct journal *j, const char *path, struct err *err)
 {
-    char part[PATH_MAX];
+    char *part = TEXTF("%s", path);
     int code = 0;
 
-    if (mem_copy_text(part, sizeof(part), path))
-        return err_set(err, KPEER_ELIMIT, "the path %s is too long", path);
     for (char *at = strchr(part + 1, '/'); at && code == 0; at = strchr(at + 1, '/')) {
         *at = 0;
         code = make_dir(j, part, 0755, err);
@@ -244,13 +241,11 @@ int journal_expect_file(struct journal *j, const char *path, struct err *err)
 
     if (code)
         return code;
-    if (lstat(path, &st) == 0 || journal_change_find(j, CHANGE_GUEST, path)) {
-        journal_store_leave(j);
-        return 0;
+    if (lstat(path, &st) && !journal_change_find(j, CHANGE_GUEST, path)) {
+        code = note_change(j, CHANGE_GUEST, path, &c, err);
+        if (code == 0)
+            code = journal_store_save(j, err);
     }
-    code = note_change(j, CHANGE_GUEST, path, &c, err);
-    if (code == 0)
-        code = journal_store_save(j, err);
     journal_store_leave(j);
     return code;
 }
@@ -324,40 +319,31 @@ static struct journal_change *find_deed(const struct journal *j, enum journal_de
     return NULL;
 }
 
-/* The deed that is noted already, or a new one at the end. */
-static int note_deed(struct journal *j, const struct journal_deed *d, struct journal_change **out,
-                     struct err *err)
+/* Of a deed that is noted already, only `after` changes. */
+static int note_deed(struct journal *j, const struct journal_deed *d, struct err *err)
 {
-    struct journal_change *c = find_deed(j, d->kind, d->name);
+    struct journal_change *known = find_deed(j, d->kind, d->name), *c = known;
 
     if (!j->dir[0])
         return err_set(err, KPEER_ESTATE, "nothing is changed in a dry run");
     if ((unsigned)d->kind >= DEED_KIND_COUNT || !d->name[0])
         return err_set(err, KPEER_EINVAL, "a deed without a kind or a name");
-    if (!c && j->c.state.changes == JOURNAL_CHANGES_MAX)
-        return err_set(err, KPEER_ELIMIT, "the journal holds %d changes already", JOURNAL_CHANGES_MAX);
-    if (!c) {
-        c = &j->c.changes[j->c.state.changes++];
-        *c = (struct journal_change){.kind = CHANGE_DEED, .deed = d->kind};
-        memcpy(c->path, d->name, sizeof(d->name));
+    if (add_change(j, CHANGE_DEED, d->name, &c, err))
+        return KPEER_ELIMIT;
+    c->deed = d->kind;
+    if (!known)
         memcpy(c->old_value, d->before, sizeof(d->before));
-    }
-    *out = c;
-    return 0;
+    memcpy(c->new_value, d->after, sizeof(d->after));
+    return journal_store_save(j, err);
 }
 
 int journal_note_deed(struct journal *j, const struct journal_deed *d, struct err *err)
 {
-    struct journal_change *c = NULL;
     int code = journal_store_enter(j, err);
 
     if (code)
         return code;
-    code = note_deed(j, d, &c, err);
-    if (code == 0) {
-        memcpy(c->new_value, d->after, sizeof(d->after));
-        code = journal_store_save(j, err);
-    }
+    code = note_deed(j, d, err);
     journal_store_leave(j);
     return code;
 }

@@ -1,8 +1,10 @@
 /* The times of folders in which kpeer changed something: exact undo means that nothing tells it was here. */
 #include <fcntl.h>
+#include <libgen.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/journal/store.h"
 #include "protocol/base/mem.h"
 
@@ -11,21 +13,11 @@ static bool same_time(const struct timespec *a, const struct timespec *b)
     return a->tv_sec == b->tv_sec && a->tv_nsec == b->tv_nsec;
 }
 
-static bool folder_of(const char *path, char out[static JOURNAL_PATH_BYTES])
+/* The noted directory that `path` is in. */
+static struct journal_folder *find_folder(struct journal *j, const char *path)
 {
-    char *slash;
+    const char *dir = dirname(TEXTF("%s", path));
 
-    if (mem_copy_text(out, JOURNAL_PATH_BYTES, path))
-        return false;
-    slash = strrchr(out, '/');
-    if (!slash || slash == out)
-        return false;
-    *slash = 0;
-    return true;
-}
-
-static struct journal_folder *find_folder(struct journal *j, const char *dir)
-{
     for (size_t i = 0; i < j->c.folder_count; i++) {
         if (strcmp(j->c.folders[i].path, dir) == 0)
             return &j->c.folders[i];
@@ -35,20 +27,19 @@ static struct journal_folder *find_folder(struct journal *j, const char *dir)
 
 void journal_folder_begin(struct journal *j, const char *path)
 {
-    char dir[JOURNAL_PATH_BYTES] = "";
-    struct journal_folder *f;
+    const char *dir = dirname(TEXTF("%s", path));
+    struct journal_folder *f = find_folder(j, path);
     struct stat st;
 
     /* A folder that kpeer made goes away as a whole. */
-    if (!folder_of(path, dir) || stat(dir, &st) || journal_change_find(j, CHANGE_DIR, dir))
+    if (strcmp(dir, "/") == 0 || stat(dir, &st) || journal_change_find(j, CHANGE_DIR, dir))
         return;
-    f = find_folder(j, dir);
     if (f && same_time(&f->after, &st.st_mtim))
         return;
     if (!f && j->c.folder_count == JOURNAL_FOLDERS_MAX)
         return;
     f = f ? f : &j->c.folders[j->c.folder_count++];
-    memcpy(f->path, dir, sizeof(dir));
+    mem_copy_text(f->path, sizeof(f->path), dir);
     f->before = f->after = st.st_mtim;
 }
 
@@ -62,8 +53,7 @@ void journal_folder_seen(struct journal_folder *f)
 
 void journal_folder_end(struct journal *j, const char *path)
 {
-    char dir[JOURNAL_PATH_BYTES];
-    struct journal_folder *f = folder_of(path, dir) ? find_folder(j, dir) : NULL;
+    struct journal_folder *f = find_folder(j, path);
 
     if (!f)
         return;
@@ -73,20 +63,17 @@ void journal_folder_end(struct journal *j, const char *path)
 
 struct journal_folder *journal_folder_steady(struct journal *j, const char *path)
 {
-    char dir[JOURNAL_PATH_BYTES];
-    struct journal_folder *f = folder_of(path, dir) ? find_folder(j, dir) : NULL;
+    struct journal_folder *f = find_folder(j, path);
     struct stat st;
 
-    return f && stat(dir, &st) == 0 && same_time(&f->after, &st.st_mtim) ? f : NULL;
+    return f && stat(f->path, &st) == 0 && same_time(&f->after, &st.st_mtim) ? f : NULL;
 }
 
 static bool still_used(const struct journal *j, const struct journal_folder *f)
 {
-    char dir[JOURNAL_PATH_BYTES];
-
     for (size_t i = 0; i < j->c.state.changes; i++) {
-        if (j->c.changes[i].kind != CHANGE_DEED && folder_of(j->c.changes[i].path, dir) &&
-            strcmp(dir, f->path) == 0)
+        if (j->c.changes[i].kind != CHANGE_DEED &&
+            strcmp(dirname(TEXTF("%s", j->c.changes[i].path)), f->path) == 0)
             return true;
     }
     return false;

@@ -1,7 +1,9 @@
+#include "peer/base/text.h"
 #include "peer/executor/journal/store.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -25,13 +27,6 @@
 #define KIND_MAX UINT16_MAX
 /* Older kpeers take a journal with a later kind of step for a damaged one. */
 #define OLD_KIND_MAX STEP_PROGRAM_TAKE
-
-int journal_store_path(const struct journal *j, const char *name, char *out, size_t n)
-{
-    int used = snprintf(out, n, "%s/%s", j->dir, name);
-
-    return used < 0 || (size_t)used >= n ? -1 : 0;
-}
 
 void journal_store_hash(const void *bytes, size_t n, uint8_t out[static JOURNAL_HASH_BYTES])
 {
@@ -123,9 +118,7 @@ static void get_folders(struct pack_reader *r, struct journal_content *c)
  */
 static bool is_on_trial(const struct journal *j)
 {
-    char path[PATH_MAX];
-
-    return journal_store_path(j, "program/trial", path, sizeof(path)) == 0 && access(path, F_OK) == 0;
+    return access(TEXTF("%s/program/trial", j->dir), F_OK) == 0;
 }
 
 static void put_step_kind(struct pack_writer *w, enum step_kind kind, bool trial)
@@ -243,15 +236,13 @@ static int load_content(struct journal *j, const char *path, const uint8_t *byte
 
 int journal_refresh(struct journal *j, struct err *err)
 {
-    char path[PATH_MAX];
+    const char *path = TEXTF("%s/journal", j->dir);
     cleanup_free char *bytes = NULL;
     size_t n;
     int code;
 
     if (!j->dir[0])
         return 0;
-    if (journal_store_path(j, "journal", path, sizeof(path)))
-        return err_set(err, KPEER_ELIMIT, "the path %s is too long", j->dir);
     code = file_read(path, JOURNAL_MAX, &bytes, &n, err);
     if (code == KPEER_ENOTFOUND)
         return 0; /* nothing was ever done here */
@@ -267,7 +258,6 @@ int journal_refresh(struct journal *j, struct err *err)
 int journal_store_save(struct journal *j, struct err *err)
 {
     const struct file_look look = {.mode = 0600, .uid = NO_OWNER, .gid = NO_OWNER};
-    char path[PATH_MAX];
     cleanup_free uint8_t *body = NULL;
     cleanup_free uint8_t *file = NULL;
     struct pack_writer w;
@@ -283,14 +273,14 @@ int journal_store_save(struct journal *j, struct err *err)
     if (code)
         return err_wrap(err, "journal");
     file = malloc(HEAD_BYTES + JOURNAL_HASH_BYTES + n);
-    if (!file || journal_store_path(j, "journal", path, sizeof(path)))
+    if (!file)
         return err_set(err, KPEER_ENOMEM, "out of memory for the journal");
     memcpy(file, JOURNAL_MAGIC, sizeof(JOURNAL_MAGIC) - 1);
     file[HEAD_BYTES - 2] = JOURNAL_VERSION;
     file[HEAD_BYTES - 1] = '\n';
     journal_store_hash(body, n, file + HEAD_BYTES);
     memcpy(file + HEAD_BYTES + JOURNAL_HASH_BYTES, body, n);
-    return file_write(path, file, HEAD_BYTES + JOURNAL_HASH_BYTES + n, &look, err);
+    return file_write(TEXTF("%s/journal", j->dir), file, HEAD_BYTES + JOURNAL_HASH_BYTES + n, &look, err);
 }
 
 int journal_store_enter(struct journal *j, struct err *err)
@@ -333,32 +323,19 @@ static int check_folder(const char *dir, struct err *err)
 
 static int open_folder(struct journal *j, const char *dir, struct err *err)
 {
-    char path[PATH_MAX];
-    char *slash;
-    int code;
-
     if (dir[0] != '/' || mem_copy_text(j->dir, sizeof(j->dir), dir))
         return err_set(err, KPEER_EINVAL, "%s is not an absolute path of usable length", dir);
-    if (mem_copy_text(path, sizeof(path), dir))
-        return err_set(err, KPEER_ELIMIT, "the path %s is too long", dir);
-    code = file_make_dirs(dir, 0700, err);
-    slash = strrchr(path, '/');
-    slash[slash == path] = 0;
+    int code = file_make_dirs(dir, 0700, err);
     if (code == 0)
-        code = check_folder(path, err);
+        code = check_folder(dirname(TEXTF("%s", dir)), err);
     if (code == 0)
         code = check_folder(dir, err);
+    if (code == 0)
+        code = file_make_dirs(TEXTF("%s/kept", dir), 0700, err);
     if (code)
         return code;
-    journal_store_path(j, "kept", path, sizeof(path));
-    code = file_make_dirs(path, 0700, err);
-    if (code)
-        return code;
-    journal_store_path(j, "lock", path, sizeof(path));
-    j->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (j->lock_fd < 0)
-        return err_errno(err, errno, "cannot open %s", path);
-    return 0;
+    j->lock_fd = open(TEXTF("%s/lock", dir), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    return j->lock_fd < 0 ? err_errno(err, errno, "cannot open %s/lock", dir) : 0;
 }
 
 int journal_open(const char *dir, struct journal **out, struct err *err)

@@ -5,6 +5,7 @@
 #ifndef KPEER_JOURNAL_STORE_H
 #define KPEER_JOURNAL_STORE_H
 
+#include <limits.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -61,9 +62,6 @@ struct journal {
     struct journal_content c;
 };
 
-/* "<folder>/<name>"; -1: too long. */
-int journal_store_path(const struct journal *j, const char *name, char *out, size_t n);
-
 /* Takes the lock and reads what others wrote; journal_store_leave is due after success. */
 int journal_store_enter(struct journal *j, struct err *err);
 void journal_store_leave(struct journal *j);
@@ -95,7 +93,7 @@ void journal_present_fini(struct journal_present *p);
 bool journal_change_as_written(const struct journal_change *c, const struct journal_present *p);
 
 /* Where the copy of what was at `path` is kept. */
-int journal_kept_path(const struct journal *j, const char *path, char *out, size_t n, struct err *err);
+void journal_kept_path(const struct journal *j, const char *path, char out[static PATH_MAX]);
 
 int journal_sysctl_read(const char *path, char *value, size_t n, struct err *err);
 int journal_sysctl_write(const char *path, const char *value, struct err *err);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/journal/store.h"
 #include "protocol/base/mem.h"
 
@@ -71,10 +72,9 @@ static int undo_file(const struct journal *j, const struct journal_change *c, en
     cleanup_free char *kept = NULL;
     char path[PATH_MAX];
     size_t n = 0;
-    int code = journal_kept_path(j, c->path, path, sizeof(path), err);
+    int code = journal_present_read(c->path, &p, err);
 
-    if (code == 0)
-        code = journal_present_read(c->path, &p, err);
+    journal_kept_path(j, c->path, path);
     if (code == KPEER_EREFUSED) {
         *how = JOURNAL_LEFT;
         return 0;
@@ -176,10 +176,9 @@ static int undo_one(const struct undo *u, struct journal_change *c, enum journal
         journal_folder_seen(f);
     if (code)
         return code;
-    code = journal_kept_path(u->j, c->path, kept, sizeof(kept), err);
+    journal_kept_path(u->j, c->path, kept);
     journal_change_forget(u->j, c);
-    if (code == 0)
-        code = journal_store_save(u->j, err);
+    code = journal_store_save(u->j, err);
     return code || !is_file ? code : file_remove(kept, err);
 }
 
@@ -193,13 +192,9 @@ static void step_text(const struct journal_step *s, char *out, size_t n)
 {
     time_t begun = (time_t)s->begun_s;
     struct tm tm;
-    char stamp[32], number[24];
-    const char *word = step_word(s->kind);
+    char stamp[32];
+    const char *word = s->kind < STEP_KIND_COUNT ? step_word(s->kind) : TEXTF("step %u", (unsigned)s->kind);
 
-    if (s->kind >= STEP_KIND_COUNT) {
-        snprintf(number, sizeof(number), "step %u", (unsigned)s->kind);
-        word = number;
-    }
     gmtime_r(&begun, &tm);
     strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%SZ", &tm);
     if (!s->ended_s)
