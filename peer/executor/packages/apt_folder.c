@@ -1,13 +1,14 @@
 #include "peer/executor/packages/apt_folder.h"
 
-#include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/query.h"
 #include "peer/executor/packages/sources.h"
 #include "protocol/base/mem.h"
@@ -27,39 +28,20 @@ bool apt_folder_is_there(const struct exec_ctx *ctx)
     return access(exec_at(ctx, APT_FOLDER), F_OK) == 0;
 }
 
-int apt_folder_path(const struct apt_folder *apt, const char *name, char *out, size_t out_bytes,
-                    struct err *err)
-{
-    int n = snprintf(out, out_bytes, "%s/%s", apt->dir, name);
-
-    if (n < 0 || (size_t)n >= out_bytes)
-        return err_set(err, KPEER_ELIMIT, "the path %s/%s is too long", apt->dir, name);
-    return 0;
-}
-
 int apt_folder_put(const struct apt_folder *apt, const char *name, const void *bytes, size_t n,
                    struct err *err)
 {
-    char path[PATH_MAX];
-    int code = apt_folder_path(apt, name, path, sizeof(path), err);
-
-    return code ? code : file_put(path, bytes, n, 0644, (uid_t)-1, (gid_t)-1, err);
+    return file_put(TEXTF("%s/%s", apt->dir, name), bytes, n, 0644, (uid_t)-1, (gid_t)-1, err);
 }
 
 static int make_dirs(const struct apt_folder *apt, struct err *err)
 {
     static const char *const names[] = {"lists/partial", "archives/partial", "cache", "sources.d", "repo"};
-    char path[PATH_MAX];
+    int code = 0;
 
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        int code = apt_folder_path(apt, names[i], path, sizeof(path), err);
-
-        if (code == 0)
-            code = file_make_dirs(path, FOLDER_MODE, err);
-        if (code)
-            return code;
-    }
-    return 0;
+    for (size_t i = 0; i < COUNT_OF(names) && code == 0; i++)
+        code = file_make_dirs(TEXTF("%s/%s", apt->dir, names[i]), FOLDER_MODE, err);
+    return code;
 }
 
 /* What the host's apt.conf says, or apt's defaults. */
@@ -86,17 +68,16 @@ static void read_host_settings(const struct exec_ctx *ctx, struct host_settings 
                                        "LISTS",      "Dir::State::lists/d",
                                        "TIMEOUT",    "Acquire::http::Timeout",
                                        NULL};
-    const struct spawn_request req = {.program = "apt-config", .argv = argv, .timeout_ms = APT_QUERY_MS};
-    cleanup_result struct spawn_result res = {0};
+    cleanup_free char *text = exec_output(ctx, argv, APT_QUERY_MS, false);
 
     *out = (struct host_settings){"/etc/apt/sources.list", "/etc/apt/sources.list.d", "/var/lib/apt/lists",
                                   "15"};
-    if (ctx->cfg->root[0] || spawn_check(&req, &res, NULL))
+    if (!text)
         return;
-    take_setting(res.out, "LIST='", out->list, sizeof(out->list));
-    take_setting(res.out, "PARTS='", out->parts, sizeof(out->parts));
-    take_setting(res.out, "LISTS='", out->lists, sizeof(out->lists));
-    take_setting(res.out, "TIMEOUT='", out->timeout_s, sizeof(out->timeout_s));
+    take_setting(text, "LIST='", out->list, sizeof(out->list));
+    take_setting(text, "PARTS='", out->parts, sizeof(out->parts));
+    take_setting(text, "LISTS='", out->lists, sizeof(out->lists));
+    take_setting(text, "TIMEOUT='", out->timeout_s, sizeof(out->timeout_s));
 }
 
 /* What apt is told for every run. Hooks of the host's that follow an update belong to its own lists. */
@@ -139,13 +120,9 @@ static int write_conf(const struct apt_folder *apt, const struct host_settings *
 
 static int write_confs(const struct apt_folder *apt, const struct host_settings *host, struct err *err)
 {
-    char own[PATH_MAX], parts[PATH_MAX];
-    int code = apt_folder_path(apt, "own.list", own, sizeof(own), err);
+    const char *own = TEXTF("%s/own.list", apt->dir), *parts = TEXTF("%s/sources.d", apt->dir);
+    int code = apt_folder_put(apt, "own.list", "", 0, err);
 
-    if (code == 0)
-        code = apt_folder_path(apt, "sources.d", parts, sizeof(parts), err);
-    if (code == 0)
-        code = apt_folder_put(apt, "own.list", "", 0, err);
     if (code == 0)
         code = write_conf(apt, host, "own.conf", own, "-", true, err);
     if (code)
@@ -156,50 +133,29 @@ static int write_confs(const struct apt_folder *apt, const struct host_settings 
 
 /* Links what lies in one of the host's folders into one of ours, so that apt reads it and writes beside it.
  */
-static int link_all(const struct apt_folder *apt, const char *from, const char *to,
-                    bool (*fits)(const char *name), struct err *err)
+static int link_all(const struct apt_folder *apt, const char *from, const char *pattern, const char *except,
+                    const char *to, struct err *err)
 {
-    char target[PATH_MAX], path[PATH_MAX];
-    struct dirent *entry;
-    const char *dir = exec_at(apt->ctx, from);
-    cleanup_dir DIR *d = opendir(dir);
-    int code = 0;
+    cleanup_list struct file_list files = file_list(exec_at(apt->ctx, from), pattern);
 
-    while (d && code == 0 && (entry = readdir(d)) != NULL) {
-        int a = snprintf(target, sizeof(target), "%s/%s", dir, entry->d_name);
-        int b = snprintf(path, sizeof(path), "%s/%s/%s", apt->dir, to, entry->d_name);
+    for (size_t i = 0; i < files.count; i++) {
+        const char *path = TEXTF("%s/%s/%s", apt->dir, to, files.of[i].name);
 
-        if (!fits(entry->d_name) || a < 0 || b < 0 || (size_t)a >= sizeof(target) ||
-            (size_t)b >= sizeof(path))
-            continue;
-        if (symlink(target, path) && errno != EEXIST)
-            code = err_errno(err, errno, "cannot make %s", path);
+        if (fnmatch(except, files.of[i].name, FNM_EXTMATCH) != 0 && symlink(files.of[i].path, path) &&
+            errno != EEXIST)
+            return err_errno(err, errno, "cannot make %s", path);
     }
-
-    return code;
+    return 0;
 }
 
-static bool is_foreign_source(const char *name)
-{
-    size_t n = strlen(name);
-
-    return ((n > 5 && strcmp(name + n - 5, ".list") == 0) ||
-            (n > 8 && strcmp(name + n - 8, ".sources") == 0)) &&
-           strcmp(name, SOURCES_NAME ".list") != 0;
-}
-
-static bool is_list(const char *name)
-{
-    return name[0] != '.' && strcmp(name, "lock") != 0 && strcmp(name, "partial") != 0 &&
-           strcmp(name, "auxfiles") != 0;
-}
-
-int apt_folder_note(struct exec_ctx *ctx, struct err *err)
+int apt_folder_begin(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err)
 {
     const struct journal_deed deed = {
         .kind = DEED_PACKAGE, .name = APT_FOLDER, .before = "absent", .after = "present"};
+    int code = journal_note_deed(ctx->journal, &deed, err);
 
-    return journal_note_deed(ctx->journal, &deed, err);
+    *apt = (struct apt_folder){.ctx = ctx};
+    return code ? code : apt_folder_open(ctx, apt, err);
 }
 
 int apt_folder_open(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err)
@@ -220,8 +176,8 @@ int apt_folder_open(struct exec_ctx *ctx, struct apt_folder *apt, struct err *er
         code = write_confs(apt, &host, err);
     if (code || apt->offline)
         return code;
-    code = link_all(apt, host.parts, "sources.d", is_foreign_source, err);
-    return code ? code : link_all(apt, host.lists, "lists", is_list, err);
+    code = link_all(apt, host.parts, "*.@(list|sources)", SOURCES_NAME ".list", "sources.d", err);
+    return code ? code : link_all(apt, host.lists, "*", "@(lock|partial|auxfiles)", "lists", err);
 }
 
 /* Without its archive nothing takes away what dpkg had unpacked of a package when it was cut off. */
@@ -234,9 +190,9 @@ void apt_folder_close(struct apt_folder *apt)
                  "dpkg was interrupted: the downloads are kept for the next run or undo");
     else if (apt_folder_remove(apt->ctx, &err))
         exec_say(apt->ctx, "packages", -1, "%s", err.text);
-    free(apt->key);
-    free(apt->runtime_key);
-    apt->key = apt->runtime_key = NULL;
+    free(apt->kube.key);
+    free(apt->runtime.key);
+    apt->kube.key = apt->runtime.key = NULL;
 }
 
 /* What apt and dpkg say while they work: their progress, and for whom they wait. */
@@ -272,15 +228,14 @@ static int tell_failure(const struct spawn_result *res, const char *what, struct
 int apt_folder_run(struct apt_folder *apt, const struct apt_call *run, struct spawn_result *res,
                    struct err *err)
 {
-    char hooks[PATH_MAX]; /* for what apt's own hooks call, such as apt-extracttemplates */
+    const char *conf = TEXTF("%s/%s.conf", apt->dir, run->sources == APT_OWN_SOURCE ? "own" : "all");
+    /* for what apt's own hooks call, such as apt-extracttemplates */
+    const char *hooks = TEXTF("APT_CONFIG=%s", conf);
     const char *const env[] = {"DEBIAN_FRONTEND=noninteractive", "APT_LISTCHANGES_FRONTEND=none",
                                "NEEDRESTART_SUSPEND=1", hooks, NULL};
-    const char *argv[ARGS_MAX] = {"", "-c"};
-    char conf[PATH_MAX - sizeof("APT_CONFIG=")];
+    const char *argv[ARGS_MAX] = {"", "-c", conf};
     struct err own = {0};
     size_t n = 3;
-    int code = apt_folder_path(apt, run->sources == APT_OWN_SOURCE ? "own.conf" : "all.conf", conf,
-                               sizeof(conf), err);
     const struct exec_run exec = {
         .tool = run->tool,
         .argv = argv,
@@ -291,16 +246,12 @@ int apt_folder_run(struct apt_folder *apt, const struct apt_call *run, struct sp
     };
 
     memset(res, 0, sizeof(*res));
-    if (code)
-        return code;
-    argv[2] = conf;
-    snprintf(hooks, sizeof(hooks), "APT_CONFIG=%s", conf);
     for (size_t i = 0; run->args[i]; i++) {
         if (n + 1 >= ARGS_MAX)
             return err_set(err, KPEER_ELIMIT, "too many packages at once");
         argv[n++] = run->args[i];
     }
-    code = exec_run(apt->ctx, &exec, res, &own);
+    int code = exec_run(apt->ctx, &exec, res, &own);
     if (code == KPEER_EIO && res->exit_status > 0)
         return tell_failure(res, run->what, err);
     if (code == 0 && res->errout && strstr(res->errout, "Failed to fetch")) /* apt counts that as done */
@@ -308,4 +259,18 @@ int apt_folder_run(struct apt_folder *apt, const struct apt_call *run, struct sp
     if (code && err)
         *err = own;
     return code;
+}
+
+int apt_folder_targets(struct apt_folder *apt, const char *format, struct spawn_result *res, struct err *err)
+{
+    const char *const args[] = {"indextargets", "--no-release-info",    "--format",
+                                format,         "Created-By: Packages", NULL};
+    const struct apt_call run = {.tool = TOOL_APT_GET,
+                                 .sources = APT_ALL_SOURCES,
+                                 .args = args,
+                                 .what = "this host's apt sources",
+                                 .timeout_ms = APT_QUERY_MS,
+                                 .quiet = true};
+
+    return apt_folder_run(apt, &run, res, err);
 }

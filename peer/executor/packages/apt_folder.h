@@ -25,6 +25,13 @@
 /* Which sources apt sees: Kubernetes' own repository, or that and all of the host's. */
 enum apt_sources { APT_OWN_SOURCE, APT_ALL_SOURCES };
 
+/* A repository that is to be added to the host. */
+struct repository {
+    char source[768]; /* the line for /etc/apt/sources.list.d; empty: none is needed there */
+    uint8_t *key;     /* its key, binary */
+    size_t key_bytes;
+};
+
 struct apt_folder {
     struct exec_ctx *ctx;
     char dir[PATH_MAX / 2]; /* APT_FOLDER below the configured root */
@@ -32,17 +39,13 @@ struct apt_folder {
     bool all_fresh;         /* the host's own sources were refreshed in this run */
     struct err unreached;   /* why some of the host's sources could not be asked; code 0: all were */
     bool all_asked;         /* … or that was tried */
-    char source[768];       /* the line for /etc/apt/sources.list.d; empty: none is needed there */
-    uint8_t *key;           /* its key, binary */
-    size_t key_bytes;
-    char runtime_source[768]; /* the same of the container runtime's own repository */
-    uint8_t *runtime_key;
-    size_t runtime_key_bytes;
+    struct repository kube, runtime;
     enum apt_sources kube_sources; /* where versions of Kubernetes' packages are looked up */
 };
 
-/* Notes in the journal that the folder is to come: a power cut may leave it behind. */
-int apt_folder_note(struct exec_ctx *ctx, struct err *err);
+/* Notes in the journal that the directory is to come, as a power cut may leave it behind, and opens it.
+ * apt_folder_close is due in any case. */
+int apt_folder_begin(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err);
 
 /* Makes the folder anew, with the host's lists to begin with. apt_folder_close removes it, unless
  * dpkg was cut off. */
@@ -58,10 +61,6 @@ bool apt_folder_is_there(const struct exec_ctx *ctx);
 /* Writes a file of the folder. */
 int apt_folder_put(const struct apt_folder *apt, const char *name, const void *bytes, size_t n,
                    struct err *err);
-
-/* "<folder>/<name>" */
-int apt_folder_path(const struct apt_folder *apt, const char *name, char *out, size_t out_bytes,
-                    struct err *err);
 
 /* Runs one of apt's programs: `args` NULL-ended, without the program's name. `what` begins the error's text;
  * a failure is condensed by apt_parse_failure. Output is not told, but for the progress of a run that is not
@@ -80,6 +79,9 @@ int apt_folder_run(struct apt_folder *apt, const struct apt_call *run, struct sp
 /* Fetches the lists of Kubernetes' repository, where any failure is one, or those of all sources, where what
  * is needed may still be there. */
 int apt_folder_refresh(struct apt_folder *apt, enum apt_sources sources, struct err *err);
+
+/* The package indexes of all sources, a line each in `format` (apt-get indextargets). */
+int apt_folder_targets(struct apt_folder *apt, const char *format, struct spawn_result *res, struct err *err);
 
 /* The version of a package that apt would install, of all sources; empty: it knows none. The host's lists may
  * be empty: then they are fetched first. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 #include "protocol/base/wanted.h"
@@ -29,32 +30,6 @@ bool apt_is_name(const char *text)
 bool apt_is_version(const char *text)
 {
     return all_of(text, "+-.:~") && text[0] != '-' && strlen(text) < APT_VERSION_BYTES;
-}
-
-/* Copies [from, to) without the blanks at its ends; false where it does not fit. */
-static bool take_trimmed(const char *from, const char *to, char *out, size_t out_bytes)
-{
-    while (from < to && *from == ' ')
-        from++;
-    while (from < to && to[-1] == ' ')
-        to--;
-    if ((size_t)(to - from) >= out_bytes)
-        return false;
-    memcpy(out, from, (size_t)(to - from));
-    out[to - from] = '\0';
-    return true;
-}
-
-static const char *end_of(const char *line)
-{
-    return line + strcspn(line, "\n");
-}
-
-static const char *next_line(const char *line)
-{
-    const char *end = end_of(line);
-
-    return *end ? end + 1 : end;
 }
 
 bool apt_parse_package(const char *line, size_t n, struct apt_package *out)
@@ -87,15 +62,17 @@ bool apt_parse_package(const char *line, size_t n, struct apt_package *out)
     return true;
 }
 
-/* "   kubeadm | 1.23.3-00 | https://… kubernetes-xenial/main amd64 Packages": its version. */
-static bool madison_line(const char *line, const char *name, char *version, size_t version_bytes)
+/* The version in the next line like "kubeadm | 1.23.3-00 | https://… kubernetes-xenial/main amd64 Packages".
+ */
+static bool next_offer(struct text_lines *l, const char *name, char version[static APT_VERSION_BYTES])
 {
-    const char *end = end_of(line), *first = memchr(line, '|', (size_t)(end - line));
-    const char *second = first ? memchr(first + 1, '|', (size_t)(end - first - 1)) : NULL;
-    char found[APT_NAME_BYTES];
+    while (text_next_line(l)) {
+        char *second = text_split(l->line, '|');
 
-    return second && take_trimmed(line, first, found, sizeof(found)) && strcmp(found, name) == 0 &&
-           take_trimmed(first + 1, second, version, version_bytes) && apt_is_version(version);
+        if (second && text_split(second, '|') && strcmp(l->line, name) == 0 && apt_is_version(second))
+            return mem_copy_text(version, APT_VERSION_BYTES, second) == 0;
+    }
+    return false;
 }
 
 bool apt_upstream_version(const char *version, struct version *out)
@@ -112,8 +89,8 @@ int apt_parse_madison(const char *text, const char *name, const char *wanted, ch
     char version[APT_VERSION_BYTES];
     bool found = false;
 
-    for (const char *line = text; *line; line = next_line(line)) {
-        if (!madison_line(line, name, version, sizeof(version)) || !apt_upstream_version(version, &v))
+    for (struct text_lines l = {.rest = text}; next_offer(&l, name, version);) {
+        if (!apt_upstream_version(version, &v))
             continue;
         if (wanted_minor(wanted, &w) && (v.major != w.major || v.minor != w.minor))
             continue;
@@ -136,10 +113,10 @@ bool apt_parse_companion(const char *text, const char *name, const char *minor, 
     char version[APT_VERSION_BYTES];
     bool found = false, bounded = minor && wanted_minor(minor, &limit);
 
-    for (const char *line = text; *line; line = next_line(line)) {
+    for (struct text_lines l = {.rest = text}; next_offer(&l, name, version);) {
         bool above, best_above, better;
 
-        if (!madison_line(line, name, version, sizeof(version)) || !apt_upstream_version(version, &v))
+        if (!apt_upstream_version(version, &v))
             continue;
         above = bounded && (v.major > limit.major || (v.major == limit.major && v.minor > limit.minor));
         best_above =
@@ -160,65 +137,56 @@ bool apt_parse_offers(const char *text, const char *name, const char *version)
 {
     char found[APT_VERSION_BYTES];
 
-    for (const char *line = text; *line; line = next_line(line))
-        if (madison_line(line, name, found, sizeof(found)) && strcmp(found, version) == 0)
+    for (struct text_lines l = {.rest = text}; next_offer(&l, name, found);)
+        if (strcmp(found, version) == 0)
             return true;
     return false;
 }
 
 void apt_parse_candidate(const char *text, char version[static APT_VERSION_BYTES])
 {
-    static const char mark[] = "  Candidate: ";
-
     version[0] = '\0';
-    for (const char *line = text; *line; line = next_line(line))
-        if (strncmp(line, mark, strlen(mark)) == 0 &&
-            (!take_trimmed(line + strlen(mark), end_of(line), version, APT_VERSION_BYTES) ||
-             !apt_is_version(version)))
-            version[0] = '\0'; /* "(none)" */
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        const char *value = text_split(l.line, ':');
+
+        if (value && strcmp(l.line, "Candidate") == 0) /* "(none)" is no version */
+            mem_copy_text(version, APT_VERSION_BYTES, apt_is_version(value) ? value : "");
+    }
 }
 
 /* "Inst NAME [OLD] (NEW ORIGIN [ARCH]) []", "Remv NAME [OLD]", "Purg NAME" where its files alone are left */
 static bool plan_line(const char *line, struct apt_change *c)
 {
-    char text[FIELD_BYTES * 4], *save = NULL, *word, *name;
-    bool is_inst = strncmp(line, "Inst ", 5) == 0;
+    const char *at = line + strlen("Inst");
 
     memset(c, 0, sizeof(*c));
-    if (!take_trimmed(line + 5, end_of(line), text, sizeof(text)))
+    if (!text_next_word(&at, " ", c->name, sizeof(c->name)) || !apt_is_name(c->name))
         return false;
-    name = strtok_r(text, " ", &save);
-    word = strtok_r(NULL, " ", &save);
-    if (!name || !apt_is_name(name))
-        return false;
-    mem_copy_text(c->name, sizeof(c->name), name);
-    if (word && word[0] == '[' && word[1]) {
-        word[strcspn(word, "]")] = '\0';
-        if (!apt_is_version(word + 1))
+    if (text_after(at, " [")) {
+        at += strlen(" [");
+        if (!text_next_word(&at, "]", c->before, sizeof(c->before)) || !apt_is_version(c->before))
             return false;
-        mem_copy_text(c->before, sizeof(c->before), word + 1);
-        word = strtok_r(NULL, " ", &save);
+        at += *at == ']';
     }
-    if (!is_inst)
-        return c->before[0] != '\0' || (strncmp(line, "Purg ", 5) == 0 && !word);
-    if (!word || word[0] != '(')
-        return false;
-    word[strcspn(word, ")")] = '\0';
-    mem_copy_text(c->after, sizeof(c->after), word + 1);
-    return apt_is_version(c->after);
+    if (!text_after(line, "Inst"))
+        return c->before[0] || (text_after(line, "Purg") && !*at);
+    return text_after(at, " (") && text_next_word(&at, " ()", c->after, sizeof(c->after)) &&
+           apt_is_version(c->after);
 }
 
 int apt_parse_plan(const char *text, struct apt_plan *out, struct err *err)
 {
     out->count = 0;
-    for (const char *line = text; *line; line = next_line(line)) {
-        if (strncmp(line, "Purg ", 5) != 0 && strncmp(line, "Inst ", 5) != 0 &&
-            strncmp(line, "Remv ", 5) != 0)
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        char verb[8];
+
+        text_next_word(&(const char *){l.line}, " ", verb, sizeof(verb));
+        if (strcmp(verb, "Purg") != 0 && strcmp(verb, "Inst") != 0 && strcmp(verb, "Remv") != 0)
             continue;
         if (out->count == APT_CHANGES_MAX)
             return err_set(err, KPEER_ELIMIT, "apt would change more than %d packages", APT_CHANGES_MAX);
-        if (!plan_line(line, &out->changes[out->count]))
-            return err_set(err, KPEER_EINVAL, "apt's plan has a line of unknown form: %.80s", line);
+        if (!plan_line(l.line, &out->changes[out->count]))
+            return err_set(err, KPEER_EINVAL, "apt's plan has a line of unknown form: %.80s", l.line);
         out->count++;
     }
     return 0;
@@ -397,7 +365,7 @@ static const char *last_reason(const char *line, const char *end)
 
 static void clean_line(const char *line, char *out, size_t out_bytes)
 {
-    const char *end = end_of(line);
+    const char *end = line + strcspn(line, "\n");
 
     line = last_reason(line + mark_bytes(line), end);
     snprintf(out, out_bytes, "%.*s", (int)(end - line), line);
@@ -418,7 +386,7 @@ static const char *plain_cause(const char *errout)
 {
     const char *last = errout;
 
-    for (const char *line = errout; *line; line = next_line(line)) {
+    for (const char *line = errout; *line; line += strcspn(line, "\n"), line += *line == '\n') {
         if (strncmp(line, "E: ", 3) == 0 || strncmp(line, "Error: ", 7) == 0)
             return line;
         if (*line != '\n')
@@ -435,9 +403,9 @@ static void name_removed(const char *text, char *out, size_t out_bytes)
     at = at ? at : strstr(text, "REMOVING:\n");
     if (!at)
         return;
-    at = next_line(at);
+    at += strcspn(at, "\n") + 1;
     at += strspn(at, " ");
-    snprintf(out, out_bytes, "these packages conflict: %.*s", (int)(end_of(at) - at), at);
+    snprintf(out, out_bytes, "these packages conflict: %.*s", (int)strcspn(at, "\n"), at);
 }
 
 int apt_parse_failure(const char *errout, const char *what, struct err *err)

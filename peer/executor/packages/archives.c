@@ -6,7 +6,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/shared.h"
+#include "protocol/base/mem.h"
 
 #define APT_PARTIAL "/var/cache/apt/archives/partial"
 #define AT_ONCE     16 /* files that one run of apt's helper fetches, unless they have more … */
@@ -36,21 +38,13 @@ static struct archives *read_all(struct apt_folder *apt, const char *uris, bool 
     return a;
 }
 
-static int path_of(const struct archives *a, const char *folder, size_t i, char out[static PATH_MAX])
-{
-    char name[APT_FILE_BYTES + 32];
-    snprintf(name, sizeof name, "%s/%s", folder, a->archive[i].name);
-    return apt_folder_path(a->apt, name, out, PATH_MAX, NULL);
-}
-
 /* apt fetches as a user of its own, where that one may write. */
 static void give_partial(const struct archives *a)
 {
-    char own[PATH_MAX];
+    const char *own = TEXTF("%s/archives/partial", a->apt->dir);
     struct stat st;
-    if (stat(exec_at(a->apt->ctx, APT_PARTIAL), &st) == 0 &&
-        apt_folder_path(a->apt, "archives/partial", own, sizeof own, NULL) == 0 &&
-        chown(own, st.st_uid, (gid_t)-1))
+
+    if (stat(exec_at(a->apt->ctx, APT_PARTIAL), &st) == 0 && chown(own, st.st_uid, (gid_t)-1))
         exec_say(a->apt->ctx, "packages", -1, "apt fetches as root: %s is not its own", own);
 }
 
@@ -71,7 +65,8 @@ static void fetch_some(struct archives *a, const size_t *which, size_t count)
         bytes += a->item[which[k]].size;
     exec_say(a->apt->ctx, "download", -1, "fetching %s%s, %.1f MB", a->archive[which[0]].name,
              count > 1 ? " and others" : "", (double)bytes / 1e6);
-    for (size_t k = 0; k < count && path_of(a, "archives/partial", which[k], path[k]) == 0; k++) {
+    for (size_t k = 0; k < count; k++) {
+        snprintf(path[k], PATH_MAX, "%s/archives/partial/%s", a->apt->dir, a->archive[which[k]].name);
         content_name(&a->item[which[k]].digest, hex);
         snprintf(hash[k], sizeof hash[k], "SHA256:%s", hex);
         args[n++] = a->archive[which[k]].uri;
@@ -80,7 +75,7 @@ static void fetch_some(struct archives *a, const size_t *which, size_t count)
     }
     if (apt_folder_run(a->apt, &run, &res, &err))
         exec_say(a->apt->ctx, "download", -1, "%s", err.text);
-    for (size_t k = 0; 3 * k + 1 < n; k++)
+    for (size_t k = 0; k < count; k++)
         if (shared_add(a->apt->ctx, path[k], &a->item[which[k]], NULL) == 0)
             unlink(path[k]); /* else apt goes on with it */
 }
@@ -99,25 +94,23 @@ static void fetch_archives(void *arg, const size_t *which, size_t count)
 
 int archives_take(struct apt_folder *apt, const char *uris, const char *to, struct err *err)
 {
-    struct archives *a = read_all(apt, uris, !apt->offline);
-    char path[PATH_MAX];
+    cleanup_free struct archives *a = read_all(apt, uris, !apt->offline);
     if (!a)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     const struct shared_run run = {
         .item = a->item, .count = a->count, .fetch = fetch_archives, .name = a->name, .arg = a};
     int code = shared_get(apt->ctx, &run, err);
     for (size_t i = 0; i < a->count && code == 0; i++)
-        if (path_of(a, to, i, path) == 0)
-            (void)shared_put(apt->ctx, &a->item[i], path, NULL);
-    free(a);
+        (void)shared_put(apt->ctx, &a->item[i], TEXTF("%s/%s/%s", apt->dir, to, a->name[i]), NULL);
     return code;
 }
 
 void archives_copy(struct apt_folder *apt, const char *uris)
 {
-    struct archives *a = read_all(apt, uris, false);
-    char path[PATH_MAX], hash[CONTENT_NAME_BYTES + 8], hex[CONTENT_NAME_BYTES];
-    for (size_t i = 0; a && i < a->count && path_of(a, "archives", i, path) == 0; i++) {
+    cleanup_free struct archives *a = read_all(apt, uris, false);
+    char hash[CONTENT_NAME_BYTES + 8], hex[CONTENT_NAME_BYTES];
+    for (size_t i = 0; a && i < a->count; i++) {
+        const char *path = TEXTF("%s/archives/%s", apt->dir, a->name[i]);
         const char *const args[] = {
             "-o", "Acquire::Source-Symlinks=false", "download-file", a->archive[i].uri, path, hash, NULL};
         const struct apt_call run = {.tool = TOOL_APT_HELPER,
@@ -131,16 +124,13 @@ void archives_copy(struct apt_folder *apt, const char *uris)
         if (apt_folder_run(apt, &run, &res, NULL))
             unlink(path);
     }
-    free(a);
 }
 
 void archives_offer(struct apt_folder *apt, const char *uris)
 {
-    struct archives *a = read_all(apt, uris, false);
-    char path[PATH_MAX];
+    cleanup_free struct archives *a = read_all(apt, uris, false);
     for (size_t i = 0; a && i < a->count; i++)
-        if (!shared_has(apt->ctx, &a->item[i]) && path_of(a, "archives", i, path) == 0)
-            (void)shared_add(apt->ctx, path, &a->item[i], NULL);
+        if (!shared_has(apt->ctx, &a->item[i]))
+            (void)shared_add(apt->ctx, TEXTF("%s/archives/%s", apt->dir, a->name[i]), &a->item[i], NULL);
     shared_prune(apt->ctx, false);
-    free(a);
 }

@@ -1,6 +1,5 @@
 /* A folder of .deb files as a repository: an index beside links to them, so that apt finds what depends on
  * what. */
-#include <dirent.h>
 #include <errno.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -10,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/installed.h"
 #include "peer/executor/packages/sources.h"
 #include "peer/executor/shared.h"
@@ -76,96 +76,59 @@ static int add_deb(struct apt_folder *apt, struct index *x, const char *path, co
 
 /* The .deb files of the folder in the order of their names, and a digest of names, sizes and times. */
 struct folder {
-    struct dirent **entries;
-    size_t count;
+    struct file_list debs;
     char digest[crypto_generichash_BYTES * 2 + 1];
 };
-
-static int is_deb(const struct dirent *entry)
-{
-    size_t n = strlen(entry->d_name);
-
-    return n > 4 && entry->d_name[0] != '.' && strcmp(entry->d_name + n - 4, ".deb") == 0;
-}
-
-static void folder_fini(struct folder *f)
-{
-    for (size_t i = 0; i < f->count; i++)
-        free(f->entries[i]);
-    free(f->entries);
-}
-
-static int folder_path(const struct apt_folder *apt, const struct folder *f, size_t i, char *out,
-                       size_t out_bytes, struct err *err)
-{
-    int n = snprintf(out, out_bytes, "%s/%s", apt->ctx->cfg->packages.folder, f->entries[i]->d_name);
-
-    return n < 0 || (size_t)n >= out_bytes
-               ? err_set(err, KPEER_ELIMIT, "a path in packages.folder is too long")
-               : 0;
-}
 
 static int folder_read(const struct apt_folder *apt, struct folder *f, struct err *err)
 {
     uint8_t digest[crypto_generichash_BYTES];
     crypto_generichash_state state;
-    char path[PATH_MAX], line[PATH_MAX + 100];
-    int count = scandir(apt->ctx->cfg->packages.folder, &f->entries, is_deb, alphasort), code = 0;
+    struct stat st;
 
-    if (count < 0) {
-        err_errno(err, errno, "the directory of packages %s", apt->ctx->cfg->packages.folder);
+    f->debs = file_list(apt->ctx->cfg->packages.folder, "*.deb");
+    if (f->debs.error) {
+        err_errno(err, f->debs.error, "the directory of packages %s", apt->ctx->cfg->packages.folder);
         return err_hint(err, "create that directory, or remove packages.folder from kpeer.yaml");
     }
-    f->count = (size_t)count;
-    if (f->count > DEBS_MAX)
+    if (f->debs.count > DEBS_MAX)
         return err_set(err, KPEER_ELIMIT, "there are more than %d .deb files", DEBS_MAX);
     crypto_generichash_init(&state, NULL, 0, sizeof(digest));
-    for (size_t i = 0; i < f->count && code == 0; i++) {
-        struct stat st = {0};
+    for (size_t i = 0; i < f->debs.count; i++) {
+        const char *path = f->debs.of[i].path;
 
-        code = folder_path(apt, f, i, path, sizeof(path), err);
-        if (code == 0 && stat(path, &st))
-            code = err_errno(err, errno, "cannot read %s", path);
-        snprintf(line, sizeof(line), "%s\n%jd %jd.%09ld %jd.%09ld\n", path, (intmax_t)st.st_size,
-                 (intmax_t)st.st_mtim.tv_sec, st.st_mtim.tv_nsec, (intmax_t)st.st_ctim.tv_sec,
-                 st.st_ctim.tv_nsec);
+        if (stat(path, &st))
+            return err_errno(err, errno, "cannot read %s", path);
+        const char *line =
+            TEXTF("%s\n%jd %jd.%09ld %jd.%09ld\n", path, (intmax_t)st.st_size, (intmax_t)st.st_mtim.tv_sec,
+                  st.st_mtim.tv_nsec, (intmax_t)st.st_ctim.tv_sec, st.st_ctim.tv_nsec);
         crypto_generichash_update(&state, (const uint8_t *)line, strlen(line));
     }
     crypto_generichash_final(&state, digest, sizeof(digest));
     sodium_bin2hex(f->digest, sizeof(f->digest), digest, sizeof(digest));
-    return code;
+    return 0;
 }
 
 static int link_debs(const struct apt_folder *apt, const struct folder *f, struct err *err)
 {
-    char path[PATH_MAX], link[PATH_MAX], name[32];
-    int code = 0;
-
-    for (size_t i = 0; i < f->count && code == 0; i++) {
-        snprintf(name, sizeof(name), "repo/%zu.deb", i);
-        code = folder_path(apt, f, i, path, sizeof(path), err);
-        if (code == 0)
-            code = apt_folder_path(apt, name, link, sizeof(link), err);
-        if (code == 0 && symlink(path, link))
-            code = err_errno(err, errno, "cannot make %s", link);
-    }
-    return code;
+    for (size_t i = 0; i < f->debs.count; i++)
+        if (symlink(f->debs.of[i].path, TEXTF("%s/repo/%zu.deb", apt->dir, i)))
+            return err_errno(err, errno, "cannot make %s/repo/%zu.deb", apt->dir, i);
+    return 0;
 }
 
 /* The index of a folder that is as it was the last time, from where it was kept: its digest in the first
  * line. */
 static bool index_load(const struct apt_folder *apt, const struct folder *f, struct index *x)
 {
-    cleanup_free char *kept = NULL;
-    char path[PATH_MAX];
-    size_t n = 0, line = strlen(f->digest) + 1;
+    cleanup_free char *kept = file_text(TEXTF("%s" INSTALLED_DIR "/" INDEX_NAME, apt->ctx->cfg->state_dir),
+                                        INDEX_MAX + sizeof(f->digest));
+    const char *index = kept ? text_after(kept, TEXTF("%s\n", f->digest)) : NULL;
 
-    if (installed_path(apt->ctx, INDEX_NAME, path, sizeof(path), NULL) ||
-        file_read(path, INDEX_MAX + line, &kept, &n, NULL) || n <= line || kept[line - 1] != '\n' ||
-        strncmp(kept, f->digest, line - 1) != 0)
+    if (!index || !*index)
         return false;
-    x->text = strdup(kept + line);
-    x->n = n - line;
+    x->text = strdup(index);
+    x->n = strlen(index);
     for (const char *at = x->text; at && (at = strstr(at, "\nFilename: ")) != NULL; at++)
         x->debs++;
     return x->text != NULL;
@@ -173,55 +136,45 @@ static bool index_load(const struct apt_folder *apt, const struct folder *f, str
 
 static void index_keep(const struct apt_folder *apt, const struct folder *f, const struct index *x)
 {
-    char path[PATH_MAX];
-    size_t line = strlen(f->digest) + 1;
-    cleanup_free char *text = malloc(line + x->n + 1);
+    char *text;
 
-    if (!text || !x->debs || installed_path(apt->ctx, INDEX_NAME, path, sizeof(path), NULL))
+    if (!x->debs || asprintf(&text, "%s\n%s", f->digest, x->text) < 0)
         return;
-    snprintf(text, line + 1, "%s\n", f->digest);
-    memcpy(text + line, x->text, x->n);
-    if (file_make_parents(path, NULL) == 0)
-        file_put(path, text, line + x->n, 0600, (uid_t)-1, (gid_t)-1, NULL);
+    installed_put(apt->ctx, INDEX_NAME, text, NULL);
+    free(text);
 }
 
 static int add_all(struct apt_folder *apt, struct index *x, struct err *err)
 {
-    struct folder f = {0};
-    char path[PATH_MAX];
+    struct folder f;
     int code = folder_read(apt, &f, err);
 
     if (code == 0)
         code = link_debs(apt, &f, err);
     if (code == 0 && !index_load(apt, &f, x)) {
-        for (size_t i = 0; i < f.count && code == 0; i++) {
-            code = folder_path(apt, &f, i, path, sizeof(path), err);
-            if (code == 0)
-                code = add_deb(apt, x, path, f.entries[i]->d_name, i, err);
-        }
+        for (size_t i = 0; i < f.debs.count && code == 0; i++)
+            code = add_deb(apt, x, f.debs.of[i].path, f.debs.of[i].name, i, err);
         if (code == 0)
             index_keep(apt, &f, x);
     }
-    folder_fini(&f);
+    file_list_fini(&f.debs);
     return code;
 }
 
 /* To members that have no such folder. */
 static void offer_files(struct apt_folder *apt, const struct index *x)
 {
-    char file[32], path[PATH_MAX], real[PATH_MAX], hex[CONTENT_NAME_BYTES];
+    char file[24], real[PATH_MAX], hex[CONTENT_NAME_BYTES];
     struct content_item item;
     unsigned long long size;
 
     for (const char *at = x->text; shared_is_on(apt->ctx) && (at = strstr(at, "\nFilename: ")) != NULL;
          at++) {
-        if (sscanf(at, "\nFilename: ./%23s Size: %llu SHA256: %64s", file + 5, &size, hex) != 3 ||
+        if (sscanf(at, "\nFilename: ./%23s Size: %llu SHA256: %64s", file, &size, hex) != 3 ||
             !content_parse(hex, &item.digest))
             continue;
         item.size = size;
-        memcpy(file, "repo/", 5);
-        if (!shared_is_whole(apt->ctx, &item) && apt_folder_path(apt, file, path, sizeof(path), NULL) == 0 &&
-            realpath(path, real) != NULL)
+        if (!shared_is_whole(apt->ctx, &item) && realpath(TEXTF("%s/repo/%s", apt->dir, file), real) != NULL)
             (void)shared_link(apt->ctx, real, &item, true, NULL);
     }
     (void)shared_publish(apt->ctx, CONTENT_PACKAGES, x->text, x->n, NULL);
@@ -238,10 +191,9 @@ static int ask_group(struct apt_folder *apt, struct index *x, struct err *err)
 
 int sources_folder(struct apt_folder *apt, struct err *err)
 {
-    char line[PATH_MAX];
     struct index x = {0};
     /* Copied, and not used where they lie: repair_cut looks for archives where fetched ones are. */
-    int n = snprintf(line, sizeof(line), "deb [trusted=yes] copy:%s/repo ./\n", apt->dir);
+    const char *line = TEXTF("deb [trusted=yes] copy:%s/repo ./\n", apt->dir);
     bool elsewhere =
         shared_is_on(apt->ctx) && access(apt->ctx->cfg->packages.folder, F_OK) && errno == ENOENT;
     int code = elsewhere ? KPEER_ENOTFOUND : add_all(apt, &x, err);
@@ -261,7 +213,7 @@ int sources_folder(struct apt_folder *apt, struct err *err)
     if (code == 0)
         code = apt_folder_put(apt, "repo/Packages", x.text, x.n, err);
     if (code == 0)
-        code = apt_folder_put(apt, "own.list", line, (size_t)n, err);
+        code = apt_folder_put(apt, "own.list", line, strlen(line), err);
     free(x.text);
     return code ? code : apt_folder_refresh(apt, APT_OWN_SOURCE, err);
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/apt_index.h"
 #include "peer/executor/packages/archives.h"
 #include "protocol/base/mem.h"
@@ -16,69 +17,40 @@
 #define RELEASE_MAX (4 * 1024 * 1024)
 #define INDEXES_MAX 128
 #define REFRESH_MS  600000
-#define LIST_MS     60000
 
 static int fetch_releases(struct apt_folder *apt, struct spawn_result *res, struct err *err)
 {
-    char conf[PATH_MAX], dir[PATH_MAX], text[PATH_MAX + 100];
+    const char *conf = TEXTF("%s/" FRESH_CONF, apt->dir), *dir = TEXTF("%s/" FRESH, apt->dir);
+    const char *text = TEXTF("Dir::State::lists \"%s\";\n#clear Acquire::IndexTargets;\n", dir);
     const struct apt_call run = {.tool = TOOL_APT_GET,
                                  .sources = APT_ALL_SOURCES,
                                  .args = (const char *const[]){"-q", "-c", conf, "update", NULL},
                                  .what = "this host's apt sources",
                                  .timeout_ms = REFRESH_MS,
                                  .quiet = true};
-    int code = apt_folder_path(apt, FRESH_CONF, conf, sizeof(conf), err);
+    int code = file_make_dirs(dir, 0755, err);
 
     if (code == 0)
-        code = apt_folder_path(apt, FRESH, dir, sizeof(dir), err);
-    if (code == 0)
-        code = file_make_dirs(dir, 0755, err);
-    if (code)
-        return code;
-    snprintf(text, sizeof(text), "Dir::State::lists \"%s\";\n#clear Acquire::IndexTargets;\n", dir);
-    code = apt_folder_put(apt, FRESH_CONF, text, strlen(text), err);
+        code = apt_folder_put(apt, FRESH_CONF, text, strlen(text), err);
     return code ? code : apt_folder_run(apt, &run, res, err);
-}
-
-/* The indexes that apt would fetch, a line each. */
-static int list_indexes(struct apt_folder *apt, struct spawn_result *res, struct err *err)
-{
-    static const char *const args[] = {"indextargets",   "--no-release-info",    "--format",
-                                       APT_INDEX_FORMAT, "Created-By: Packages", NULL};
-    const struct apt_call run = {.tool = TOOL_APT_GET,
-                                 .sources = APT_ALL_SOURCES,
-                                 .args = args,
-                                 .what = "this host's apt sources",
-                                 .timeout_ms = LIST_MS,
-                                 .quiet = true};
-
-    return apt_folder_run(apt, &run, res, err);
 }
 
 static char *read_list(const struct apt_folder *apt, const char *folder, const char *name)
 {
-    char at[APT_FILE_BYTES + 16], path[PATH_MAX], *text = NULL;
-    size_t n;
-
-    snprintf(at, sizeof(at), "%s/%s", folder, name);
-    return apt_folder_path(apt, at, path, sizeof(path), NULL) == 0 &&
-                   file_read(path, RELEASE_MAX, &text, &n, NULL) == 0
-               ? text
-               : NULL;
+    return file_text(TEXTF("%s/%s/%s", apt->dir, folder, name), RELEASE_MAX);
 }
 
 /* Whether apt has it, with any of its suffixes; `remove`: it has not from now on. */
 static bool is_there(const struct apt_folder *apt, const struct apt_index *x, bool remove)
 {
-    char at[APT_FILE_BYTES + 32], path[PATH_MAX], type[16];
+    char type[16];
     bool there = false;
-    int n = 0;
 
-    for (const char *types = x->types; sscanf(types, "%15s%n", type, &n) == 1; types += n) {
+    for (const char *types = x->types; text_next_word(&types, TEXT_BLANKS, type, sizeof(type));) {
         bool plain = strcmp(type, "uncompressed") == 0;
 
-        snprintf(at, sizeof(at), "lists/%s%s%s", x->file, plain ? "" : ".", plain ? "" : type);
-        if (apt_folder_path(apt, at, path, sizeof(path), NULL) || access(path, F_OK))
+        const char *path = TEXTF("%s/lists/%s%s%s", apt->dir, x->file, plain ? "" : ".", plain ? "" : type);
+        if (access(path, F_OK))
             continue;
         there = true;
         if (remove)
@@ -98,10 +70,7 @@ struct indexes {
 /* Not every repository has an InRelease; one that could not be reached is not asked again. */
 static bool is_out_of_reach(const struct indexes *x, const struct apt_index *index)
 {
-    char failed[sizeof(index->base) + 32];
-
-    snprintf(failed, sizeof(failed), "Failed to fetch %s", index->base);
-    return x->said && strstr(x->said, failed);
+    return x->said && strstr(x->said, TEXTF("Failed to fetch %s", index->base));
 }
 
 /* An index that apt lacks or has of an earlier day. */
@@ -123,17 +92,11 @@ static void add_index(const struct apt_folder *apt, struct indexes *x, const str
 /* The old index goes, or apt would take it for the one that the new InRelease tells of. */
 static int replace_release(const struct apt_folder *apt, const struct apt_index *index, struct err *err)
 {
-    char name[APT_FILE_BYTES], at[APT_FILE_BYTES + 16], from[PATH_MAX], to[PATH_MAX];
+    char name[APT_FILE_BYTES];
 
     is_there(apt, index, true);
     apt_index_release(index, name);
-    snprintf(at, sizeof(at), FRESH "/%s", name);
-    int code = apt_folder_path(apt, at, from, sizeof(from), err);
-    snprintf(at, sizeof(at), "lists/%s", name);
-    if (code == 0)
-        code = apt_folder_path(apt, at, to, sizeof(to), err);
-    if (code)
-        return code;
+    const char *from = TEXTF("%s/" FRESH "/%s", apt->dir, name), *to = TEXTF("%s/lists/%s", apt->dir, name);
     unlink(to);
     return link(from, to) ? err_errno(err, errno, "cannot make %s", to) : 0;
 }
@@ -167,7 +130,7 @@ int indexes_take(struct apt_folder *apt, bool *rest, struct err *err)
     int unreachable = fetch_releases(apt, &releases, err);
     int code = unreachable == KPEER_ECANCELED || unreachable == KPEER_ETIMEOUT
                    ? unreachable
-                   : list_indexes(apt, &targets, &own);
+                   : apt_folder_targets(apt, APT_INDEX_FORMAT, &targets, &own);
 
     *rest = false;
     if (code == 0)

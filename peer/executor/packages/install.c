@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/packages/last_failure.h"
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/packages/query.h"
@@ -28,17 +29,13 @@ static int install_certificates(struct apt_folder *apt, struct err *err)
 {
     const struct packages_config *cfg = &apt->ctx->cfg->packages;
     struct transaction a = {0};
-    char path[PATH_MAX];
-    struct stat st;
     bool https = strncmp(cfg->minor_url, "https:", 6) == 0 || strncmp(cfg->legacy_url, "https:", 6) == 0 ||
                  strncmp(cfg->keyring, "https:", 6) == 0 || strncmp(cfg->runtime_url, "https:", 6) == 0;
-    int code = exec_path(apt->ctx, CERTIFICATES, path, sizeof(path), err);
 
-    if (code || apt->offline || !https || stat(path, &st) == 0)
-        return code;
+    if (apt->offline || !https || access(exec_at(apt->ctx, CERTIFICATES), F_OK) == 0)
+        return 0;
     transaction_add(&a, "ca-certificates", "");
-    code = transaction_run(apt, &a, NULL, err);
-    return code ? err_wrap(err, "the certificates that HTTPS needs") : 0;
+    return transaction_run(apt, &a, NULL, err) ? err_wrap(err, "the certificates that HTTPS needs") : 0;
 }
 
 /* cri-tools and kubernetes-cni have versions of their own. */
@@ -260,15 +257,13 @@ static int refuse_change(const struct exec_ctx *ctx, const struct needed *n, str
 
 static int refuse_install(const struct exec_ctx *ctx, const struct packages_need *need, struct err *err)
 {
-    char path[PATH_MAX], names[PACKAGES_LIST_BYTES] = "";
-    size_t used = 0;
+    char names[PACKAGES_LIST_BYTES] = "";
     int code = 0;
 
     for (size_t i = 0; i < need->count && code == 0; i++) {
         code = refuse_change(ctx, &need->of[i], err);
-        if (need->of[i].need != NEED_NOTHING && used < sizeof(names))
-            used += (size_t)snprintf(names + used, sizeof(names) - used, "%s%s", used ? ", " : "",
-                                     need->of[i].name);
+        if (need->of[i].need != NEED_NOTHING)
+            text_append(names, sizeof(names), ", ", "%s", need->of[i].name);
     }
     if (code)
         return code;
@@ -276,7 +271,7 @@ static int refuse_install(const struct exec_ctx *ctx, const struct packages_need
         err_set(err, KPEER_EREFUSED, "packages.install is false, and this host lacks %s", names);
         return err ? err_hint(err, "install them, or set packages.install: true") : KPEER_EREFUSED;
     }
-    if (spawn_find(exec_tool(ctx, TOOL_APT_GET), path, sizeof(path), NULL) == 0)
+    if (exec_has_program(exec_tool(ctx, TOOL_APT_GET)))
         return 0;
     err_set(err, KPEER_EREFUSED, "this host has no apt, and lacks %s", names);
     return err ? err_hint(err, "install them with this host's package manager") : KPEER_EREFUSED;
@@ -286,17 +281,12 @@ static int refuse_install(const struct exec_ctx *ctx, const struct packages_need
 
 static int hold_package(struct exec_ctx *ctx, const char *name, struct err *err)
 {
-    const struct journal_deed deed = {.kind = DEED_HOLD, .before = "install", .after = "hold"};
-    const struct exec_run run = {.tool = TOOL_APT_MARK,
-                                 .argv = (const char *const[]){"", APT_NO_TRACE, "hold", name, NULL},
-                                 .timeout_ms = HOLD_MS,
-                                 .quiet = true};
-    struct journal_deed own = deed;
-    int code;
+    struct journal_deed deed = {.kind = DEED_HOLD, .before = "install", .after = "hold"};
+    const char *const argv[] = {"", APT_NO_TRACE, "hold", name, NULL};
 
-    mem_copy_text(own.name, sizeof(own.name), name);
-    code = journal_note_deed(ctx->journal, &own, err);
-    return code ? code : exec_run(ctx, &run, NULL, err);
+    mem_copy_text(deed.name, sizeof(deed.name), name);
+    int code = journal_note_deed(ctx->journal, &deed, err);
+    return code ? code : exec_do(ctx, TOOL_APT_MARK, argv, HOLD_MS, err);
 }
 
 static int hold_all(struct exec_ctx *ctx, struct err *err)
@@ -374,10 +364,7 @@ static int install_needed(struct exec_ctx *ctx, struct packages_need *need, stru
         code = query_needs(ctx, need, err);
     if (code || count_needs(need) == 0) /* what a power cut left half done is whole now */
         return code ? code : apt_folder_remove(ctx, err);
-    code = apt_folder_note(ctx, err);
-    if (code)
-        return code;
-    code = apt_folder_open(ctx, &apt, err);
+    code = apt_folder_begin(ctx, &apt, err);
     if (code == 0)
         code = prepare_and_install(&apt, need, err);
     apt_folder_close(&apt);
@@ -393,10 +380,7 @@ static int renew_keys(struct exec_ctx *ctx, struct err *err)
 
     if (!(kube || runtime) || !ctx->cfg->packages.install || ctx->cfg->packages.folder[0])
         return 0;
-    code = apt_folder_note(ctx, err);
-    if (code)
-        return code;
-    code = apt_folder_open(ctx, &apt, err);
+    code = apt_folder_begin(ctx, &apt, err);
     if (code == 0 && kube)
         code = sources_renew_key(&apt, err);
     if (code == 0 && runtime)
@@ -409,17 +393,13 @@ static int renew_keys(struct exec_ctx *ctx, struct err *err)
 static void explain_architecture(struct exec_ctx *ctx, const struct packages_need *need, struct err *e)
 {
     static const char *const known[] = {"amd64", "arm64", "ppc64el", "s390x"};
-    const struct exec_run run = {.tool = TOOL_DPKG,
-                                 .argv = (const char *const[]){"", "--print-architecture", NULL},
-                                 .timeout_ms = HOLD_MS,
-                                 .quiet = true,
-                                 .read_only = true};
+    const char *const argv[] = {"", "--print-architecture", NULL};
     cleanup_result struct spawn_result res = {0};
     char own[24] = "";
 
     if (e->code != KPEER_ENOTFOUND || !needs_kube(need))
         return;
-    if (exec_run(ctx, &run, &res, NULL) == 0)
+    if (exec_ask(ctx, TOOL_DPKG, argv, HOLD_MS, &res, NULL) == 0)
         snprintf(own, sizeof(own), "%.*s", (int)strcspn(res.out, "\n"), res.out);
     for (size_t i = 0; i < COUNT_OF(known); i++) {
         if (!own[0] || strcmp(own, known[i]) == 0)

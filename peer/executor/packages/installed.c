@@ -1,6 +1,5 @@
 #include "peer/executor/packages/installed.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <jansson.h>
 #include <limits.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/query.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
@@ -63,26 +63,23 @@ static const struct {
     {"/etc/containerd/config.toml", "/etc/containerd/config.toml.kpeer-saved"},
 };
 
-int installed_path(const struct exec_ctx *ctx, const char *name, char *out, size_t out_bytes, struct err *err)
+int installed_put(const struct exec_ctx *ctx, const char *name, const char *text, struct err *err)
 {
-    int n = snprintf(out, out_bytes, "%s/executor/packages/%s", ctx->cfg->state_dir, name);
+    const char *path = TEXTF("%s" INSTALLED_DIR "/%s", ctx->cfg->state_dir, name);
+    int code = file_make_parents(path, err);
 
-    if (n < 0 || (size_t)n >= out_bytes)
-        return err_set(err, KPEER_ELIMIT, "the path of the state directory is too long");
-    return 0;
+    return code ? code : file_put(path, text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
 }
 
 /* The record, or an answer of 0 with NULL where there is none. */
 static int load_record(const struct exec_ctx *ctx, json_t **out, struct err *err)
 {
-    char path[PATH_MAX];
+    const char *path = TEXTF("%s" INSTALLED_DIR "/record", ctx->cfg->state_dir);
     cleanup_free char *text = NULL;
     size_t n = 0;
-    int code = installed_path(ctx, "record", path, sizeof(path), err);
+    int code = file_read(path, RECORD_MAX, &text, &n, NULL);
 
     *out = NULL;
-    if (code == 0)
-        code = file_read(path, RECORD_MAX, &text, &n, NULL);
     if (code == KPEER_ENOTFOUND)
         return 0;
     if (code)
@@ -98,15 +95,9 @@ static int load_record(const struct exec_ctx *ctx, json_t **out, struct err *err
 
 static int save_record(const struct exec_ctx *ctx, const json_t *record, struct err *err)
 {
-    char path[PATH_MAX];
     cleanup_free char *text = json_dumps(record, JSON_COMPACT);
-    int code = installed_path(ctx, "record", path, sizeof(path), err);
 
-    if (!text)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    if (code == 0)
-        code = file_make_parents(path, err);
-    return code ? code : file_put(path, text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
+    return text ? installed_put(ctx, "record", text, err) : err_set(err, KPEER_ENOMEM, "out of memory");
 }
 
 static bool has_text(const json_t *list, const char *text)
@@ -239,17 +230,12 @@ int installed_clear(struct exec_ctx *ctx, struct err *err)
 
 int installed_forget(struct exec_ctx *ctx, struct err *err)
 {
-    char dir[PATH_MAX], path[PATH_MAX + NAME_MAX + 2];
-    struct dirent *entry;
-    int code = installed_path(ctx, "", dir, sizeof(dir), err);
-    cleanup_dir DIR *d = code ? NULL : opendir(dir);
+    const char *dir = TEXTF("%s" INSTALLED_DIR, ctx->cfg->state_dir);
+    cleanup_list struct file_list files = file_list(dir, "*");
+    int code = 0;
 
-    while (d && code == 0 && (entry = readdir(d)) != NULL) {
-        if (entry->d_name[0] == '.')
-            continue;
-        snprintf(path, sizeof(path), "%s%s", dir, entry->d_name);
-        code = file_remove(path, err);
-    }
+    for (size_t i = 0; i < files.count && code == 0; i++)
+        code = file_remove(files.of[i].path, err);
     if (code == 0)
         rmdir(dir);
     return code;

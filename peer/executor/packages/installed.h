@@ -12,6 +12,7 @@
 #include "peer/executor/packages/apt_parse.h"
 
 #define INSTALLED_MAX APT_CHANGES_MAX
+#define INSTALLED_DIR "/executor/packages" /* in the state directory */
 
 /* Notes durably the packages of the plan that are new. Call before the plan is carried out. */
 int installed_note(struct exec_ctx *ctx, const struct apt_plan *plan, struct err *err);
@@ -27,9 +28,8 @@ void installed_restore_conffiles(struct exec_ctx *ctx);
 /* After they were purged: removes the data that they left. What cannot be removed is told. */
 int installed_clear(struct exec_ctx *ctx, struct err *err);
 
-/* The path of a file beside the record, which goes with it. */
-int installed_path(const struct exec_ctx *ctx, const char *name, char *out, size_t out_bytes,
-                   struct err *err);
+/* Writes a file beside the record, which goes with it. */
+int installed_put(const struct exec_ctx *ctx, const char *name, const char *text, struct err *err);
 
 /* Removes the record, and what an earlier kpeer kept beside it. */
 int installed_forget(struct exec_ctx *ctx, struct err *err);

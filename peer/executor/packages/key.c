@@ -43,18 +43,19 @@ static size_t read_length(const uint8_t *bytes, size_t n, size_t *at, size_t wid
     return value;
 }
 
-static size_t new_length(const uint8_t *bytes, size_t n, size_t *at)
+/* The length of a packet (RFC 9580, section 4.2.1) or of a signature's subpacket (section 5.2.3.7). */
+static size_t new_length(const uint8_t *bytes, size_t n, size_t *at, bool is_subpacket)
 {
     size_t first = read_length(bytes, n, at, 1), second;
 
     if (first < 192 || first == SIZE_MAX)
         return first;
-    if (first < 224) {
-        second = read_length(bytes, n, at, 1);
-        return second == SIZE_MAX ? second : ((first - 192) << 8) + second + 192;
-    }
-    return first == 255 ? read_length(bytes, n, at, 4)
-                        : SIZE_MAX; /* no partial lengths: those are for data */
+    if (first == 255)
+        return read_length(bytes, n, at, 4);
+    if (first >= 224 && !is_subpacket)
+        return SIZE_MAX; /* no partial lengths: those are for data */
+    second = read_length(bytes, n, at, 1);
+    return second == SIZE_MAX ? second : ((first - 192) << 8) + second + 192;
 }
 
 /* The packet at *at (RFC 9580, section 4.2); false: there is none that ends within the bytes. */
@@ -66,7 +67,7 @@ static bool next_packet(const uint8_t *bytes, size_t n, size_t *at, struct packe
         return false;
     if (bytes[*at] & 0x40) {
         p->tag = bytes[(*at)++] & TAG_MAX;
-        length = new_length(bytes, n, at);
+        length = new_length(bytes, n, at, false);
     } else {
         unsigned type = bytes[*at] & 3;
 
@@ -128,40 +129,28 @@ static int decode_armour(const char *text, uint8_t *out, size_t room, size_t *us
 
 int key_read(const char *bytes, size_t n, uint8_t **out, size_t *out_bytes, struct err *err)
 {
-    uint8_t *key;
-    char *text;
-    size_t used = 0;
-    int code;
-
     if (n > KEY_FILE_MAX)
         return no_key(err, "it is too large");
-    key = malloc(n + 1);
-    text = malloc(n + 1);
-    if (!key || !text) {
-        free(key);
-        free(text);
+    cleanup_free uint8_t *key = malloc(n + 1);
+    cleanup_free char *text = strndup(bytes, n);
+    size_t used = n;
+    int code = 0;
+
+    if (!key || !text)
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    }
-    memcpy(text, bytes, n);
-    text[n] = '\0';
-    code = 0;
-    if (n && (bytes[0] & 0x80)) {
+    if (n && (bytes[0] & 0x80))
         memcpy(key, bytes, n);
-        used = n;
-    } else if (strstr(text, ARMOUR_BEGIN)) {
+    else if (strstr(text, ARMOUR_BEGIN))
         code = decode_armour(text, key, n, &used, err);
-    } else {
+    else
         code = no_key(err, "it is some other file");
-    }
-    free(text);
     if (code == 0)
         code = check_packets(key, used, err);
-    if (code) {
-        free(key);
+    if (code)
         return code;
-    }
     *out = key;
     *out_bytes = used;
+    key = NULL;
     return 0;
 }
 
@@ -206,19 +195,6 @@ int key_fingerprint(const uint8_t *bytes, size_t n, char out[static KEY_FINGERPR
 #define SUB_ISSUER_FINGERPRINT 33
 #define KEY_ID_BYTES           ((size_t)8) /* the end of a version 4 fingerprint */
 
-/* The length of a signature's subpacket (RFC 9580, section 5.2.3.7); SIZE_MAX: there is none. */
-static size_t sub_length(const uint8_t *bytes, size_t n, size_t *at)
-{
-    size_t first = read_length(bytes, n, at, 1), second;
-
-    if (first < 192 || first == SIZE_MAX)
-        return first;
-    if (first == 255)
-        return read_length(bytes, n, at, 4);
-    second = read_length(bytes, n, at, 1);
-    return second == SIZE_MAX ? second : ((first - 192) << 8) + second + 192;
-}
-
 struct signature {
     size_t created_s;
     size_t key_lifetime_s;             /* 0: the key never expires */
@@ -233,7 +209,7 @@ static bool read_subpackets(const struct packet *p, size_t *at, bool hashed, str
     if (end > p->body_bytes - *at)
         return false;
     for (end += *at; *at < end;) {
-        size_t length = sub_length(p->body, end, at), value = *at + 1;
+        size_t length = new_length(p->body, end, at, true), value = *at + 1;
 
         if (length == 0 || length > end - *at)
             return false;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/installed.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
@@ -14,34 +15,21 @@
 
 void last_failure_keep(const struct exec_ctx *ctx, const struct err *e)
 {
-    char path[PATH_MAX], text[FILE_MAX];
-
-    if (installed_path(ctx, FILE_NAME, path, sizeof(path), NULL))
-        return;
-    if (!e->code) {
-        file_remove(path, NULL);
-        return;
-    }
-    snprintf(text, sizeof(text), "%s\n%s\n", e->text, e->hint);
-    if (file_make_parents(path, NULL) == 0)
-        file_put(path, text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, NULL);
+    if (e->code)
+        installed_put(ctx, FILE_NAME, TEXTF("%s\n%s\n", e->text, e->hint), NULL);
+    else
+        file_remove(TEXTF("%s" INSTALLED_DIR "/" FILE_NAME, ctx->cfg->state_dir), NULL);
 }
 
 void last_failure_read(const struct exec_ctx *ctx, char *text, size_t text_bytes, char *hint,
                        size_t hint_bytes)
 {
-    cleanup_free char *kept = NULL;
-    char path[PATH_MAX];
-    size_t n = 0, line;
+    cleanup_free char *kept =
+        file_text(TEXTF("%s" INSTALLED_DIR "/" FILE_NAME, ctx->cfg->state_dir), FILE_MAX);
+    struct text_lines l = {.rest = kept};
 
-    text[0] = hint[0] = '\0';
-    if (installed_path(ctx, FILE_NAME, path, sizeof(path), NULL) ||
-        file_read(path, FILE_MAX, &kept, &n, NULL))
-        return;
-    line = strcspn(kept, "\n");
-    snprintf(text, text_bytes, "%.*s", (int)line, kept);
-    if (kept[line])
-        snprintf(hint, hint_bytes, "%.*s", (int)strcspn(kept + line + 1, "\n"), kept + line + 1);
+    mem_clip_text(text, text_bytes, text_next_line(&l) ? l.line : "");
+    mem_clip_text(hint, hint_bytes, text_next_line(&l) ? l.line : "");
 }
 
 void last_failure_explain(const struct exec_ctx *ctx, struct err *e)

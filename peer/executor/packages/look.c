@@ -1,4 +1,5 @@
 /* The state of this host's packages, for preflight. */
+#include "peer/base/text.h"
 #include "peer/executor/packages/packages.h"
 
 #include <stdio.h>
@@ -15,10 +16,7 @@
 
 static void list_package(char out[static PACKAGES_LIST_BYTES], const char *name, const char *version)
 {
-    size_t used = strlen(out);
-
-    snprintf(out + used, PACKAGES_LIST_BYTES - used, "%s%s%s%s", used ? ", " : "", name,
-             version[0] ? " " : "", version);
+    text_append(out, PACKAGES_LIST_BYTES, ", ", "%s%s%s", name, version[0] ? " " : "", version);
 }
 
 static bool is_ours(const struct exec_ctx *ctx)

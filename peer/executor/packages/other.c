@@ -1,6 +1,5 @@
 #include "peer/executor/packages/other.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -8,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/packages/query.h"
 #include "peer/executor/packages/repair.h"
@@ -27,20 +27,12 @@
 
 /* ---- the folder ---- */
 
-static bool has_file(const struct exec_ctx *ctx, const char *version, const char *name)
-{
-    char path[PATH_MAX];
-    return other_path(ctx, version, name, path, NULL) == 0 && access(path, F_OK) == 0;
-}
+/* The directory of a version's files. */
+#define VERSION_DIR(ctx, version) TEXTF("%s" OTHER_DIR "/%s", (ctx)->cfg->root, version)
 
-/* Calls `each` for every version that is there. */
-static void each_version(const struct exec_ctx *ctx, void (*each)(void *arg, const char *version), void *arg)
+static bool is_version(const char *name)
 {
-    struct dirent *entry;
-    cleanup_dir DIR *d = opendir(exec_at(ctx, OTHER_DIR));
-    while (d && (entry = readdir(d)) != NULL)
-        if (wanted_is_exact(entry->d_name) && strlen(entry->d_name) < STEP_VERSION_BYTES)
-            each(arg, entry->d_name);
+    return wanted_is_exact(name) && strlen(name) < STEP_VERSION_BYTES;
 }
 
 static int compare_versions(const char *a, const char *b)
@@ -55,9 +47,8 @@ static int compare_versions(const char *a, const char *b)
 
 static int open_sources(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err)
 {
-    int code = apt_folder_note(ctx, err);
-    if (code == 0)
-        code = apt_folder_open(ctx, apt, err);
+    int code = apt_folder_begin(ctx, apt, err);
+
     return code || !apt->offline ? code : sources_folder(apt, err);
 }
 
@@ -84,55 +75,42 @@ int other_find(struct exec_ctx *ctx, const char *wanted, unsigned minor, char ou
 /* What apt fetched, out of the apt folder, which goes. */
 static int keep_archives(const struct apt_folder *apt, const char *to, struct err *err)
 {
-    char from[PATH_MAX], source[PATH_MAX + NAME_MAX + 1], target[PATH_MAX + NAME_MAX + 1];
-    struct dirent *entry;
-    int code = apt_folder_path(apt, "archives", from, sizeof from, err);
-    cleanup_dir DIR *d = code ? NULL : opendir(from);
-    while (d && code == 0 && (entry = readdir(d)) != NULL) {
-        size_t n = strlen(entry->d_name);
-        if (n < 5 || strcmp(entry->d_name + n - 4, ".deb") != 0)
-            continue;
-        snprintf(source, sizeof source, "%s/%s", from, entry->d_name);
-        snprintf(target, sizeof target, "%s/%s", to, entry->d_name);
-        if (rename(source, target))
-            code = err_errno(err, errno, "cannot keep %s", entry->d_name);
-    }
-    return code;
+    cleanup_list struct file_list debs = file_list(TEXTF("%s/archives", apt->dir), "*.deb");
+
+    for (size_t i = 0; i < debs.count; i++)
+        if (rename(debs.of[i].path, TEXTF("%s/%s", to, debs.of[i].name)))
+            return err_errno(err, errno, "cannot keep %s", debs.of[i].name);
+    return 0;
 }
 
-static int keep_source(const struct apt_folder *apt, const char *to, struct err *err)
+static int keep_file(const char *to, const char *name, const void *bytes, size_t n, struct err *err)
 {
-    char path[PATH_MAX + 16];
-    if (!apt->source[0])
+    return file_put(TEXTF("%s/%s", to, name), bytes, n, 0644, (uid_t)-1, (gid_t)-1, err);
+}
+
+static int keep_source(const struct repository *r, const char *to, struct err *err)
+{
+    if (!r->source[0])
         return 0;
-    snprintf(path, sizeof path, "%s/" KEY_FILE, to);
-    int code = file_put(path, apt->key, apt->key_bytes, 0644, (uid_t)-1, (gid_t)-1, err);
-    snprintf(path, sizeof path, "%s/" SOURCE_FILE, to);
-    return code ? code : file_put(path, apt->source, strlen(apt->source), 0644, (uid_t)-1, (gid_t)-1, err);
+    int code = keep_file(to, KEY_FILE, r->key, r->key_bytes, err);
+    return code ? code : keep_file(to, SOURCE_FILE, r->source, strlen(r->source), err);
 }
 
 static int unpack_package(struct exec_ctx *ctx, const char *folder, const char *package, struct err *err)
 {
-    char deb[PATH_MAX + NAME_MAX + 1] = "", root[PATH_MAX + 16];
-    struct dirent *entry;
-    size_t n = strlen(package);
-    cleanup_dir DIR *d = opendir(folder);
-    while (d && !deb[0] && (entry = readdir(d)) != NULL)
-        if (strncmp(entry->d_name, package, n) == 0 && entry->d_name[n] == '_')
-            snprintf(deb, sizeof deb, "%s/%s", folder, entry->d_name);
-    if (!deb[0])
+    cleanup_list struct file_list debs = file_list(folder, TEXTF("%s_*", package));
+
+    if (debs.count == 0)
         return err_set(err, KPEER_ENOTFOUND, "apt fetched no package %s", package);
-    snprintf(root, sizeof root, "%s/" UNPACKED, folder);
-    return exec_do(ctx, TOOL_DPKG_DEB, (const char *const[]){"", "-x", deb, root, NULL}, 0, err);
+    const char *const argv[] = {"", "-x", debs.of[0].path, TEXTF("%s/" UNPACKED, folder), NULL};
+    return exec_do(ctx, TOOL_DPKG_DEB, argv, 0, err);
 }
 
 /* A kubeadm that is a link is so to a program of the kubelet's package. */
 static int unpack_kubeadm(struct exec_ctx *ctx, const char *folder, struct err *err)
 {
-    char path[PATH_MAX + 64];
-    snprintf(path, sizeof path, "%s/" KUBEADM, folder);
     int code = unpack_package(ctx, folder, kube_packages[PKG_KUBEADM], err);
-    if (code == 0 && access(path, X_OK))
+    if (code == 0 && access(TEXTF("%s/" KUBEADM, folder), X_OK))
         code = unpack_package(ctx, folder, kube_packages[PKG_KUBELET], err);
     return code;
 }
@@ -171,12 +149,11 @@ static int add_companions(struct apt_folder *apt, const char *version, enum othe
 
 static int keep_asked(const struct transaction *a, const char *to, struct err *err)
 {
-    char path[PATH_MAX + 16], text[OTHER_ASKED_MAX] = "\n";
-    size_t used = 1;
+    char text[OTHER_ASKED_MAX] = "\n";
+
     for (size_t i = 0; i < a->count; i++)
-        used += (size_t)snprintf(text + used, sizeof text - used, "%s\n", a->of[i]);
-    snprintf(path, sizeof path, "%s/" OTHER_ASKED_FILE, to);
-    return file_put(path, text, used, 0644, (uid_t)-1, (gid_t)-1, err);
+        text_append(text, sizeof text, "", "%s\n", a->of[i]);
+    return keep_file(to, OTHER_ASKED_FILE, text, strlen(text), err);
 }
 
 static int download_version(struct apt_folder *apt, const char *version, enum other_companions companions,
@@ -198,13 +175,12 @@ static int download_version(struct apt_folder *apt, const char *version, enum ot
 
 /* Whole or not there: it gets its name last. */
 static int fetch_into(struct exec_ctx *ctx, const char *version, enum other_companions companions,
-                      const char *fresh, struct err *err)
+                      struct err *err)
 {
-    char folder[PATH_MAX];
+    const char *folder = VERSION_DIR(ctx, version), *fresh = VERSION_DIR(ctx, "fresh");
     struct apt_folder apt = {.ctx = ctx};
-    int code = other_path(ctx, version, "", folder, err);
-    if (code == 0)
-        code = file_remove_tree(fresh, true, err);
+    int code = file_remove_tree(fresh, true, err);
+
     if (code == 0)
         code = file_make_dirs(fresh, 0755, err);
     if (code == 0)
@@ -214,7 +190,7 @@ static int fetch_into(struct exec_ctx *ctx, const char *version, enum other_comp
     if (code == 0)
         code = keep_archives(&apt, fresh, err);
     if (code == 0)
-        code = keep_source(&apt, fresh, err);
+        code = keep_source(&apt.kube, fresh, err);
     apt_folder_close(&apt);
     if (code == 0)
         code = unpack_kubeadm(ctx, fresh, err);
@@ -243,27 +219,24 @@ int other_fetch(struct exec_ctx *ctx, const char *version, enum other_companions
 {
     const struct journal_deed deed = {
         .kind = DEED_PACKAGE, .name = OTHER_DIR, .before = "absent", .after = "present"};
-    char fresh[PATH_MAX];
-    if (has_file(ctx, version, OTHER_ASKED_FILE))
+    if (access(TEXTF("%s/" OTHER_ASKED_FILE, VERSION_DIR(ctx, version)), F_OK) == 0)
         return 0;
     int code = refuse_other(ctx, err);
     if (code == 0)
         code = journal_note_deed(ctx->journal, &deed, err);
-    if (code == 0)
-        code = other_path(ctx, "fresh", "", fresh, err);
-    return code ? code : fetch_into(ctx, version, companions, fresh, err);
+    return code ? code : fetch_into(ctx, version, companions, err);
 }
 
 static int find_program(const struct exec_ctx *ctx, const char *version, const char *name,
                         char out[static EXECUTOR_PATH_BYTES], struct err *err)
 {
-    char path[PATH_MAX];
-    if (!has_file(ctx, version, name))
+    const char *path = TEXTF("%s/%s", VERSION_DIR(ctx, version), name);
+
+    if (access(path, F_OK))
         return err_set(err, KPEER_ESTATE, "the packages of Kubernetes %s are not on this host", version);
-    int code = other_path(ctx, version, name, path, err);
-    return code || mem_copy_text(out, EXECUTOR_PATH_BYTES, path) == 0
-               ? code
-               : err_set(err, KPEER_ELIMIT, "the path %s is too long", path);
+    return mem_copy_text(out, EXECUTOR_PATH_BYTES, path)
+               ? err_set(err, KPEER_ELIMIT, "the path %s is too long", path)
+               : 0;
 }
 
 int other_kubeadm(const struct exec_ctx *ctx, const char *version, char out[static EXECUTOR_PATH_BYTES],
@@ -275,10 +248,8 @@ int other_kubeadm(const struct exec_ctx *ctx, const char *version, char out[stat
 int other_kubelet(struct exec_ctx *ctx, const char *version, char out[static EXECUTOR_PATH_BYTES],
                   struct err *err)
 {
-    char folder[PATH_MAX];
-    int code = other_path(ctx, version, "", folder, err);
-    if (code == 0)
-        code = unpack_package(ctx, folder, kube_packages[PKG_KUBELET], err);
+    int code = unpack_package(ctx, VERSION_DIR(ctx, version), kube_packages[PKG_KUBELET], err);
+
     return code ? code : find_program(ctx, version, KUBELET, out, err);
 }
 
@@ -323,17 +294,16 @@ static int put_source(struct exec_ctx *ctx, const char *version, struct err *err
     static const struct {
         const char *name, *path;
     } files[] = {{KEY_FILE, SOURCES_KEY}, {SOURCE_FILE, SOURCES_LIST}};
-    struct apt_folder apt = {.ctx = ctx};
     int code = 0;
     for (size_t i = 0; i < COUNT_OF(files) && code == 0; i++) {
         cleanup_free char *bytes = NULL;
-        char path[PATH_MAX];
+        const char *path = TEXTF("%s/%s", VERSION_DIR(ctx, version), files[i].name);
         size_t n = 0;
-        code = other_path(ctx, version, files[i].name, path, err);
-        if (code == 0 && access(path, F_OK) == 0)
+
+        if (access(path, F_OK) == 0)
             code = file_read(path, KEY_MAX, &bytes, &n, err);
         if (code == 0 && bytes)
-            code = repository_put(&apt, files[i].path, bytes, n, err);
+            code = repository_put(ctx, files[i].path, bytes, n, err);
     }
     return code;
 }
@@ -342,17 +312,15 @@ int other_install(struct exec_ctx *ctx, const char *version, struct err *err)
 {
     const struct executor_config *before = ctx->cfg;
     struct executor_config cfg = *before;
-    char folder[PATH_MAX];
-    int code = other_path(ctx, version, "", folder, err);
-    if (code == 0 && (mem_copy_text(cfg.packages.folder, sizeof cfg.packages.folder, folder) ||
-                      mem_copy_text(cfg.kubernetes_version, sizeof cfg.kubernetes_version, version)))
-        code = err_set(err, KPEER_ELIMIT, "the path %s is too long", folder);
-    if (code)
-        return code;
+    const char *folder = VERSION_DIR(ctx, version);
+
+    if (mem_copy_text(cfg.packages.folder, sizeof cfg.packages.folder, folder) ||
+        mem_copy_text(cfg.kubernetes_version, sizeof cfg.kubernetes_version, version))
+        return err_set(err, KPEER_ELIMIT, "the path %s is too long", folder);
     cfg.share_bytes = 0; /* what lies there is no folder of the user's, which members would ask for */
     ctx->cfg = &cfg;
     ctx->upgrades = true;
-    code = packages_install(ctx, err);
+    int code = packages_install(ctx, err);
     ctx->upgrades = false;
     ctx->cfg = before;
     return code ? code : put_source(ctx, version, err);
@@ -360,41 +328,33 @@ int other_install(struct exec_ctx *ctx, const char *version, struct err *err)
 
 /* ---- what is left ---- */
 
-struct search {
-    const char *version;
-    char best[STEP_VERSION_BYTES];
-    bool newer;
-};
-
-static void look_at_version(void *arg, const char *version)
-{
-    struct search *s = arg;
-    int way = compare_versions(version, s->version);
-    s->newer |= way > 0;
-    if (way < 0 && (!s->best[0] || compare_versions(version, s->best) > 0))
-        mem_copy_text(s->best, sizeof s->best, version);
-}
-
 void other_before(const struct exec_ctx *ctx, const char *version, char out[static STEP_VERSION_BYTES])
 {
-    struct search s = {.version = version};
-    each_version(ctx, look_at_version, &s);
-    memcpy(out, s.best, sizeof s.best);
+    cleanup_list struct file_list all = file_list(exec_at(ctx, OTHER_DIR), "*");
+    char best[STEP_VERSION_BYTES] = "";
+
+    for (size_t i = 0; i < all.count; i++) {
+        const char *name = all.of[i].name;
+
+        if (is_version(name) && compare_versions(name, version) < 0 &&
+            (!best[0] || compare_versions(name, best) > 0))
+            mem_copy_text(best, sizeof best, name);
+    }
+    memcpy(out, best, sizeof best);
 }
 
 void other_prune(struct exec_ctx *ctx, const char *version)
 {
-    struct search s = {.version = version};
+    cleanup_list struct file_list all = file_list(exec_at(ctx, OTHER_DIR), "*");
     struct err err = {0};
-    char path[PATH_MAX];
-    each_version(ctx, look_at_version, &s);
-    while (s.newer && s.best[0]) {
-        if (other_path(ctx, s.best, "", path, &err) || file_remove_tree(path, true, &err))
-            break;
-        s.best[0] = '\0';
-        each_version(ctx, look_at_version, &s);
-    }
-    if (!s.newer)
+    bool has_newer = false;
+
+    for (size_t i = 0; i < all.count; i++)
+        has_newer |= is_version(all.of[i].name) && compare_versions(all.of[i].name, version) > 0;
+    for (size_t i = 0; has_newer && i < all.count && !err.code; i++)
+        if (is_version(all.of[i].name) && compare_versions(all.of[i].name, version) < 0)
+            (void)file_remove_tree(all.of[i].path, true, &err);
+    if (!has_newer)
         (void)file_remove_tree(exec_at(ctx, OTHER_DIR), true, &err);
     if (err.code)
         exec_say(ctx, "packages", -1, "%s", err.text);

@@ -31,10 +31,6 @@ enum other_companions {
 /* Gets the packages of `version`; there already: nothing is done. */
 int other_fetch(struct exec_ctx *ctx, const char *version, enum other_companions companions, struct err *err);
 
-/* While other_install runs: whether the installed version of cri-tools or kubernetes-cni is to be replaced.
- */
-bool other_replaces(const struct exec_ctx *ctx, const char *name, const char *installed);
-
 /* Updates cri-tools and kubernetes-cni from the repository if cri-tools is older than the installed minor
  * `version`. Does nothing on a host whose packages kpeer does not manage. */
 int other_align(struct exec_ctx *ctx, const char *version, struct err *err);
@@ -56,9 +52,5 @@ int other_install(struct exec_ctx *ctx, const char *version, struct err *err);
 
 /* Removes what nobody needs once this host has `version`: older ones, and all where no newer one waits. */
 void other_prune(struct exec_ctx *ctx, const char *version);
-
-/* The path of `name` among the files that were fetched for `version`; with "", their directory. */
-int other_path(const struct exec_ctx *ctx, const char *version, const char *name, char out[static PATH_MAX],
-               struct err *err);
 
 #endif

@@ -4,7 +4,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/other.h"
+#include "peer/executor/packages/transaction.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
@@ -158,6 +161,17 @@ static bool is_outdated(const struct exec_ctx *ctx, const struct needed *n)
            v.minor != ctx->minor && journal_find_deed(ctx->journal, DEED_PACKAGE, n->name, NULL);
 }
 
+/* While other_install runs: whether the installed version of cri-tools or kubernetes-cni is to be replaced.
+ */
+static bool is_replaced(const struct exec_ctx *ctx, const char *name, const char *installed)
+{
+    const char *path = TEXTF(OTHER_DIR "/%s/" OTHER_ASKED_FILE, ctx->cfg->kubernetes_version);
+    cleanup_free char *asked = ctx->upgrades ? file_text(exec_at(ctx, path), OTHER_ASKED_MAX) : NULL;
+
+    return asked && strstr(asked, TEXTF("\n%s=", name)) &&
+           !strstr(asked, TEXTF("\n%s=%s\n", name, installed));
+}
+
 static void judge_kube(struct exec_ctx *ctx, struct packages_need *all)
 {
     const struct needed *first = &all->of[PKG_KUBEADM];
@@ -173,7 +187,7 @@ static void judge_kube(struct exec_ctx *ctx, struct packages_need *all)
         if (i <= PKG_KUBECTL && n->package.installed &&
             (!fits_version(ctx->cfg->kubernetes_version, n->package.version) || is_outdated(ctx, n)))
             n->need = NEED_OTHER;
-        if (i > PKG_KUBECTL && n->package.installed && other_replaces(ctx, n->name, n->package.version))
+        if (i > PKG_KUBECTL && n->package.installed && is_replaced(ctx, n->name, n->package.version))
             n->need = NEED_OTHER;
     }
     if (first->package.installed && apt_upstream_version(first->package.version, &v))
@@ -216,5 +230,3 @@ int query_needs(struct exec_ctx *ctx, struct packages_need *out, struct err *err
         out->of[out->count - 1].need = NEED_NOTHING;
     return spawn_canceled() ? err_set(err, KPEER_ECANCELED, "stopped on request") : 0;
 }
-
-/* ---- for the table of checks ---- */

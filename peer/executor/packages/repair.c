@@ -1,11 +1,11 @@
 #include "peer/executor/packages/repair.h"
 
-#include <dirent.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/apt_parse.h"
 #include "peer/executor/packages/query.h"
 #include "peer/executor/packages/apt_folder.h"
@@ -20,13 +20,9 @@
 /* What dpkg leaves of a run that did not end: its journal, or the file that it writes the next entry to. */
 static bool has_updates(const struct exec_ctx *ctx)
 {
-    struct dirent *entry;
-    bool found = false;
-    cleanup_dir DIR *d = opendir(exec_at(ctx, "/var/lib/dpkg/updates"));
+    cleanup_list struct file_list updates = file_list(exec_at(ctx, "/var/lib/dpkg/updates"), "*");
 
-    while (d && !found && (entry = readdir(d)) != NULL)
-        found = entry->d_name[0] != '.';
-    return found;
+    return updates.count > 0;
 }
 
 static bool needs_repair(struct exec_ctx *ctx)
@@ -94,34 +90,18 @@ int repair_dpkg(struct exec_ctx *ctx, struct err *left, struct err *err)
     return 0;
 }
 
-/* The archive of a package in the apt folder, which outlives an installation that was cut. */
-static bool find_archive(const struct exec_ctx *ctx, const char *name, char *out, size_t out_bytes)
-{
-    struct dirent *entry;
-    size_t n = strlen(name);
-    bool found = false;
-    const char *dir = exec_at(ctx, APT_FOLDER "/archives");
-    cleanup_dir DIR *d = opendir(dir);
-
-    while (d && !found && (entry = readdir(d)) != NULL) {
-        if (strncmp(entry->d_name, name, n) != 0 || entry->d_name[n] != '_')
-            continue;
-        found = snprintf(out, out_bytes, "%s/%s", dir, entry->d_name) < (int)out_bytes;
-    }
-    return found;
-}
-
 /* dpkg takes away what it had begun to unpack only when it unpacks the same again. */
 static void unpack_again(struct exec_ctx *ctx, const char *name)
 {
-    char archive[PATH_MAX + NAME_MAX];
-    const char *const argv[] = {"", "--force-depends", "--unpack", archive, NULL};
+    /* The apt directory outlives an installation that was interrupted. */
+    cleanup_list struct file_list debs = file_list(exec_at(ctx, APT_FOLDER "/archives"), TEXTF("%s_*", name));
     struct err e = {0};
 
-    if (!find_archive(ctx, name, archive, sizeof(archive))) {
+    if (debs.count == 0) {
         exec_say(ctx, "packages", -1, "%s was being unpacked, and its archive is gone", name);
         return;
     }
+    const char *const argv[] = {"", "--force-depends", "--unpack", debs.of[0].path, NULL};
     if (exec_do(ctx, TOOL_DPKG, argv, UNPACK_MS, &e))
         exec_say(ctx, "packages", -1, "cannot unpack %s again: %s", name, e.text);
 }

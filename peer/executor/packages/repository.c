@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/key.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
@@ -33,8 +34,7 @@ int repository_url(const char *pattern, const char *mark, const char *value, cha
 /* Fetches a URL into the apt folder's file `name`, by apt's own helper. */
 static int fetch_file(struct apt_folder *apt, const char *url, const char *name, struct err *err)
 {
-    char path[PATH_MAX];
-    int code = apt_folder_path(apt, name, path, sizeof(path), err);
+    const char *path = TEXTF("%s/%s", apt->dir, name);
     const struct apt_call run = {
         .tool = TOOL_APT_HELPER,
         .args = (const char *const[]){"download-file", url, path, NULL},
@@ -44,102 +44,89 @@ static int fetch_file(struct apt_folder *apt, const char *url, const char *name,
     };
     cleanup_result struct spawn_result res = {0};
 
-    return code ? code : apt_folder_run(apt, &run, &res, err);
+    return apt_folder_run(apt, &run, &res, err);
 }
 
-int repository_key(struct apt_folder *apt, const char *from, uint8_t **key, size_t *key_bytes,
-                   struct err *err)
+static int read_key(const struct exec_ctx *ctx, const char *path, struct repository *r, struct err *err)
 {
     cleanup_free char *bytes = NULL;
     size_t n = 0;
-    int code = 0;
+    int code = file_read(exec_at(ctx, path), KEY_FILE_MAX, &bytes, &n, err);
 
-    if (from[0] != '/') {
-        code = fetch_file(apt, from, "fetched.key", err);
-        from = APT_FOLDER "/fetched.key";
-    }
+    return code ? code : key_read(bytes, n, &r->key, &r->key_bytes, err);
+}
+
+int repository_key(struct apt_folder *apt, const char *from, struct repository *r, struct err *err)
+{
+    int code = from[0] == '/' ? 0 : fetch_file(apt, from, "fetched.key", err);
+
+    free(r->key);
+    r->key = NULL;
+    return code ? code : read_key(apt->ctx, from[0] == '/' ? from : APT_FOLDER "/fetched.key", r, err);
+}
+
+static bool expires_soon(const struct repository *r)
+{
+    return key_has_ended(r->key, r->key_bytes, time(NULL) + KEY_SPARE_S);
+}
+
+static int merge_copy(struct apt_folder *apt, const char *pattern, unsigned minor, struct repository *r)
+{
+    char url[EXECUTOR_URL_BYTES + 32];
+    struct repository copy = {.key = NULL};
+    int code = repository_url(pattern, REPOSITORY_MINOR, TEXTF("v1.%u", minor), url, sizeof(url), NULL);
+
     if (code == 0)
-        code = file_read(exec_at(apt->ctx, from), KEY_FILE_MAX, &bytes, &n, err);
-    return code ? code : key_read(bytes, n, key, key_bytes, err);
-}
-
-static bool expires_soon(const uint8_t *key, size_t key_bytes)
-{
-    return key_has_ended(key, key_bytes, time(NULL) + KEY_SPARE_S);
-}
-
-static int read_host_key(const struct exec_ctx *ctx, const char *path, uint8_t **key, size_t *key_bytes)
-{
-    cleanup_free char *bytes = NULL;
-    size_t n = 0;
-    int code = file_read(exec_at(ctx, path), KEY_FILE_MAX, &bytes, &n, NULL);
-
-    return code ? code : key_read(bytes, n, key, key_bytes, NULL);
-}
-
-static int merge_copy(struct apt_folder *apt, const char *pattern, unsigned minor, uint8_t **key,
-                      size_t *key_bytes)
-{
-    char name[16], url[EXECUTOR_URL_BYTES + 32], from[sizeof(url) + 16];
-    cleanup_free uint8_t *copy = NULL;
-    size_t n = 0;
-
-    snprintf(name, sizeof(name), "v1.%u", minor);
-    int code = repository_url(pattern, REPOSITORY_MINOR, name, url, sizeof(url), NULL);
-    if (code)
-        return code;
-    snprintf(from, sizeof(from), "%s/Release.key", url);
-    code = repository_key(apt, from, &copy, &n, NULL);
+        code = repository_key(apt, TEXTF("%s/Release.key", url), &copy, NULL);
     if (code == 0)
-        (void)key_merge(key, key_bytes, copy, n);
+        (void)key_merge(&r->key, &r->key_bytes, copy.key, copy.key_bytes);
+    free(copy.key);
     return code;
 }
 
 /* The newest known minor versions, then newer ones for as long as they exist. Unless `all` is set, the first
  * renewed copy ends the search. */
-static void merge_copies(struct apt_folder *apt, const char *pattern, bool all, uint8_t **key,
-                         size_t *key_bytes)
+static void merge_copies(struct apt_folder *apt, const char *pattern, bool all, struct repository *r)
 {
     unsigned newest = kubernetes_newest();
 
     if (!strstr(pattern, REPOSITORY_MINOR))
         return;
-    for (unsigned i = 0; i < MINORS_KNOWN + MINORS_BEYOND && (all || expires_soon(*key, *key_bytes)); i++) {
+    for (unsigned i = 0; i < MINORS_KNOWN + MINORS_BEYOND && (all || expires_soon(r)); i++) {
         bool known = i < MINORS_KNOWN;
-        int code =
-            merge_copy(apt, pattern, known ? newest - i : newest + 1 + i - MINORS_KNOWN, key, key_bytes);
+        int code = merge_copy(apt, pattern, known ? newest - i : newest + 1 + i - MINORS_KNOWN, r);
 
         if (code == KPEER_ECANCELED || code == KPEER_ETIMEOUT || (code && !known))
             return;
     }
 }
 
-void repository_complete_key(struct apt_folder *apt, const char *pattern, const char *host_key, uint8_t **key,
-                             size_t *key_bytes)
+void repository_complete_key(struct apt_folder *apt, const char *pattern, const char *host_key,
+                             struct repository *r)
 {
-    cleanup_free uint8_t *installed = NULL;
-    size_t n = 0;
+    struct repository installed = {.key = NULL};
 
-    if (read_host_key(apt->ctx, host_key, &installed, &n) == 0)
-        (void)key_merge(key, key_bytes, installed, n);
-    merge_copies(apt, pattern, false, key, key_bytes);
+    if (read_key(apt->ctx, host_key, &installed, NULL) == 0)
+        (void)key_merge(&r->key, &r->key_bytes, installed.key, installed.key_bytes);
+    free(installed.key);
+    merge_copies(apt, pattern, false, r);
 }
 
-bool repository_merge_all_copies(struct apt_folder *apt, const char *pattern, uint8_t **key,
-                                 size_t *key_bytes)
+bool repository_merge_all_copies(struct apt_folder *apt, const char *pattern, struct repository *r)
 {
-    size_t before = *key_bytes;
+    size_t before = r->key_bytes;
 
-    merge_copies(apt, pattern, true, key, key_bytes);
-    return *key_bytes > before;
+    merge_copies(apt, pattern, true, r);
+    return r->key_bytes > before;
 }
 
 bool repository_key_expires(const struct exec_ctx *ctx, const char *path)
 {
-    cleanup_free uint8_t *key = NULL;
-    size_t key_bytes = 0;
+    struct repository r = {.key = NULL};
+    bool expires = read_key(ctx, path, &r, NULL) == 0 && expires_soon(&r);
 
-    return read_host_key(ctx, path, &key, &key_bytes) == 0 && expires_soon(key, key_bytes);
+    free(r.key);
+    return expires;
 }
 
 int repository_listed(const struct exec_ctx *ctx, const char *list, char url[static EXECUTOR_URL_BYTES],
@@ -164,7 +151,25 @@ int repository_listed(const struct exec_ctx *ctx, const char *list, char url[sta
     return 0;
 }
 
-int repository_put(struct apt_folder *apt, const char *path, const void *bytes, size_t n, struct err *err)
+int repository_put(struct exec_ctx *ctx, const char *path, const void *bytes, size_t n, struct err *err)
 {
-    return journal_replace_file(apt->ctx->journal, exec_at(apt->ctx, path), bytes, n, 0644, err);
+    return journal_replace_file(ctx->journal, exec_at(ctx, path), bytes, n, 0644, err);
+}
+
+int repository_stage(struct apt_folder *apt, const struct repository *r, const char *location,
+                     const char *key, const char *list, struct err *err)
+{
+    const char *line = TEXTF(REPOSITORY_LINE, TEXTF("%s/%s", apt->dir, key), location);
+    int code = apt_folder_put(apt, key, r->key, r->key_bytes, err);
+
+    return code ? code : apt_folder_put(apt, list, line, strlen(line), err);
+}
+
+int repository_install(struct exec_ctx *ctx, const struct repository *r, const char *key, const char *list,
+                       struct err *err)
+{
+    if (!r->source[0])
+        return 0;
+    int code = repository_put(ctx, key, r->key, r->key_bytes, err);
+    return code ? code : repository_put(ctx, list, r->source, strlen(r->source), err);
 }

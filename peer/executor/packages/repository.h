@@ -17,22 +17,19 @@
 int repository_url(const char *pattern, const char *mark, const char *value, char *out, size_t out_bytes,
                    struct err *err);
 
-/* Gets the key that lies at `from`, a URL or an absolute path, in binary form. *key is the caller's to free;
- * it is set on success only. */
-int repository_key(struct apt_folder *apt, const char *from, uint8_t **key, size_t *key_bytes,
-                   struct err *err);
+/* Replaces the repository's key by the one at `from`, a URL or an absolute path; by none after a failure. */
+int repository_key(struct apt_folder *apt, const char *from, struct repository *r, struct err *err);
 
 /* Completes a downloaded key from its other copies (key_merge): the one on the host at `host_key`, and a
  * renewed one if it expires within a week. One key signs the repositories of all minor versions, but only
  * those that are published again get the renewed copy. `pattern` is their URL with REPOSITORY_MINOR in it;
  * with any other text nothing is downloaded. */
-void repository_complete_key(struct apt_folder *apt, const char *pattern, const char *host_key, uint8_t **key,
-                             size_t *key_bytes);
+void repository_complete_key(struct apt_folder *apt, const char *pattern, const char *host_key,
+                             struct repository *r);
 
 /* Merges the copies of all recent minor versions into a key, old ones too. Returns whether that added to it.
  */
-bool repository_merge_all_copies(struct apt_folder *apt, const char *pattern, uint8_t **key,
-                                 size_t *key_bytes);
+bool repository_merge_all_copies(struct apt_folder *apt, const char *pattern, struct repository *r);
 
 /* Whether a repository's key on the host has expired, or expires within a week. */
 bool repository_key_expires(const struct exec_ctx *ctx, const char *path);
@@ -43,6 +40,17 @@ int repository_listed(const struct exec_ctx *ctx, const char *list, char url[sta
                       bool *is_flat, struct err *err);
 
 /* Puts a file of apt's in its place on the host, through the journal. */
-int repository_put(struct apt_folder *apt, const char *path, const void *bytes, size_t n, struct err *err);
+int repository_put(struct exec_ctx *ctx, const char *path, const void *bytes, size_t n, struct err *err);
+
+/* A line of sources.list. `location` is the URL with suite and component, or with "/ /" if it is flat. */
+#define REPOSITORY_LINE "deb [signed-by=%s] %s\n"
+
+/* Writes the key and the source list into the apt directory, under these names. */
+int repository_stage(struct apt_folder *apt, const struct repository *r, const char *location,
+                     const char *key, const char *list, struct err *err);
+
+/* Puts the key and the source list at these paths of the host, unless no source is needed there. */
+int repository_install(struct exec_ctx *ctx, const struct repository *r, const char *key, const char *list,
+                       struct err *err);
 
 #endif

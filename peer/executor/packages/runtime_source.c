@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/repository.h"
 #include "protocol/base/mem.h"
 
@@ -27,15 +28,12 @@ static const struct known {
 /* The value of a line such as VERSION_CODENAME=trixie or ID="debian"; empty: there is none. */
 static void os_value(const char *text, const char *name, char *out, size_t out_bytes)
 {
-    size_t n = strlen(name);
-
     out[0] = '\0';
-    for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL) {
-        if (strncmp(at, name, n) != 0 || at[n] != '=')
-            continue;
-        at += n + 1;
-        at += *at == '"' || *at == '\'';
-        snprintf(out, out_bytes, "%.*s", (int)strcspn(at, "\"'\n"), at);
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        const char *value = text_split(l.line, '=');
+
+        if (value && strcmp(l.line, name) == 0)
+            text_next_word(&value, "\"'", out, out_bytes);
     }
 }
 
@@ -62,17 +60,6 @@ static int read_release(const struct exec_ctx *ctx, char distribution[static 8],
     return err_hint(err, "set packages.runtime: containerd");
 }
 
-/* The line for apt, its key lying at `key`. */
-static int source_line(const char *url, const char *release, const char *key, char *out, size_t out_bytes,
-                       struct err *err)
-{
-    int n = release[0] ? snprintf(out, out_bytes, "deb [signed-by=%s] %s %s stable\n", key, url, release)
-                       : snprintf(out, out_bytes, "deb [signed-by=%s] %s/ /\n", key, url);
-
-    return n < 0 || (size_t)n >= out_bytes ? err_set(err, KPEER_ELIMIT, "the repository's URL is too long")
-                                           : 0;
-}
-
 /* Refreshes the lists; one of the host's other sources may fail in that. */
 static int find_package(struct apt_folder *apt, const struct known *k, const char *url, struct err *err)
 {
@@ -89,16 +76,10 @@ static int find_package(struct apt_folder *apt, const struct known *k, const cha
 
 static int take_key(struct apt_folder *apt, const struct known *k, const char *url, struct err *err)
 {
-    char from[EXECUTOR_URL_BYTES + 32];
-    int code;
+    int code = repository_key(apt, TEXTF("%s%s", url, k->key), &apt->runtime, err);
 
-    snprintf(from, sizeof(from), "%s%s", url, k->key);
-    free(apt->runtime_key);
-    apt->runtime_key = NULL;
-    code = repository_key(apt, from, &apt->runtime_key, &apt->runtime_key_bytes, err);
     if (code == 0)
-        repository_complete_key(apt, apt->ctx->cfg->packages.runtime_url, RUNTIME_KEY, &apt->runtime_key,
-                                &apt->runtime_key_bytes);
+        repository_complete_key(apt, apt->ctx->cfg->packages.runtime_url, RUNTIME_KEY, &apt->runtime);
     return code;
 }
 
@@ -106,24 +87,19 @@ static int take_key(struct apt_folder *apt, const struct known *k, const char *u
 static int try_source(struct apt_folder *apt, const struct known *k, const char *url, const char *release,
                       struct err *err)
 {
-    char path[PATH_MAX], line[sizeof(apt->runtime_source)];
+    const char *location = release[0] ? TEXTF("%s %s stable", url, release) : TEXTF("%s/ /", url);
     int code;
 
     exec_say(apt->ctx, "packages", -1, "checking %s", url);
     code = take_key(apt, k, url, err);
     if (code == 0)
-        code = apt_folder_put(apt, "runtime.gpg", apt->runtime_key, apt->runtime_key_bytes, err);
-    if (code == 0)
-        code = apt_folder_path(apt, "runtime.gpg", path, sizeof(path), err);
-    if (code == 0)
-        code = source_line(url, release, path, line, sizeof(line), err);
-    if (code == 0)
-        code = apt_folder_put(apt, "sources.d/" RUNTIME_NAME ".list", line, strlen(line), err);
+        code = repository_stage(apt, &apt->runtime, location, "runtime.gpg",
+                                "sources.d/" RUNTIME_NAME ".list", err);
     if (code == 0)
         code = find_package(apt, k, url, err);
-    return code ? code
-                : source_line(url, release, RUNTIME_KEY, apt->runtime_source, sizeof(apt->runtime_source),
-                              err);
+    if (code == 0)
+        snprintf(apt->runtime.source, sizeof(apt->runtime.source), REPOSITORY_LINE, RUNTIME_KEY, location);
+    return code;
 }
 
 static int add_by_minor(struct apt_folder *apt, const struct known *k, unsigned minor, struct err *err)
@@ -174,13 +150,7 @@ int runtime_source_add(struct apt_folder *apt, const char *package, unsigned min
 
 int runtime_source_install(struct apt_folder *apt, struct err *err)
 {
-    int code;
-
-    if (!apt->runtime_source[0])
-        return 0;
-    code = repository_put(apt, RUNTIME_KEY, apt->runtime_key, apt->runtime_key_bytes, err);
-    return code ? code
-                : repository_put(apt, RUNTIME_LIST, apt->runtime_source, strlen(apt->runtime_source), err);
+    return repository_install(apt->ctx, &apt->runtime, RUNTIME_KEY, RUNTIME_LIST, err);
 }
 
 int runtime_source_renew_key(struct apt_folder *apt, struct err *err)
@@ -192,5 +162,5 @@ int runtime_source_renew_key(struct apt_folder *apt, struct err *err)
     for (size_t i = 0; i < COUNT_OF(known) && code == 0; i++)
         if (known[i].by_minor == is_flat)
             code = take_key(apt, &known[i], url, err);
-    return code ? code : repository_put(apt, RUNTIME_KEY, apt->runtime_key, apt->runtime_key_bytes, err);
+    return code ? code : repository_put(apt->ctx, RUNTIME_KEY, apt->runtime.key, apt->runtime.key_bytes, err);
 }

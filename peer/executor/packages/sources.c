@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/packages/key.h"
 #include "peer/executor/packages/query.h"
 #include "peer/executor/packages/repository.h"
@@ -14,7 +15,6 @@
 #define MINOR_OLDEST 1  /* below which no version is looked for */
 #define MINORS_UP    16 /* how many newer minor versions than the newest known are tried */
 #define LEGACY_SUITE "kubernetes-xenial main"
-#define LIST_MS      60000
 
 /* One repository to be tried. */
 struct place {
@@ -35,20 +35,8 @@ static bool place_of(const struct packages_config *cfg, enum packages_layout lay
            repository_url(pattern, REPOSITORY_MINOR, name, p->url, sizeof(p->url), NULL) == 0 && p->url[0];
 }
 
-/* The line for apt, its key lying at `key`. */
-static int source_line(const struct place *p, const char *key, char *out, size_t out_bytes, struct err *err)
-{
-    int n = snprintf(out, out_bytes, "deb [signed-by=%s] %s%s\n", key, p->url,
-                     p->layout == LAYOUT_LEGACY ? " " LEGACY_SUITE : "/ /");
-
-    if (n < 0 || (size_t)n >= out_bytes)
-        return err_set(err, KPEER_ELIMIT, "the repository's URL is too long");
-    return 0;
-}
-
 /* Where the key is: as configured, else where the layout has it. */
-static int fetch_key(struct apt_folder *apt, const struct place *p, uint8_t **key, size_t *key_bytes,
-                     struct err *err)
+static int fetch_key(struct apt_folder *apt, const struct place *p, struct err *err)
 {
     const char *keyring = apt->ctx->cfg->packages.keyring;
     char from[EXECUTOR_URL_BYTES + 64];
@@ -60,7 +48,7 @@ static int fetch_key(struct apt_folder *apt, const struct place *p, uint8_t **ke
     if (strncmp(from, "http://", 7) == 0 && !apt->ctx->cfg->packages.fingerprint[0])
         exec_say(apt->ctx, "packages", -1,
                  "the repository's key comes over plain HTTP: packages.key can pin it");
-    return repository_key(apt, from, key, key_bytes, err);
+    return repository_key(apt, from, &apt->kube, err);
 }
 
 /* The repositories that may have other copies of the key; "": none. A configured keyring is used as it is. */
@@ -75,23 +63,20 @@ static int take_key(struct apt_folder *apt, const struct place *p, struct err *e
 {
     const char *wanted = apt->ctx->cfg->packages.fingerprint;
     char print[KEY_FINGERPRINT_BYTES] = "";
-    int code;
+    int code = fetch_key(apt, p, err);
 
-    free(apt->key);
-    apt->key = NULL;
-    code = fetch_key(apt, p, &apt->key, &apt->key_bytes, err);
     if (code == 0 && wanted[0])
-        code = key_pick(apt->key, &apt->key_bytes, wanted, err);
-    if (code == 0 && key_fingerprint(apt->key, apt->key_bytes, print, NULL) == 0)
+        code = key_pick(apt->kube.key, &apt->kube.key_bytes, wanted, err);
+    if (code == 0 && key_fingerprint(apt->kube.key, apt->kube.key_bytes, print, NULL) == 0)
         exec_say(apt->ctx, "packages", -1, "the repository's key is %s", print);
     if (code == 0)
-        repository_complete_key(apt, key_copies(apt, p), SOURCES_KEY, &apt->key, &apt->key_bytes);
+        repository_complete_key(apt, key_copies(apt, p), SOURCES_KEY, &apt->kube);
     return code;
 }
 
-static int read_lists(struct apt_folder *apt, struct err *err)
+static int read_lists(struct apt_folder *apt, const char *location, struct err *err)
 {
-    int code = apt_folder_put(apt, "own.gpg", apt->key, apt->key_bytes, err);
+    int code = repository_stage(apt, &apt->kube, location, "own.gpg", "own.list", err);
 
     return code ? code : apt_folder_refresh(apt, APT_OWN_SOURCE, err);
 }
@@ -99,25 +84,20 @@ static int read_lists(struct apt_folder *apt, struct err *err)
 /* Makes it the repository of the apt folder and reads its lists. KPEER_ENOTFOUND: there is none. */
 static int try_place(struct apt_folder *apt, const struct place *p, struct err *err)
 {
-    char path[PATH_MAX], line[sizeof(apt->source)];
+    const char *location = TEXTF("%s%s", p->url, p->layout == LAYOUT_LEGACY ? " " LEGACY_SUITE : "/ /");
     int code;
 
     exec_say(apt->ctx, "packages", -1, "checking %s", p->url);
     code = take_key(apt, p, err);
-    if (code == 0)
-        code = apt_folder_path(apt, "own.gpg", path, sizeof(path), err);
-    if (code == 0)
-        code = source_line(p, path, line, sizeof(line), err);
-    if (code == 0)
-        code = apt_folder_put(apt, "own.list", line, strlen(line), err);
     if (code)
         return code;
-    code = read_lists(apt, err);
+    code = read_lists(apt, location, err);
     /* A cache may serve the renewed key beside an index that was signed before the renewal. */
-    if (code == KPEER_EAUTH &&
-        repository_merge_all_copies(apt, key_copies(apt, p), &apt->key, &apt->key_bytes))
-        code = read_lists(apt, err);
-    return code ? code : source_line(p, SOURCES_KEY, apt->source, sizeof(apt->source), err);
+    if (code == KPEER_EAUTH && repository_merge_all_copies(apt, key_copies(apt, p), &apt->kube))
+        code = read_lists(apt, location, err);
+    if (code == 0)
+        snprintf(apt->kube.source, sizeof(apt->kube.source), REPOSITORY_LINE, SOURCES_KEY, location);
+    return code;
 }
 
 /* kubeadm's version as the repository has it, kubelet and kubectl alike. */
@@ -305,7 +285,7 @@ static int try_host_sources(struct apt_folder *apt, int code, const char *wanted
         apt->kube_sources = APT_OWN_SOURCE;
         return code;
     }
-    apt->source[0] = '\0';
+    apt->kube.source[0] = '\0';
     exec_say(apt->ctx, "packages", -1, "using Kubernetes %s from this host's apt sources", version);
     return 0;
 }
@@ -367,31 +347,20 @@ int sources_newest(struct apt_folder *apt, unsigned minor, bool required, char *
  * lies elsewhere, even the same one. */
 static bool host_has_it(struct apt_folder *apt)
 {
-    const struct apt_call run = {.tool = TOOL_APT_GET,
-                                 .sources = APT_ALL_SOURCES,
-                                 .args =
-                                     (const char *const[]){"indextargets", "--no-release-info", "--format",
-                                                           "$(REPO_URI)", "Created-By: Packages", NULL},
-                                 .what = "this host's apt sources",
-                                 .timeout_ms = LIST_MS,
-                                 .quiet = true};
-    char url[sizeof(apt->source) + 2] = "";
+    char url[sizeof(apt->kube.source) + 2] = "";
     cleanup_result struct spawn_result res = {0};
     size_t n;
-    bool has;
 
-    if (sscanf(apt->source, "deb %*s %767s", url) != 1)
+    if (sscanf(apt->kube.source, "deb %*s %767s", url) != 1)
         return false;
     for (n = strlen(url); n && url[n - 1] == '/';)
         n--;
     strcpy(url + n, "/\n"); /* as apt tells them */
-    has = apt_folder_run(apt, &run, &res, NULL) == 0 && strstr(res.out, url);
-    return has;
+    return apt_folder_targets(apt, "$(REPO_URI)", &res, NULL) == 0 && strstr(res.out, url);
 }
 
 int sources_add(struct apt_folder *apt, struct err *err)
 {
-    char from[PATH_MAX];
     cleanup_free char *text = NULL;
     size_t n = 0;
     int code;
@@ -399,12 +368,10 @@ int sources_add(struct apt_folder *apt, struct err *err)
     if (apt->offline || apt->kube_sources == APT_ALL_SOURCES)
         return 0;
     if (host_has_it(apt)) {
-        apt->source[0] = '\0';
+        apt->kube.source[0] = '\0';
         return 0;
     }
-    code = apt_folder_path(apt, "own.list", from, sizeof(from), err);
-    if (code == 0)
-        code = file_read(from, sizeof(apt->source), &text, &n, err);
+    code = file_read(TEXTF("%s/own.list", apt->dir), sizeof(apt->kube.source), &text, &n, err);
     return code ? code : apt_folder_put(apt, "sources.d/" SOURCES_NAME ".list", text, n, err);
 }
 
@@ -417,14 +384,9 @@ int sources_install(struct apt_folder *apt, const char *version, struct err *err
                      "Pin: version %s\n"
                      "Pin-Priority: 990\n",
                      version);
-    int code = 0;
+    int code = repository_install(apt->ctx, &apt->kube, SOURCES_KEY, SOURCES_LIST, err);
 
-    if (apt->source[0]) {
-        code = repository_put(apt, SOURCES_KEY, apt->key, apt->key_bytes, err);
-        if (code == 0)
-            code = repository_put(apt, SOURCES_LIST, apt->source, strlen(apt->source), err);
-    }
-    return code ? code : repository_put(apt, SOURCES_PIN, pin, (size_t)n, err);
+    return code ? code : repository_put(apt->ctx, SOURCES_PIN, pin, (size_t)n, err);
 }
 
 int sources_renew_key(struct apt_folder *apt, struct err *err)
@@ -436,5 +398,5 @@ int sources_renew_key(struct apt_folder *apt, struct err *err)
     p.layout = is_flat ? LAYOUT_MINOR : LAYOUT_LEGACY;
     if (code == 0)
         code = take_key(apt, &p, err);
-    return code ? code : repository_put(apt, SOURCES_KEY, apt->key, apt->key_bytes, err);
+    return code ? code : repository_put(apt->ctx, SOURCES_KEY, apt->kube.key, apt->kube.key_bytes, err);
 }

@@ -166,31 +166,28 @@ static int note_plan(struct exec_ctx *ctx, const struct apt_plan *plan, struct e
 
 int transaction_fetch(struct apt_folder *apt, const struct transaction *a, struct err *err)
 {
-    struct apt_plan *plan = calloc(1, sizeof(*plan));
-    int code = plan ? plan_and_fetch(apt, a, plan, err) : err_set(err, KPEER_ENOMEM, "out of memory");
+    struct apt_plan plan;
 
-    free(plan);
-    return code;
+    return plan_and_fetch(apt, a, &plan, err);
 }
 
 int transaction_run(struct apt_folder *apt, const struct transaction *a, const char *version, struct err *err)
 {
     /* Not --no-download: with it apt cannot install what it reads in place, as from a CD-ROM. */
     static const char *const options[] = {NULL};
-    struct apt_plan *plan = calloc(1, sizeof(*plan));
+    struct apt_plan plan;
     cleanup_result struct spawn_result res = {0};
-    int code = plan ? plan_and_fetch(apt, a, plan, err) : err_set(err, KPEER_ENOMEM, "out of memory");
+    int code = plan_and_fetch(apt, a, &plan, err);
 
-    if (code == 0 && plan->count) {
-        code = note_plan(apt->ctx, plan, err);
-        code = code || !version ? code : sources_install(apt, version, err);
-        if (code == 0)
-            code = runtime_source_install(apt, err);
-        if (code == 0) {
-            exec_say(apt->ctx, "packages", -1, "installing %zu packages", plan->count);
-            code = run_install(apt, a, options, false, &res, err);
-        }
-    }
-    free(plan);
-    return code;
+    if (code || plan.count == 0)
+        return code;
+    code = note_plan(apt->ctx, &plan, err);
+    if (code == 0 && version)
+        code = sources_install(apt, version, err);
+    if (code == 0)
+        code = runtime_source_install(apt, err);
+    if (code)
+        return code;
+    exec_say(apt->ctx, "packages", -1, "installing %zu packages", plan.count);
+    return run_install(apt, a, options, false, &res, err);
 }

@@ -38,24 +38,15 @@ static void drop_name(struct names *names, size_t i)
 static int run_purge(struct apt_folder *apt, const struct names *names, bool simulate,
                      struct spawn_result *res, struct err *err)
 {
-    cleanup_free const char **args = calloc(names->count + 8, sizeof(*args));
-    size_t n = 0;
+    const char *args[INSTALLED_MAX + 8] = {"-q", "-o", "APT::Status-Fd=1", "purge", "--simulate"};
+    size_t n = simulate ? 5 : 4;
     const struct apt_call run = {.tool = TOOL_APT_GET,
                                  .sources = APT_ALL_SOURCES,
                                  .args = args,
                                  .what = "removing packages",
                                  .quiet = simulate};
 
-    memset(res, 0, sizeof(*res));
-    if (!args)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    args[n++] = "-q";
-    args[n++] = "-o";
-    args[n++] = "APT::Status-Fd=1";
-    args[n++] = "purge";
-    args[n++] = simulate ? "--simulate" : "--allow-change-held-packages";
-    if (simulate)
-        args[n++] = "--allow-change-held-packages";
+    args[n++] = "--allow-change-held-packages";
     for (size_t i = 0; i < names->count; i++)
         args[n++] = names->of[i];
     return apt_folder_run(apt, &run, res, err);
@@ -65,41 +56,38 @@ static int run_purge(struct apt_folder *apt, const struct names *names, bool sim
 static int takes_others(struct apt_folder *apt, const struct names *asked, const struct names *names,
                         char other[static APT_NAME_BYTES], bool *takes, struct err *err)
 {
-    struct apt_plan *plan = calloc(1, sizeof(*plan));
+    struct apt_plan plan;
     cleanup_result struct spawn_result res = {0};
-    int code = plan ? run_purge(apt, asked, true, &res, err) : err_set(err, KPEER_ENOMEM, "out of memory");
+    int code = run_purge(apt, asked, true, &res, err);
 
     if (code == 0)
-        code = apt_parse_plan(res.out, plan, err);
+        code = apt_parse_plan(res.out, &plan, err);
     *takes = false;
-    for (size_t i = 0; code == 0 && i < plan->count && !*takes; i++) {
-        const struct apt_change *c = &plan->changes[i];
+    for (size_t i = 0; code == 0 && i < plan.count && !*takes; i++) {
+        const struct apt_change *c = &plan.changes[i];
 
         *takes = !c->after[0] && !has_name(names, c->name);
         if (*takes)
             mem_copy_text(other, APT_NAME_BYTES, c->name);
     }
-    free(plan);
     return code;
 }
 
 /* Takes out of `names` what somebody else's packages need by now, and what those need in turn. */
 static int spare_needed(struct apt_folder *apt, struct names *names, struct err *err)
 {
-    struct names *one = calloc(1, sizeof(*one));
+    struct names one = {.count = 1};
     char other[APT_NAME_BYTES] = "";
     bool takes = false, again = true;
-    int code = one ? takes_others(apt, names, names, other, &takes, err)
-                   : err_set(err, KPEER_ENOMEM, "out of memory");
+    int code = takes_others(apt, names, names, other, &takes, err);
 
     while (code == 0 && takes && again) {
         again = false;
         for (size_t i = names->count; i-- > 0 && code == 0;) {
             bool needed = false;
 
-            one->count = 1;
-            memcpy(one->of[0], names->of[i], sizeof(one->of[0]));
-            code = takes_others(apt, one, names, other, &needed, err);
+            memcpy(one.of[0], names->of[i], sizeof(one.of[0]));
+            code = takes_others(apt, &one, names, other, &needed, err);
             if (code || !needed)
                 continue;
             exec_say(apt->ctx, "undo", -1, PHRASE_KEPT "package %s: %s needs it", names->of[i], other);
@@ -107,7 +95,6 @@ static int spare_needed(struct apt_folder *apt, struct names *names, struct err 
             again = true;
         }
     }
-    free(one);
     return code;
 }
 
@@ -194,23 +181,19 @@ static int purge_new(struct exec_ctx *ctx, struct names *names, bool *all, struc
 
 static int undo_all(struct exec_ctx *ctx, struct err *err)
 {
-    struct names *names = calloc(1, sizeof(*names));
+    struct names names;
     bool all = true;
-    int code = names ? installed_names(ctx, names->of, &names->count, err)
-                     : err_set(err, KPEER_ENOMEM, "out of memory");
+    int code = installed_names(ctx, names.of, &names.count, err);
 
-    if (code || names->count == 0) {
-        free(names);
+    if (code || names.count == 0)
         return code;
-    }
-    keep_present(ctx, names);
+    keep_present(ctx, &names);
     code = installed_save_conffiles(ctx, err);
     if (code == 0) /* where none is left, dpkg may still be tidied up after */
-        code = purge_new(ctx, names, &all, err);
+        code = purge_new(ctx, &names, &all, err);
     installed_restore_conffiles(ctx);
     if (code == 0 && all)
         code = installed_clear(ctx, err);
-    free(names);
     return code ? code : installed_forget(ctx, err);
 }
 
