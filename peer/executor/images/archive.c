@@ -1,6 +1,5 @@
 #include "peer/executor/images/archive.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,52 +13,15 @@
 #define READ_MS       120000
 #define DECOMPRESS_MS 600000
 
-static bool is_archive(const char *name)
+int archives_list(const char *folder, struct file_list *out, struct err *err)
 {
-    static const char *const ends[] = {".tar", ".tar.gz", ".tgz", ".tar.xz", ".tar.zst"};
-    size_t n = strlen(name);
-    for (size_t i = 0; i < COUNT_OF(ends); i++) {
-        size_t end = strlen(ends[i]);
-        if (n > end && name[0] != '.' && strcmp(name + n - end, ends[i]) == 0)
-            return true;
-    }
-    return false;
-}
-
-static int choose_archive(const struct dirent *entry)
-{
-    return is_archive(entry->d_name);
-}
-
-int archives_open(const char *folder, struct archives *out, struct err *err)
-{
-    struct dirent **names = NULL;
-    memset(out, 0, sizeof *out);
-    int count = scandir(folder, &names, choose_archive, alphasort);
-    if (count < 0)
-        return errno == ENOENT ? err_set(err, KPEER_ENOTFOUND, "there is no directory %s", folder)
-                               : err_errno(err, errno, "the directory %s", folder);
-    out->paths = calloc(ARCHIVE_MAX, sizeof *out->paths);
-    int rc = out->paths ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
-    if (rc == 0 && count > ARCHIVE_MAX)
-        rc = err_set(err, KPEER_ELIMIT, "more than %d archives in %s", ARCHIVE_MAX, folder);
-    for (int i = 0; i < count; i++) {
-        int n =
-            rc ? 0 : snprintf(out->paths[out->count], sizeof *out->paths, "%s/%s", folder, names[i]->d_name);
-        if (n > 0 && (size_t)n < sizeof *out->paths)
-            out->count++;
-        free(names[i]);
-    }
-    free(names);
-    if (rc != 0)
-        archives_fini(out);
-    return rc;
-}
-
-void archives_fini(struct archives *archives)
-{
-    free(archives->paths);
-    memset(archives, 0, sizeof *archives);
+    *out = file_list(folder, "*.@(tar|tar.gz|tgz|tar.xz|tar.zst)");
+    if (out->error)
+        return out->error == ENOENT ? err_set(err, KPEER_ENOTFOUND, "there is no directory %s", folder)
+                                    : err_errno(err, out->error, "the directory %s", folder);
+    return out->count > ARCHIVE_MAX
+               ? err_set(err, KPEER_ELIMIT, "more than %d archives in %s", ARCHIVE_MAX, folder)
+               : 0;
 }
 
 /* By what its first bytes say, as tar does: a name may say something else. */
@@ -137,26 +99,21 @@ int archive_list(struct exec_ctx *ctx, const char *path, struct archive_entries 
 static int follow_manifests(struct exec_ctx *ctx, const char *path, const char *architecture,
                             const char *member, struct image_row *row, struct err *err)
 {
-    struct image_manifest m = {.is_index = true};
-    char at[PARSE_MEMBER_BYTES], hash[STEP_HASH_BYTES];
-    mem_copy_text(at, sizeof at, member);
-    for (int depth = 0; m.is_index && depth < 3; depth++) {
+    struct image_chain chain = {.at = {.is_index = true}};
+    char at[PARSE_MEMBER_BYTES];
+    int rc = 0;
+
+    snprintf(chain.at.next, sizeof chain.at.next, "sha256:%.64s", strrchr(member, '/') + 1);
+    while (rc == 0 && chain.at.is_index) {
         cleanup_result struct spawn_result res = {0};
-        int rc = read_member(ctx, path, at, &res, err);
+        parse_images_blob(chain.at.next, at);
+        rc = read_member(ctx, path, at, &res, err);
         if (rc == 0)
-            parse_images_hash(res.out, res.out_bytes, hash);
-        if (rc == 0 && strcmp(strrchr(at, '/') + 1, hash + 7) != 0)
-            rc = err_set(err, KPEER_EINVAL, "%s in it is something else", at);
-        if (rc == 0)
-            rc = parse_images_manifest(res.out, res.out_bytes, architecture, &m, err);
-        if (rc != 0)
-            return rc;
-        if (!row->digest[0])
-            memcpy(row->digest, hash, sizeof row->digest);
-        parse_images_blob(m.next, at);
+            rc = parse_images_follow(res.out, res.out_bytes, architecture, &chain, err);
     }
-    memcpy(row->id, m.next, sizeof row->id);
-    return m.is_index ? err_set(err, KPEER_EINVAL, "an index of indices") : 0;
+    memcpy(row->digest, chain.first, sizeof row->digest);
+    memcpy(row->id, chain.at.next, sizeof row->id);
+    return rc;
 }
 
 int archive_identify(struct exec_ctx *ctx, const char *path, const char *architecture,

@@ -5,21 +5,16 @@
 #ifndef KPEER_ARCHIVE_H
 #define KPEER_ARCHIVE_H
 
+#include "peer/base/file.h"
 #include "peer/executor/context.h"
 #include "peer/executor/images/parse_images.h"
 #include "protocol/base/err.h"
 
 #define ARCHIVE_MAX 256 /* archives in one folder */
 
-struct archives {
-    char (*paths)[EXECUTOR_PATH_BYTES]; /* in the order of their names; freed by archives_fini */
-    size_t count;
-};
-
 /* The archives of a folder: *.tar, and compressed ones (.tar.gz, .tgz, .tar.xz, .tar.zst). KPEER_ENOTFOUND:
- * there is no such folder. */
-int archives_open(const char *folder, struct archives *out, struct err *err);
-void archives_fini(struct archives *archives);
+ * there is no such folder. file_list_fini is due in any case. */
+int archives_list(const char *folder, struct file_list *out, struct err *err);
 
 /* What an archive says it holds. */
 int archive_list(struct exec_ctx *ctx, const char *path, struct archive_entries *out, struct err *err);

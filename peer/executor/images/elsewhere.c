@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/images/parts.h"
 #include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
@@ -198,23 +199,19 @@ static int put_file(int fd, const char *name, const char *text)
 static int write_archive(const struct elsewhere *e, int fd)
 {
     static const char zeros[2 * TAR_BLOCK];
-    char index[NEED_MAX * (REFERENCE_BYTES + 300)] = "{\"schemaVersion\":2,\"manifests\":[",
-                                             hex[CONTENT_NAME_BYTES];
-    size_t n = strlen(index);
-    const char *comma = "";
+    char list[NEED_MAX * (REFERENCE_BYTES + 300)] = "", index[sizeof list + 64], hex[CONTENT_NAME_BYTES];
+
     for (size_t i = 0; i < e->get->count; i++) {
         if (!e->image[i].name)
             continue;
         content_name(&e->image[i].manifest.digest, hex);
-        n +=
-            (size_t)snprintf(index + n, sizeof index - n,
-                             "%s{\"mediaType\":\"%s\",\"digest\":\"sha256:%s\",\"size\":%llu,\"annotations\":"
-                             "{\"io.containerd.image.name\":\"%s\"}}",
-                             comma, e->image[i].media_type, hex,
-                             (unsigned long long)e->image[i].manifest.size, e->image[i].name);
-        comma = ",";
+        text_append(list, sizeof list, ",",
+                    "{\"mediaType\":\"%s\",\"digest\":\"sha256:%s\",\"size\":%llu,\"annotations\":"
+                    "{\"io.containerd.image.name\":\"%s\"}}",
+                    e->image[i].media_type, hex, (unsigned long long)e->image[i].manifest.size,
+                    e->image[i].name);
     }
-    snprintf(index + n, sizeof index - n, "]}");
+    snprintf(index, sizeof index, "{\"schemaVersion\":2,\"manifests\":[%s]}", list);
     return put_file(fd, "oci-layout", "{\"imageLayoutVersion\":\"1.0.0\"}") ||
            put_file(fd, "index.json", index) || write(fd, zeros, sizeof zeros) != (ssize_t)sizeof zeros;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/images/archive.h"
 #include "peer/executor/images/elsewhere.h"
 #include "peer/executor/images/group.h"
@@ -89,7 +90,7 @@ static void drop_staged(struct get *get, const struct get_image *image, const st
 
 static int look_for_images(struct get *get, enum get_how how, struct err *err)
 {
-    struct image_rows rows = {0};
+    cleanup_rows struct image_rows rows = {0};
     int rc = runtime_look(get->runtime, NULL, &rows, err);
     for (size_t i = 0; rc == 0 && i < get->count; i++) {
         struct get_image *image = &get->image[i];
@@ -102,7 +103,6 @@ static int look_for_images(struct get *get, enum get_how how, struct err *err)
             name_from_here(get, image, &rows, how);
         drop_staged(get, image, &rows);
     }
-    image_rows_fini(&rows);
     return rc;
 }
 
@@ -124,11 +124,9 @@ static bool is_useful(const struct get *get, const struct archive_entries *entri
 
 static int import_one(struct get *get, const char *path, struct err *err)
 {
-    cleanup_free struct archive_entries *entries = calloc(1, sizeof *entries);
-    if (!entries)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    int rc = archive_list(get->ctx, path, entries, err);
-    if (rc != 0 || !is_useful(get, entries))
+    struct archive_entries entries;
+    int rc = archive_list(get->ctx, path, &entries, err);
+    if (rc != 0 || !is_useful(get, &entries))
         return rc;
     exec_say(get->ctx, "images", -1, "taking in %s", path);
     rc = runtime_import(get->runtime, path, err);
@@ -173,12 +171,11 @@ static int import_elsewhere(struct get *get, struct err *err)
 static int import_all(struct get *get, struct err *err)
 {
     const char *folder = get->ctx->cfg->images.archives;
-    struct archives archives;
+    cleanup_list struct file_list archives = {0};
     if (!folder[0] || !runtime_can_name(get->runtime))
         return 0;
-    int rc = archives_open(folder, &archives, err);
+    int rc = archives_list(folder, &archives, err);
     if (shared_is_on(get->ctx) && (rc == KPEER_ENOTFOUND || (rc == 0 && archives.count == 0))) {
-        archives_fini(&archives);
         leave_out(get);
         return get_missing(get) > 0 ? import_elsewhere(get, err) : 0;
     }
@@ -188,7 +185,7 @@ static int import_all(struct get *get, struct err *err)
     }
     for (size_t i = 0; rc == 0 && i < archives.count && get_missing(get) > 0; i++) {
         struct err own = {0};
-        int one = import_one(get, archives.paths[i], &own);
+        int one = import_one(get, archives.of[i].path, &own);
         if (one == KPEER_ECANCELED || one == KPEER_ENOMEM) {
             rc = one;
             if (err)
@@ -197,7 +194,6 @@ static int import_all(struct get *get, struct err *err)
             exec_say(get->ctx, "images", -1, "%s", own.text);
         }
     }
-    archives_fini(&archives);
     return rc;
 }
 
@@ -206,21 +202,20 @@ static int sum_up(const struct get *get, struct err *err)
 {
     const struct get_image *first = NULL;
     char others[200] = "";
-    size_t failed = 0, used = 0;
+    size_t failed = 0;
     for (size_t i = 0; i < get->count; i++) {
         const struct get_image *image = &get->image[i];
         if (image->how != GET_FAILED || get_can_skip(get, image->need))
             continue;
         failed++;
-        if (first && used < sizeof others)
-            used += (size_t)snprintf(others + used, sizeof others - used, "%s%s", used ? ", " : "; nor ",
-                                     image->need->name);
+        if (first)
+            text_append(others, sizeof others, ", ", "%s", image->need->name);
         first = first ? first : image;
     }
     if (!first)
         return 0;
-    err_set(err, first->err.code, "%zu of %zu images could not be fetched: %s %s%s", failed, get->count,
-            first->need->name, first->err.text, others);
+    err_set(err, first->err.code, "%zu of %zu images could not be fetched: %s %s%s%s", failed, get->count,
+            first->need->name, first->err.text, others[0] ? "; nor " : "", others);
     err_hint(err, "%s", first->err.hint[0] ? first->err.hint : parse_images_hint(first->err.text));
     return first->err.code;
 }

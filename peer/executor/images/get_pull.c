@@ -46,14 +46,13 @@ static void tell_in_turn(void *arg, const struct step_progress *p)
 /* What was pulled under its source's name gets its own, if it is right; else nothing of it is left. */
 static int accept_image(struct pull_worker *w, const char *source, struct err *err)
 {
-    struct image_rows rows = {0};
+    cleanup_rows struct image_rows rows = {0};
     int rc = runtime_look(&w->runtime, source, &rows, err);
     const struct image_row *row = rc == 0 ? image_rows_find(&rows, source) : NULL;
     if (rc == 0 && !row)
         rc = err_set(err, KPEER_EIO, "it was pulled and is not here");
     if (rc == 0)
         rc = get_judge(w->pool->get, &w->runtime, w->name, row, err);
-    image_rows_fini(&rows);
     if (rc == KPEER_EAUTH)
         runtime_remove(&w->runtime, source, NULL);
     if (rc != 0 || strcmp(source, w->name) == 0)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/images/parts.h"
 #include "peer/executor/images/pool.h"
 #include "peer/executor/shared.h"
@@ -128,10 +129,9 @@ static void ingest_all(struct group *g)
  * copied, where this host has just fetched it for the group; else that would hold the host up. */
 static void offer_part(struct get *get, const struct content_item *item, bool fetched)
 {
-    char name[CONTENT_NAME_BYTES], blob[sizeof PARTS_BLOBS + CONTENT_NAME_BYTES];
+    char name[CONTENT_NAME_BYTES];
     content_name(&item->digest, name);
-    snprintf(blob, sizeof blob, PARTS_BLOBS "%s", name);
-    (void)shared_link(get->ctx, exec_at(get->ctx, blob), item, fetched, NULL);
+    (void)shared_link(get->ctx, exec_at(get->ctx, TEXTF(PARTS_BLOBS "%s", name)), item, fetched, NULL);
 }
 
 static void offer_image(void *arg, size_t i)
@@ -202,57 +202,50 @@ int group_take(struct get *get, struct err *err)
 {
     if (!shared_is_on(get->ctx) || get->runtime->kind != BY_CTR)
         return 0;
-    struct group *g = calloc(1, sizeof *g);
-    if (!g)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    g->get = get;
-    pool_run(get->count, LOOKS, look_up, g);
+    struct group g = {.get = get};
+    pool_run(get->count, LOOKS, look_up, &g);
     for (size_t i = 0; i < get->count; i++)
-        list_parts(g, i);
-    const struct shared_run run = {.item = g->item,
-                                   .count = g->count,
-                                   .comes_along = g->comes_along,
+        list_parts(&g, i);
+    const struct shared_run run = {.item = g.item,
+                                   .count = g.count,
+                                   .comes_along = g.comes_along,
                                    .fetch = fetch_images,
                                    .meanwhile = unpack_one,
-                                   .name = g->of,
-                                   .arg = g};
-    int rc = g->count ? shared_get(get->ctx, &run, err) : 0;
+                                   .name = g.of,
+                                   .arg = &g};
+    int rc = g.count ? shared_get(get->ctx, &run, err) : 0;
     if (rc == 0)
-        ingest_all(g);
-    free(g);
+        ingest_all(&g);
     return rc;
 }
 
 void group_offer(struct get *get)
 {
-    struct image_rows rows = {0};
-    cleanup_free struct image_parts *parts = calloc(1, sizeof *parts);
+    cleanup_rows struct image_rows rows = {0};
+    struct image_parts parts;
     char list[NEED_MAX * (REFERENCE_BYTES + 2 * STEP_HASH_BYTES + 64)] = "", hex[CONTENT_NAME_BYTES];
-    size_t n = 0;
     if (get->held)
         (void)parts_hold(get->runtime, &get->holder, NULL, get->held, NULL);
-    if (!shared_is_on(get->ctx) || get->runtime->kind != BY_CTR || !parts ||
+    if (!shared_is_on(get->ctx) || get->runtime->kind != BY_CTR ||
         runtime_look(get->runtime, NULL, &rows, NULL) != 0)
         return;
     for (size_t i = 0; i < get->count; i++) {
         const struct image_row *row = image_rows_find(&rows, get->image[i].need->name);
         bool fetched = get->image[i].how > GET_NAMED || get->ctx->cfg->images.archives[0];
-        if (!row || !row->digest[0] || parts_look(get->runtime, NULL, row->digest, parts, NULL) != 0)
+        if (!row || !row->digest[0] || parts_look(get->runtime, NULL, row->digest, &parts, NULL) != 0)
             continue;
-        for (size_t k = 0; k < parts->count; k++)
-            offer_part(get, &parts->item[k], fetched);
-        offer_part(get, &parts->manifest, fetched);
-        content_name(&parts->manifest.digest, hex);
-        n += (size_t)snprintf(list + n, sizeof list - n, "%s sha256:%s %llu %s", row->name, hex,
-                              (unsigned long long)parts->manifest.size, get->runtime->architecture);
-        if (parts->index.size) {
-            offer_part(get, &parts->index, fetched);
-            n += (size_t)snprintf(list + n, sizeof list - n, " %s %llu", row->digest,
-                                  (unsigned long long)parts->index.size);
+        for (size_t k = 0; k < parts.count; k++)
+            offer_part(get, &parts.item[k], fetched);
+        offer_part(get, &parts.manifest, fetched);
+        content_name(&parts.manifest.digest, hex);
+        text_append(list, sizeof list, "", "%s sha256:%s %llu %s", row->name, hex,
+                    (unsigned long long)parts.manifest.size, get->runtime->architecture);
+        if (parts.index.size) {
+            offer_part(get, &parts.index, fetched);
+            text_append(list, sizeof list, "", " %s %llu", row->digest, (unsigned long long)parts.index.size);
         }
-        n += (size_t)snprintf(list + n, sizeof list - n, "\n");
+        text_append(list, sizeof list, "", "\n");
     }
-    (void)shared_publish(get->ctx, CONTENT_IMAGES, list, n, NULL);
-    image_rows_fini(&rows);
+    (void)shared_publish(get->ctx, CONTENT_IMAGES, list, strlen(list), NULL);
     shared_prune(get->ctx, false);
 }

@@ -58,24 +58,23 @@ static json_t *list_all(struct exec_ctx *ctx, struct runtime *runtime, const str
 
 int images_list(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
-    cleanup_free struct need *need = calloc(1, sizeof *need);
-    struct image_rows rows = {0};
+    struct need need;
+    cleanup_rows struct image_rows rows = {0};
     struct runtime runtime = {0};
     struct err why = {0};
-    int rc = need ? check_settings(ctx, err) : err_set(err, KPEER_ENOMEM, "out of memory");
+    int rc = check_settings(ctx, err);
     if (rc == 0)
-        rc = need_list(ctx, step->role, need, err);
+        rc = need_list(ctx, step->role, &need, err);
     if (rc != 0)
         return rc;
-    rc = runtime_open(ctx, need->version, &runtime, &why);
+    rc = runtime_open(ctx, need.version, &runtime, &why);
     if (rc == 0)
         rc = runtime_look(&runtime, NULL, &rows, &why);
     if (rc == KPEER_ECANCELED || rc == KPEER_ENOMEM)
         return err_set(err, rc, "%s", why.text);
-    json_t *list = list_all(ctx, &runtime, need, rc == 0 ? &rows : NULL);
-    json_t *root = json_pack("{s:s, s:s, s:s, s:o}", "kubernetes", need->version, "runtime",
+    json_t *list = list_all(ctx, &runtime, &need, rc == 0 ? &rows : NULL);
+    json_t *root = json_pack("{s:s, s:s, s:s, s:o}", "kubernetes", need.version, "runtime",
                              rc == 0 ? runtime_word(&runtime) : "", "note", why.text, "images", list);
-    image_rows_fini(&rows);
     return answer_give(result, root, err);
 }
 
@@ -115,64 +114,62 @@ static int begin_images(struct exec_ctx *ctx, enum step_role role, struct run *r
 /* What the user set is read before anything else, so that a slip in it is told as such. */
 static int read_settings(struct exec_ctx *ctx, struct run *run, struct err *err)
 {
-    if (!run)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
     int rc = check_settings(ctx, err);
     return rc == 0 ? get_digests(ctx->cfg->images.digests, &run->digests, err) : rc;
 }
 
 int images_pull(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
-    cleanup_free struct run *run = calloc(1, sizeof *run);
-    int rc = read_settings(ctx, run, err);
+    struct run run = {0};
+    int rc = read_settings(ctx, &run, err);
     if (rc != 0)
         return rc;
-    rc = begin_images(ctx, step->role, run, err);
+    rc = begin_images(ctx, step->role, &run, err);
     if (rc == 0)
-        rc = get_finish(&run->get, err);
-    image_rows_fini(&run->digests);
-    return rc == 0 ? answer_got(&run->get, run->need.version, result, err) : rc;
+        rc = get_finish(&run.get, err);
+    image_rows_fini(&run.digests);
+    return rc == 0 ? answer_got(&run.get, run.need.version, result, err) : rc;
 }
 
 int images_get(struct exec_ctx *ctx, const char *name, struct err *err)
 {
-    cleanup_free struct run *run = calloc(1, sizeof *run);
+    struct run run = {0};
     struct kubeadm k;
-    int rc = read_settings(ctx, run, err);
+    int rc = read_settings(ctx, &run, err);
     if (rc != 0)
         return rc;
-    run->need = (struct need){.image = {{.of = "runtime", .worker = true}}, .count = 1};
-    run->get = (struct get){.ctx = ctx, .runtime = &run->runtime, .digests = &run->digests};
-    rc = reference_full(name, run->need.image[0].name)
+    run.need = (struct need){.image = {{.of = "runtime", .worker = true}}, .count = 1};
+    run.get = (struct get){.ctx = ctx, .runtime = &run.runtime, .digests = &run.digests};
+    rc = reference_full(name, run.need.image[0].name)
              ? kubeadm_at_hand(ctx, &k, err)
              : err_set(err, KPEER_EINVAL, "invalid image name %s", name);
     if (rc == 0)
-        rc = runtime_open(ctx, k.version, &run->runtime, err);
+        rc = runtime_open(ctx, k.version, &run.runtime, err);
     if (rc == 0)
-        rc = get_begin(&run->get, &run->need, err);
+        rc = get_begin(&run.get, &run.need, err);
     if (rc == 0)
-        rc = get_finish(&run->get, err);
-    image_rows_fini(&run->digests);
+        rc = get_finish(&run.get, err);
+    image_rows_fini(&run.digests);
     return rc;
 }
 
 int images_prepare(struct exec_ctx *ctx, enum step_role role, struct err *err)
 {
-    cleanup_free struct run *run = calloc(1, sizeof *run);
+    struct run run = {0};
     struct err why = {0};
-    int rc = read_settings(ctx, run, err);
+    int rc = read_settings(ctx, &run, err);
     if (rc != 0)
         return rc;
-    run->get.lenient = true;
-    rc = begin_images(ctx, role, run, &why);
+    run.get.lenient = true;
+    rc = begin_images(ctx, role, &run, &why);
     if (rc == KPEER_ECANCELED)
         err_set(err, rc, "%s", why.text);
     else if (rc != 0)
         exec_say(ctx, "images", -1, "%s: the images are left to kubeadm and the kubelet", why.text);
     if (rc == 0)
-        rc = get_finish(&run->get, err);
+        rc = get_finish(&run.get, err);
     else if (rc != KPEER_ECANCELED)
         rc = 0;
-    image_rows_fini(&run->digests);
+    image_rows_fini(&run.digests);
     return rc;
 }

@@ -73,11 +73,10 @@ static void add_policy(const struct exec_ctx *ctx, enum step_role role, struct n
 
 static bool ask_containerd(const struct exec_ctx *ctx, char name[static REFERENCE_BYTES])
 {
-    const struct spawn_request request = {.program = "containerd",
-                                          .argv = (const char *const[]){"containerd", "config", "dump", NULL},
-                                          .timeout_ms = QUERY_MS};
-    cleanup_result struct spawn_result res = {0};
-    return !ctx->cfg->root[0] && spawn_check(&request, &res, NULL) == 0 && parse_images_pinned(res.out, name);
+    cleanup_free char *text =
+        exec_output(ctx, (const char *const[]){"containerd", "config", "dump", NULL}, QUERY_MS, false);
+
+    return text && parse_images_pinned(text, name);
 }
 
 /* containerd starts each pod with an image of its own configuration, which is not always kubeadm's. */

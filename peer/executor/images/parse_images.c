@@ -15,6 +15,7 @@
 #define CTR_FIELDS       12
 #define RATE_LIMITED     "the registry's rate limit is reached: try again later, or set images.mirror"
 #define CAUSE_LINE_BYTES 4096
+#define CHAIN_MAX        3 /* indexes and the manifest */
 
 void image_rows_fini(struct image_rows *rows)
 {
@@ -294,6 +295,20 @@ int parse_images_manifest(const char *text, size_t n, const char *architecture, 
     out->is_index = manifests != NULL;
     mem_copy_text(out->next, sizeof out->next, next);
     return 0;
+}
+
+int parse_images_follow(const char *text, size_t n, const char *architecture, struct image_chain *chain,
+                        struct err *err)
+{
+    parse_images_hash(text, n, chain->last);
+    if (chain->at.next[0] && strcmp(chain->at.next, chain->last) != 0)
+        return err_set(err, KPEER_EINVAL, "%s is something else", chain->at.next);
+    if (chain->length++ == 0)
+        memcpy(chain->first, chain->last, sizeof chain->first);
+    int rc = parse_images_manifest(text, n, architecture, &chain->at, err);
+    if (rc == 0 && chain->at.is_index && chain->length == CHAIN_MAX)
+        return err_set(err, KPEER_EINVAL, "an index of indices");
+    return rc;
 }
 
 /* A name within an archive that leads nowhere else. */

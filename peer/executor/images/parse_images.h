@@ -30,6 +30,7 @@ struct image_rows {
     struct image_row *rows; /* freed by image_rows_fini */
     size_t count;
 };
+#define cleanup_rows __attribute__((cleanup(image_rows_fini)))
 void image_rows_fini(struct image_rows *rows);
 
 /* The row of exactly this image (its name in full), or NULL. */
@@ -60,6 +61,17 @@ struct image_manifest {
 };
 int parse_images_manifest(const char *text, size_t n, const char *architecture, struct image_manifest *out,
                           struct err *err);
+
+/* The way from an image's name or digest to its configuration. Start with {.at = {.is_index = true}}, and the
+ * digest in at.next if it is known. While at.is_index is set, pass the object at.next to parse_images_follow;
+ * afterwards at.next is the image's id. */
+struct image_chain {
+    struct image_manifest at;
+    char first[STEP_HASH_BYTES], last[STEP_HASH_BYTES]; /* digests of the objects that were read */
+    int length;
+};
+int parse_images_follow(const char *text, size_t n, const char *architecture, struct image_chain *chain,
+                        struct err *err);
 
 /* What an archive holds, by its manifest.json (docker) or index.json (OCI): names, each with the member of
  * the archive that is its configuration (docker) or its manifest (OCI, `is_manifest`). */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/kube/files.h"
 #include "protocol/base/mem.h"
 
@@ -12,7 +13,6 @@
 #define OBJECT_MAX  (4u << 20) /* a manifest is smaller by far */
 #define FETCH_MS    (10u * 60 * 1000)
 #define LABEL_BYTES 160
-#define DEPTH       3 /* an index, and a manifest */
 
 static int add_part(struct image_parts *out, const json_t *descriptor, struct err *err)
 {
@@ -45,46 +45,42 @@ int parts_parse(const char *text, size_t n, struct image_parts *out, struct err 
 /* containerd's own file: the program that prints it takes longer to start than all the rest. */
 static bool read_blob(const struct runtime *s, const char *digest, struct spawn_result *res)
 {
-    char path[sizeof PARTS_BLOBS + STEP_HASH_BYTES];
     *res = (struct spawn_result){0};
     if (!reference_is_digest(digest))
         return false;
-    snprintf(path, sizeof path, PARTS_BLOBS "%s", digest + strlen("sha256:"));
+    const char *path = TEXTF(PARTS_BLOBS "%s", digest + strlen("sha256:"));
     return files_read(s->ctx, path, OBJECT_MAX, &res->out, &res->out_bytes, NULL) == 0;
 }
 
 int parts_look(struct runtime *s, const char *source, const char *digest, struct image_parts *out,
                struct err *err)
 {
-    struct image_manifest m = {.is_index = true};
+    struct image_chain chain = {.at = {.is_index = true}};
+    const char *next = chain.at.next;
     struct content_item index = {0};
-    char hash[STEP_HASH_BYTES];
-    int rc = s->kind == BY_CTR ? 0 : err_set(err, KPEER_ESTATE, "only containerd reports parts of images");
-    if (digest)
-        mem_copy_text(m.next, sizeof m.next, digest);
-    for (int depth = 0; m.is_index && rc == 0; depth++) {
+
+    if (s->kind != BY_CTR)
+        return err_set(err, KPEER_ESTATE, "only containerd reports parts of images");
+    mem_copy_text(chain.at.next, sizeof chain.at.next, digest ? digest : "");
+    for (;;) {
         cleanup_result struct spawn_result res = {0};
-        rc = depth == DEPTH ? err_set(err, KPEER_EINVAL, "an index of indices")
-             : !source && read_blob(s, m.next, &res)
-                 ? 0
-                 : runtime_object(s, source, m.next[0] ? m.next : NULL, LOOK_MS, &res, err);
+        int rc = !source && read_blob(s, next, &res)
+                     ? 0
+                     : runtime_object(s, source, next[0] ? next : NULL, LOOK_MS, &res, err);
         if (rc == 0)
-            parse_images_hash(res.out, res.out_bytes, hash);
-        if (rc == 0 && m.next[0] && strcmp(m.next, hash) != 0)
-            rc = err_set(err, KPEER_EINVAL, "%s is something else", m.next);
-        if (rc == 0)
-            rc = parse_images_manifest(res.out, res.out_bytes, s->architecture, &m, err);
-        if (rc == 0 && !m.is_index)
+            rc = parse_images_follow(res.out, res.out_bytes, s->architecture, &chain, err);
+        if (rc != 0)
+            return rc;
+        struct content_item object = {.size = res.out_bytes};
+        (void)content_parse(chain.last + strlen("sha256:"), &object.digest);
+        if (!chain.at.is_index) {
             rc = parts_parse(res.out, res.out_bytes, out, err);
-        if (rc == 0 && m.is_index && depth == 0 && content_parse(hash + strlen("sha256:"), &index.digest))
-            index.size = res.out_bytes;
-        if (rc == 0 && !m.is_index) {
-            out->index = depth == 1 ? index : (struct content_item){0};
-            out->manifest.size = res.out_bytes;
-            (void)content_parse(hash + strlen("sha256:"), &out->manifest.digest);
+            out->manifest = object;
+            out->index = chain.length == 2 ? index : (struct content_item){0};
+            return rc;
         }
+        index = object;
     }
-    return rc;
 }
 
 static void digest_of(const struct content_item *item, char out[static STEP_HASH_BYTES])
@@ -113,27 +109,18 @@ int parts_ingest(struct runtime *s, const struct content_item *item, int fd, str
 int parts_hold(struct runtime *s, const struct content_item *holder, const struct content_item *item,
                size_t count, struct err *err)
 {
-    char digest[STEP_HASH_BYTES], held[STEP_HASH_BYTES] = "";
-    char(*label)[LABEL_BYTES] = calloc(count + 1, sizeof *label);
-    const char **words = calloc(count + 5, sizeof *words);
+    char digest[STEP_HASH_BYTES], held[STEP_HASH_BYTES] = "", label[CONTENT_ITEMS_MAX][LABEL_BYTES];
+    const char *words[CONTENT_ITEMS_MAX + 5] = {"content", "label", digest};
     cleanup_result struct spawn_result res = {0};
     const struct runtime_call call = {.words = words, .limit_ms = LOOK_MS};
-    int rc = label && words ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
-    for (size_t i = 0; i < count && rc == 0; i++) {
+
+    digest_of(holder, digest);
+    for (size_t i = 0; i < count; i++) {
         if (item)
             digest_of(&item[i], held);
         snprintf(label[i], LABEL_BYTES, "containerd.io/gc.ref.content.kpeer.%zu=%s", i, held);
         words[3 + i] = label[i];
     }
-    if (rc == 0) {
-        digest_of(holder, digest);
-        words[0] = "content";
-        words[1] = "label";
-        words[2] = digest;
-        words[3 + count] = item ? "containerd.io/gc.root=kpeer" : "containerd.io/gc.root=";
-        rc = runtime_run(s, &call, &res, err);
-    }
-    free(words);
-    free(label);
-    return rc;
+    words[3 + count] = item ? "containerd.io/gc.root=kpeer" : "containerd.io/gc.root=";
+    return runtime_run(s, &call, &res, err);
 }

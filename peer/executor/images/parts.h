@@ -30,7 +30,7 @@ int parts_look(struct runtime *s, const char *source, const char *digest, struct
 int parts_ingest(struct runtime *s, const struct content_item *item, int fd, struct err *err);
 
 /* containerd cleans away what no image has. One part that it took in can hold others until images have them;
- * `item` NULL: it lets go of as many. */
+ * `item` NULL: it lets go of as many. `count` is at most CONTENT_ITEMS_MAX. */
 int parts_hold(struct runtime *s, const struct content_item *holder, const struct content_item *item,
                size_t count, struct err *err);
 

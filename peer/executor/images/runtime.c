@@ -237,35 +237,27 @@ int runtime_object(struct runtime *s, const char *source, const char *digest, ui
 
 static int ask_registry(struct runtime *s, const char *source, struct image_row *row, struct err *err)
 {
-    struct image_manifest m = {.is_index = true};
-    char first[STEP_HASH_BYTES] = "";
-    for (int depth = 0; m.is_index && depth < 3; depth++) {
+    struct image_chain chain = {.at = {.is_index = true}};
+
+    while (chain.at.is_index) {
         cleanup_result struct spawn_result res = {0};
-        char digest[STEP_HASH_BYTES] = "";
-        int rc = runtime_object(s, source, m.next[0] ? m.next : NULL, ASK_MS, &res, err);
+        int rc = runtime_object(s, source, chain.length ? chain.at.next : NULL, ASK_MS, &res, err);
         if (rc == 0)
-            parse_images_hash(res.out, res.out_bytes, digest);
-        if (rc == 0 && m.next[0] && strcmp(m.next, digest) != 0)
-            rc = err_set(err, KPEER_EINVAL, "the registry answers %s with something else", m.next);
-        if (rc == 0)
-            rc = parse_images_manifest(res.out, res.out_bytes, s->architecture, &m, err);
+            rc = parse_images_follow(res.out, res.out_bytes, s->architecture, &chain, err);
         if (rc != 0)
             return rc;
-        if (!first[0])
-            memcpy(first, digest, sizeof first);
     }
-    memcpy(row->digest, first, sizeof first);
-    memcpy(row->id, m.next, sizeof m.next);
-    return m.is_index ? err_set(err, KPEER_EINVAL, "%s is an index of indices", source) : 0;
+    memcpy(row->digest, chain.first, sizeof row->digest);
+    memcpy(row->id, chain.at.next, sizeof row->id);
+    return 0;
 }
 
 /* Where a manifest alone cannot be had the image is pulled, looked at and its name removed again. */
 static int ask_by_pulling(struct runtime *s, const char *source, struct image_row *row, struct err *err)
 {
-    struct image_rows before = {0}, after = {0};
+    cleanup_rows struct image_rows before = {0}, after = {0};
     int rc = runtime_look(s, source, &before, err);
     bool was_here = rc == 0 && image_rows_find(&before, source);
-    image_rows_fini(&before);
     if (rc == 0)
         rc = runtime_pull(s, source, 0, err);
     if (rc == 0)
@@ -277,7 +269,6 @@ static int ask_by_pulling(struct runtime *s, const char *source, struct image_ro
         memcpy(row->digest, found->digest, sizeof row->digest);
         memcpy(row->id, found->id, sizeof row->id);
     }
-    image_rows_fini(&after);
     if (rc == 0 && !was_here)
         runtime_remove(s, source, NULL);
     return rc;

@@ -25,12 +25,10 @@ struct second {
 static int read_archive(struct exec_ctx *ctx, const struct runtime *runtime, const char *path,
                         struct image_rows *rows, struct err *err)
 {
-    cleanup_free struct archive_entries *entries = calloc(1, sizeof *entries);
-    if (!entries)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    int rc = archive_list(ctx, path, entries, err);
-    for (size_t i = 0; rc == 0 && i < entries->count && rows->count < PARSE_IMAGES_ROWS; i++) {
-        rc = archive_identify(ctx, path, runtime->architecture, &entries->entry[i], &rows->rows[rows->count],
+    struct archive_entries entries;
+    int rc = archive_list(ctx, path, &entries, err);
+    for (size_t i = 0; rc == 0 && i < entries.count && rows->count < PARSE_IMAGES_ROWS; i++) {
+        rc = archive_identify(ctx, path, runtime->architecture, &entries.entry[i], &rows->rows[rows->count],
                               err);
         rows->count += rc == 0;
     }
@@ -40,18 +38,17 @@ static int read_archive(struct exec_ctx *ctx, const struct runtime *runtime, con
 static int read_archives(struct exec_ctx *ctx, const struct runtime *runtime, struct second *second,
                          struct err *err)
 {
-    struct archives archives;
-    int rc = archives_open(second->where, &archives, err);
+    cleanup_list struct file_list archives = {0};
+    int rc = archives_list(second->where, &archives, err);
     if (rc != 0)
         return rc;
     second->rows.rows = calloc(PARSE_IMAGES_ROWS, sizeof *second->rows.rows);
     if (!second->rows.rows)
         rc = err_set(err, KPEER_ENOMEM, "out of memory");
     for (size_t i = 0; rc == 0 && i < archives.count; i++)
-        rc = read_archive(ctx, runtime, archives.paths[i], &second->rows, err);
+        rc = read_archive(ctx, runtime, archives.of[i].path, &second->rows, err);
     if (rc == 0 && archives.count == 0)
         rc = err_set(err, KPEER_ENOTFOUND, "there is no archive in %s", second->where);
-    archives_fini(&archives);
     return rc;
 }
 
@@ -192,18 +189,18 @@ static int compare_all(struct comparison *c, const struct need *need, struct err
 
 int images_verify(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
-    cleanup_free struct need *need = calloc(1, sizeof *need);
+    struct need need;
     struct runtime runtime;
-    int rc = need ? need_list(ctx, step->role, need, err) : err_set(err, KPEER_ENOMEM, "out of memory");
+    int rc = need_list(ctx, step->role, &need, err);
     if (rc == 0)
-        rc = runtime_open(ctx, need->version, &runtime, err);
+        rc = runtime_open(ctx, need.version, &runtime, err);
     if (rc != 0)
         return rc;
     struct comparison c = {.ctx = ctx, .runtime = &runtime, .rows = json_array()};
-    rc = compare_all(&c, need, err);
+    rc = compare_all(&c, &need, err);
     if (rc == 0)
         rc = answer_give(result,
-                         json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:O}", "kubernetes", need->version,
+                         json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:O}", "kubernetes", need.version,
                                    "runtime", runtime_word(&runtime), "second", c.second.where, "same",
                                    (json_int_t)c.counts[SAME], "different", (json_int_t)c.counts[DIFFERENT],
                                    "missing", (json_int_t)c.counts[MISSING], "images", c.rows),
