@@ -16,7 +16,6 @@
 #include "peer/executor/patience.h"
 #include "protocol/base/mem.h"
 
-#define ARGV_MAX     64
 #define APT_HELPER   "/usr/lib/apt/apt-helper" /* it is on no search path */
 #define SYNC_MS      10                        /* between two looks whether the disk has it all */
 #define ROUTES_MAX   (1024 * 1024)
@@ -178,7 +177,7 @@ static void read_proxies(const struct exec_ctx *ctx, struct proxies *out)
 
 int exec_run(struct exec_ctx *ctx, const struct exec_run *run, struct spawn_result *res, struct err *err)
 {
-    const char *argv[ARGV_MAX] = {executor_tool_name(run->tool), tool_option[run->tool]};
+    const char *argv[EXEC_ARGV_MAX] = {executor_tool_name(run->tool), tool_option[run->tool]};
     const char *env[SPAWN_ENV_MAX + 1] = {tool_env[run->tool]};
     const char *program = exec_tool(ctx, run->tool);
     cleanup_result struct spawn_result unused = {0};
@@ -203,7 +202,7 @@ int exec_run(struct exec_ctx *ctx, const struct exec_run *run, struct spawn_resu
     res = res ? res : &unused;
     memset(res, 0, sizeof(*res));
     for (size_t i = 1, at = argv[1] ? 2 : 1; run->argv[0] && run->argv[i]; i++, at++) {
-        if (at + 1 >= ARGV_MAX)
+        if (at + 1 >= EXEC_ARGV_MAX)
             return err_set(err, KPEER_ELIMIT, "too many arguments for %s", program);
         argv[at] = run->argv[i];
     }

@@ -72,6 +72,8 @@ bool exec_has_program(const char *program);
 /* Milliseconds left until the step's deadline; 0 once it has passed. */
 uint32_t exec_left_ms(const struct exec_ctx *ctx);
 
+#define EXEC_ARGV_MAX 640 /* a command may name all parts of the images, or all packages */
+
 /* Runs a tool with the step's remaining time as limit and its output as progress; argv[0] is filled in:
  * argv[0] of `argv` must be there and may be "". In dry_run it tells the command and returns 0 with empty
  * output and status 0. `input`, `kubeconfig`, `env` and `secret_output` as in struct spawn_request. `res` may

@@ -13,7 +13,10 @@
 #include <unistd.h>
 #include <cmocka.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/patience.h"
+#include "protocol/base/mem.h"
+#include "protocol/wire/content.h"
 #include "tests/unit/temp_root.h"
 
 #define LONG_MS 3600000
@@ -41,6 +44,17 @@ static int run(const char *script, uint32_t limit_ms)
     int rc = exec_run(&ctx, &r, &res, NULL);
     spawn_result_fini(&res);
     return rc;
+}
+
+/* `ctr content label` gets an argument for each part that the group shares. */
+static void test_long_command(void **state)
+{
+    const char *argv[CONTENT_ITEMS_MAX + 9] = {NULL};
+
+    for (size_t i = 0; i + 1 < COUNT_OF(argv); i++)
+        argv[i] = "word";
+    put_file("/kubeadm", TEXTF("#!/bin/sh\ntest $# = %zu\n", COUNT_OF(argv) - 2), 0755);
+    assert_int_equal(exec_do(&ctx, TOOL_KUBEADM, argv, 0, NULL), 0);
 }
 
 /* At work for longer than its limit, then done. */
@@ -125,6 +139,7 @@ int main(void)
         PATIENCE_TEST(test_who_works_goes_on),
         PATIENCE_TEST(test_a_wish_of_the_asker_stands),
         PATIENCE_TEST(test_news),
+        PATIENCE_TEST(test_long_command),
         PATIENCE_TEST(test_kubernetes_at_work),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -92,7 +92,7 @@ static const char *registry_hint(const struct runtime *s, const char *cause)
 int runtime_run(struct runtime *s, const struct runtime_call *call, struct spawn_result *res, struct err *err)
 {
     const char *const *words = call->words;
-    const char *argv[RUNTIME_WORDS_MAX + 4] = {""};
+    const char *argv[EXEC_ARGV_MAX + 1] = {""};
     size_t n = 1;
     if (s->kind == BY_CTR) {
         argv[n++] = "-n";

@@ -57,9 +57,8 @@ int runtime_remove(struct runtime *s, const char *name, struct err *err);
 
 /* Runs the program of this runtime with these words. On failure the text is the cause alone. in_fd as in
  * struct spawn_request; spawn_result_fini is due in any case. */
-#define RUNTIME_WORDS_MAX 600
 struct runtime_call {
-    const char *const *words; /* NULL-ended; more than RUNTIME_WORDS_MAX are left out */
+    const char *const *words; /* NULL-ended */
     uint32_t limit_ms;
     bool reads; /* changes nothing */
     int in_fd;

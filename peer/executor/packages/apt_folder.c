@@ -13,7 +13,6 @@
 #include "peer/executor/packages/sources.h"
 #include "protocol/base/mem.h"
 
-#define ARGS_MAX     60
 #define LOCK_WAIT_S  300
 #define FOLDER_MODE  0755 /* apt drops to a user of its own, who must get here */
 #define STEP_PERCENT 10   /* a line each */
@@ -233,7 +232,7 @@ int apt_folder_run(struct apt_folder *apt, const struct apt_call *run, struct sp
     const char *hooks = TEXTF("APT_CONFIG=%s", conf);
     const char *const env[] = {"DEBIAN_FRONTEND=noninteractive", "APT_LISTCHANGES_FRONTEND=none",
                                "NEEDRESTART_SUSPEND=1", hooks, NULL};
-    const char *argv[ARGS_MAX] = {"", "-c", conf};
+    const char *argv[EXEC_ARGV_MAX] = {"", "-c", conf};
     struct err own = {0};
     size_t n = 3;
     const struct exec_run exec = {
@@ -247,7 +246,7 @@ int apt_folder_run(struct apt_folder *apt, const struct apt_call *run, struct sp
 
     memset(res, 0, sizeof(*res));
     for (size_t i = 0; run->args[i]; i++) {
-        if (n + 1 >= ARGS_MAX)
+        if (n + 1 >= EXEC_ARGV_MAX)
             return err_set(err, KPEER_ELIMIT, "too many packages at once");
         argv[n++] = run->args[i];
     }
