@@ -9,7 +9,6 @@
 #include "discovery/places.h"
 #include "discovery/pulse.h"
 #include "discovery/state.h"
-#include "protocol/base/mem.h"
 
 #define DATAGRAMS_AT_ONCE 64
 #define RELOAD_RETRY_MS   1000
@@ -48,17 +47,15 @@ static int read_networks(struct discovery *d, struct err *err)
 {
     struct evidence_place places[EVIDENCE_PLACES_MAX];
     struct host_nets nets;
-    cleanup_free struct nic_table *t = calloc(1, sizeof *t);
-    if (!t)
-        return err_set(err, KPEER_ENOMEM, "no memory to list network interfaces");
-    int rc = pin_list(&d->cfg.pin, t, err);
+    struct nic_table t;
+    int rc = pin_list(&d->cfg.pin, &t, err);
     if (rc)
         return rc;
-    size_t n = places_find(t, &d->cfg.pin, places);
+    size_t n = places_find(&t, &d->cfg.pin, places);
     evidence_set_places(d->evidence, places, n);
     size_t failed = multicast_join(&d->net, places, n);
     d->reload_ms = failed ? d->now_ms + RELOAD_RETRY_MS : 0;
-    places_networks(t, &d->cfg.pin, &nets);
+    places_networks(&t, &d->cfg.pin, &nets);
     if (memcmp(&nets, &d->nets, sizeof nets) != 0) {
         d->nets = nets;
         d->told_nets = false;
@@ -309,9 +306,7 @@ static void reply_to(struct discovery *d, const struct multicast_from *from, con
 {
     const struct evidence_place *places;
     size_t count = evidence_places(d->evidence, &places);
-    const struct evidence_place *place = multicast_way_back(places, count, from);
-    if (place)
-        (void)multicast_send_to(&d->net, place, &from->source, from->port, bytes, n);
+    multicast_send_to(&d->net, multicast_way_back(places, count, from), &from->source, from->port, bytes, n);
 }
 
 static void take_guest(struct discovery *d, const uint8_t *bytes, size_t n, const struct multicast_from *from)

@@ -30,22 +30,20 @@ struct early {
 };
 
 struct early_calls {
+    const char *what; /* is being done, for errors */
+    uint32_t say_every_ms;
     void (*say)(void *ctx, struct early *e); /* at once, and again and again */
     /* A datagram came; true: that was all. */
-    bool (*hear)(void *ctx, const uint8_t *bytes, size_t n, const struct multicast_from *from);
+    bool (*hear)(void *ctx, struct early *e, const uint8_t *bytes, size_t n,
+                 const struct multicast_from *from);
 };
-
-/* Opens the port on all usable interfaces that fit. `e` is zeroed by the caller and closed by early_close,
- * also after a failure. */
-int early_open(struct early *e, const struct early_where *where, struct err *err);
-void early_close(struct early *e);
 
 /* The same bytes on every place, to all that are there, and to the seeds. */
 void early_send(struct early *e, const uint8_t *bytes, size_t n);
 
-/* Says and hears for `ms` milliseconds, or until that was all. KPEER_ECANCELED: a signal came; `what` names
- * what was being done. */
-int early_run(struct early *e, uint32_t ms, uint32_t say_every_ms, const struct early_calls *calls, void *ctx,
-              const char *what, struct err *err);
+/* Opens the port on all usable interfaces that fit, then says and hears for `ms` milliseconds, or until that
+ * was all. KPEER_ECANCELED: a signal came. */
+int early_run(const struct early_where *where, uint32_t ms, const struct early_calls *calls, void *ctx,
+              struct err *err);
 
 #endif

@@ -1,26 +1,23 @@
 #include "discovery/listen.h"
 
 #include <sodium.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "protocol/base/mem.h"
 #include "protocol/trust/seal.h"
 
 #define ANNOUNCE_MS 250
 
 struct listening {
-    struct early early;
-    uint8_t tag[16]; /* ours: what comes back with it is our own */
-    size_t tag_count;
-    uint8_t tags[LISTEN_HEARD_MAX][16];
-    struct listen_result *result;
+    uint8_t tag[16];                    /* ours: what comes back with it is our own */
+    uint8_t tags[LISTEN_HEARD_MAX][16]; /* of result.newcomer */
+    struct listen_result result;
 };
 
 static void say_newcomer(void *ctx, struct early *e)
 {
-    const struct listening *l = ctx;
+    struct listening *l = ctx;
     uint8_t nonce[SEAL_NONCE_BYTES], out[SEAL_HEADER_BYTES];
+    l->result.interfaces = e->net.joined_count;
     randombytes_buf(nonce, sizeof nonce);
     early_send(e, out, seal_newcomer(l->tag, nonce, out));
 }
@@ -40,44 +37,39 @@ static void note_group(struct listen_result *r, const uint8_t *id, const struct 
 /* One newcomer has one tag, however many interfaces it is heard on. */
 static void note_newcomer(struct listening *l, const uint8_t *tag, const struct address *from)
 {
-    if (memcmp(tag, l->tag, sizeof l->tag) == 0 || l->tag_count == LISTEN_HEARD_MAX)
+    if (memcmp(tag, l->tag, sizeof l->tag) == 0 || l->result.newcomer_count == LISTEN_HEARD_MAX)
         return;
-    for (size_t i = 0; i < l->tag_count; i++)
+    for (size_t i = 0; i < l->result.newcomer_count; i++)
         if (memcmp(l->tags[i], tag, sizeof l->tag) == 0)
             return;
-    memcpy(l->tags[l->tag_count++], tag, sizeof l->tag);
-    l->result->newcomer[l->result->newcomer_count++] = *from;
+    memcpy(l->tags[l->result.newcomer_count], tag, sizeof l->tag);
+    l->result.newcomer[l->result.newcomer_count++] = *from;
 }
 
-static bool take_datagram(void *ctx, const uint8_t *bytes, size_t n, const struct multicast_from *from)
+static bool take_datagram(void *ctx, struct early *e, const uint8_t *bytes, size_t n,
+                          const struct multicast_from *from)
 {
     struct listening *l = ctx;
     enum seal_kind kind;
     uint8_t id[GROUP_ID_BYTES];
+    (void)e;
     if (seal_peek(bytes, n, &kind, id) || kind == SEAL_INVITE)
         return false;
     if (kind == SEAL_NEWCOMER)
         note_newcomer(l, id, &from->source);
     else
-        note_group(l->result, id, &from->source);
+        note_group(&l->result, id, &from->source);
     return false;
 }
 
 int discovery_listen(const struct early_where *where, uint32_t ms, struct listen_result *out, struct err *err)
 {
-    static const struct early_calls calls = {.say = say_newcomer, .hear = take_datagram};
-    struct listen_result result = {0};
-    cleanup_free struct listening *l = calloc(1, sizeof *l);
-    if (!l)
-        return err_set(err, KPEER_ENOMEM, "no memory to listen for a group");
-    l->result = &result;
-    randombytes_buf(l->tag, sizeof l->tag);
-    int rc = early_open(&l->early, where, err);
-    result.interfaces = l->early.net.joined_count;
+    static const struct early_calls calls = {"listening for a group", ANNOUNCE_MS, say_newcomer,
+                                             take_datagram};
+    struct listening l = {0};
+    randombytes_buf(l.tag, sizeof l.tag);
+    int rc = early_run(where, ms, &calls, &l, err);
     if (!rc)
-        rc = early_run(&l->early, ms, ANNOUNCE_MS, &calls, l, "listening for a group", err);
-    early_close(&l->early);
-    if (!rc)
-        *out = result;
+        *out = l.result;
     return rc;
 }

@@ -5,7 +5,6 @@
 #define SAY_MS 300
 
 struct meeting {
-    struct early early;
     struct guest *guest;
     struct multicast_from offered; /* who made the offer that fitted */
     struct secret *key;
@@ -16,25 +15,23 @@ static void say_to_inviter(void *ctx, struct early *e)
     const struct meeting *m = ctx;
     uint8_t out[INVITE_BYTES];
     guest_say(m->guest, out);
-    if (!guest_claims(m->guest)) {
+    if (guest_claims(m->guest))
+        multicast_send_to(&e->net, multicast_way_back(e->place, e->place_count, &m->offered),
+                          &m->offered.source, m->offered.port, out, sizeof out);
+    else
         early_send(e, out, sizeof out);
-        return;
-    }
-    const struct evidence_place *place = multicast_way_back(e->place, e->place_count, &m->offered);
-    if (place)
-        (void)multicast_send_to(&e->net, place, &m->offered.source, m->offered.port, out, sizeof out);
 }
 
-static bool take_datagram(void *ctx, const uint8_t *bytes, size_t n, const struct multicast_from *from)
+static bool take_datagram(void *ctx, struct early *e, const uint8_t *bytes, size_t n,
+                          const struct multicast_from *from)
 {
     struct meeting *m = ctx;
     bool claimed = guest_claims(m->guest);
-    if (!multicast_way_back(m->early.place, m->early.place_count, from) ||
-        guest_take(m->guest, bytes, n, &m->key))
+    if (!multicast_way_back(e->place, e->place_count, from) || guest_take(m->guest, bytes, n, &m->key))
         return false;
     if (!claimed && guest_claims(m->guest)) {
         m->offered = *from;
-        say_to_inviter(m, &m->early);
+        say_to_inviter(m, e);
     }
     return m->key != NULL;
 }
@@ -56,16 +53,11 @@ static int judge_meeting(const struct meeting *m, struct address *from, struct e
     return err_set(err, KPEER_ENOTFOUND, "no inviting host was found");
 }
 
-static int run_meeting(struct meeting *m, uint32_t ms, struct address *from, struct err *err)
-{
-    static const struct early_calls calls = {.say = say_to_inviter, .hear = take_datagram};
-    int rc = early_run(&m->early, ms, SAY_MS, &calls, m, "searching for the inviting host", err);
-    return rc ? rc : judge_meeting(m, from, err);
-}
-
 int discovery_meet(const struct early_where *where, const uint8_t code[static INVITE_CODE_BYTES], uint32_t ms,
                    struct secret **key, struct address *from, struct err *err)
 {
+    static const struct early_calls calls = {"searching for the inviting host", SAY_MS, say_to_inviter,
+                                             take_datagram};
     struct meeting m = {0};
     uint8_t session[INVITE_SESSION_BYTES], scalar[CPACE_SCALAR_BYTES];
     randombytes_buf(session, sizeof session);
@@ -74,10 +66,9 @@ int discovery_meet(const struct early_where *where, const uint8_t code[static IN
     sodium_memzero(scalar, sizeof scalar);
     if (!m.guest)
         return err_set(err, KPEER_ENOMEM, "no guarded memory to search for the inviting host");
-    int rc = early_open(&m.early, where, err);
+    int rc = early_run(where, ms, &calls, &m, err);
     if (!rc)
-        rc = run_meeting(&m, ms, from, err);
-    early_close(&m.early);
+        rc = judge_meeting(&m, from, err);
     guest_free(m.guest);
     *key = m.key;
     return rc;

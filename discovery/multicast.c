@@ -116,8 +116,8 @@ size_t multicast_join(struct multicast *m, const struct evidence_place *places, 
 }
 
 /* With IP_PKTINFO a single socket chooses interface and source address for each datagram. */
-static int send_from(const struct multicast *m, uint32_t index, const struct address *own,
-                     const struct sockaddr_in *to, const uint8_t *bytes, size_t n)
+static void send_from(const struct multicast *m, uint32_t index, const struct address *own,
+                      const struct sockaddr_in *to, const uint8_t *bytes, size_t n)
 {
     union {
         char room[CMSG_SPACE(sizeof(struct in_pktinfo))];
@@ -138,66 +138,44 @@ static int send_from(const struct multicast *m, uint32_t index, const struct add
     c->cmsg_len = CMSG_LEN(sizeof info);
     memcpy(CMSG_DATA(c), &info, sizeof info);
     /* An error of an earlier datagram (ICMP) may be reported here: once more then. */
-    for (int i = 0; i < 2; i++)
-        if (sendmsg(m->fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL) == (ssize_t)n)
-            return 0;
-    return KPEER_EIO;
+    if (sendmsg(m->fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL) != (ssize_t)n)
+        (void)sendmsg(m->fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-int multicast_send(const struct multicast *m, const struct evidence_place *place, const uint8_t *bytes,
-                   size_t n)
+void multicast_send(const struct multicast *m, const struct evidence_place *place, bool broadcast,
+                    const uint8_t *bytes, size_t n)
 {
     struct sockaddr_in to = to_sockaddr(&m->group, m->port);
-    return send_from(m, place->index, &place->net.address, &to, bytes, n);
-}
-
-int multicast_broadcast(const struct multicast *m, const struct evidence_place *place, const uint8_t *bytes,
-                        size_t n)
-{
-    if (place->net.address.n != 4 || place->net.prefix == 0 || place->net.prefix > 30)
-        return KPEER_EINVAL;
-    struct sockaddr_in to = to_sockaddr(&place->net.address, m->port);
+    send_from(m, place->index, &place->net.address, &to, bytes, n);
+    if (!broadcast || place->net.address.n != 4 || place->net.prefix == 0 || place->net.prefix > 30)
+        return;
+    to = to_sockaddr(&place->net.address, m->port);
     to.sin_addr.s_addr |= htonl(UINT32_MAX >> place->net.prefix);
-    return send_from(m, place->index, &place->net.address, &to, bytes, n);
+    send_from(m, place->index, &place->net.address, &to, bytes, n);
 }
 
-int multicast_send_to(const struct multicast *m, const struct evidence_place *place, const struct address *to,
-                      uint16_t port, const uint8_t *bytes, size_t n)
+void multicast_send_to(const struct multicast *m, const struct evidence_place *place,
+                       const struct address *to, uint16_t port, const uint8_t *bytes, size_t n)
 {
-    if (to->n != 4)
-        return KPEER_EINVAL;
     struct sockaddr_in sa = to_sockaddr(to, port);
-    return send_from(m, 0, &place->net.address, &sa, bytes, n);
+    if (place && to->n == 4)
+        send_from(m, 0, &place->net.address, &sa, bytes, n);
 }
 
-/* The own address that the kernel would send from to reach `to`. */
-static int find_source(const struct address *to, struct address *own)
-{
-    if (to->n != 4)
-        return KPEER_EINVAL;
-    struct sockaddr_in sa = to_sockaddr(to, 9), name = {0};
-    socklen_t name_bytes = sizeof name;
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return KPEER_EIO;
-    int rc = connect(fd, (struct sockaddr *)&sa, sizeof sa) ||
-                     getsockname(fd, (struct sockaddr *)&name, &name_bytes) || name.sin_addr.s_addr == 0
-                 ? KPEER_EIO
-                 : 0;
-    close(fd);
-    if (!rc)
-        address_from_in(&name.sin_addr, own);
-    return rc;
-}
-
+/* Connecting a UDP socket sends nothing, and makes the kernel choose the source address. */
 const struct evidence_place *multicast_route(const struct evidence_place *places, size_t n,
                                              const struct address *to)
 {
-    struct address own;
-    if (find_source(to, &own))
+    struct sockaddr_in sa = to_sockaddr(to, 9), own = {0};
+    socklen_t own_bytes = sizeof own;
+    int fd = to->n == 4 ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+    if (fd < 0)
         return NULL;
-    for (size_t i = 0; i < n; i++)
-        if (address_equal(&places[i].net.address, &own))
+    bool routed = connect(fd, (struct sockaddr *)&sa, sizeof sa) == 0 &&
+                  getsockname(fd, (struct sockaddr *)&own, &own_bytes) == 0;
+    close(fd);
+    for (size_t i = 0; routed && i < n; i++)
+        if (memcmp(places[i].net.address.b, &own.sin_addr, 4) == 0)
             return &places[i];
     return NULL;
 }

@@ -41,18 +41,15 @@ void multicast_close(struct multicast *m);
  * failed; they are tried again at the next call. */
 size_t multicast_join(struct multicast *m, const struct evidence_place *places, size_t n);
 
-/* Sends to the group on the place's interface from its address. */
-int multicast_send(const struct multicast *m, const struct evidence_place *place, const uint8_t *bytes,
-                   size_t n);
+/* Sends to the group on the place's interface from its address. `broadcast`: also to all hosts of its subnet,
+ * if that has room for others; switches that filter multicast pass that on. Errors count as lost datagrams.
+ */
+void multicast_send(const struct multicast *m, const struct evidence_place *place, bool broadcast,
+                    const uint8_t *bytes, size_t n);
 
-/* Sends to all hosts of the place's subnet, which switches pass on that keep multicast back. KPEER_EINVAL:
- * nobody else is in it, as where a cloud gives each host a network of its own. */
-int multicast_broadcast(const struct multicast *m, const struct evidence_place *place, const uint8_t *bytes,
-                        size_t n);
-
-/* Sends to one address from the place's address. */
-int multicast_send_to(const struct multicast *m, const struct evidence_place *place, const struct address *to,
-                      uint16_t port, const uint8_t *bytes, size_t n);
+/* Sends to one address from the place's address. `place` NULL: there is no route, and nothing is sent. */
+void multicast_send_to(const struct multicast *m, const struct evidence_place *place,
+                       const struct address *to, uint16_t port, const uint8_t *bytes, size_t n);
 
 /* The place from whose address the kernel would send to reach `to`; NULL: there is no way, or it is none of
  * them. */

@@ -26,7 +26,6 @@ struct nic {
     char name[STEP_INTERFACE_BYTES];
     char kind[NIC_KIND_BYTES]; /* "bridge", "veth"; empty: hardware */
     bool up;
-    bool multicast;
     bool loopback;
     bool container; /* of a container network or the like (nic_ignored) */
     bool have_mac;
@@ -44,9 +43,8 @@ struct nic_table {
         uint32_t index; /* of the interface */
         struct address address;
     } neighbour[NIC_NEIGHBOURS];
-    size_t left_out; /* interfaces, addresses or neighbours beyond the limits */
-    bool done;       /* the dump's last part was seen */
-    int error;       /* errno that the kernel answered, 0: none */
+    bool done; /* the dump's last part was seen */
+    int error; /* errno that the kernel answered, 0: none */
 };
 
 /* Whether the interface belongs to a container network or the like: it is not used unless the user names it.
@@ -70,7 +68,7 @@ int nic_open(struct err *err);
 bool nic_drain(int watch);
 
 /* Asks the kernel for the table as it is now (answers within 2 s, else KPEER_ETIMEOUT). `keep` as in the
- * table. */
+ * table. After an error `out` is incomplete. */
 int nic_list(const char *keep, struct nic_table *out, struct err *err);
 
 /* The hosts whose hardware addresses the kernel knows (IPv4), since they spoke with this one; the table has

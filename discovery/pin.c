@@ -3,8 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "protocol/base/mem.h"
-
 bool pin_is_set(const struct evidence_pin *pin)
 {
     return pin && (pin->interface[0] || pin->have_subnet);
@@ -96,9 +94,9 @@ static int check_pin(const struct nic_table *t, const struct evidence_pin *pin, 
 
 int pin_check(const struct evidence_pin *pin, struct err *err)
 {
-    cleanup_free struct nic_table *t = pin_is_set(pin) ? calloc(1, sizeof *t) : NULL;
+    struct nic_table t;
     if (!pin_is_set(pin))
         return 0;
-    int rc = t ? nic_list("*", t, err) : err_set(err, KPEER_ENOMEM, "no memory to list network interfaces");
-    return rc ? rc : check_pin(t, pin, err);
+    int rc = nic_list("*", &t, err);
+    return rc ? rc : check_pin(&t, pin, err);
 }

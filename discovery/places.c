@@ -1,10 +1,8 @@
 #include "discovery/places.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "discovery/pin.h"
-#include "protocol/base/mem.h"
 
 size_t places_find(const struct nic_table *t, const struct evidence_pin *pin,
                    struct evidence_place out[static EVIDENCE_PLACES_MAX])
@@ -21,18 +19,6 @@ size_t places_find(const struct nic_table *t, const struct evidence_pin *pin,
         }
     }
     return n;
-}
-
-int places_list(const struct evidence_pin *pin, struct evidence_place out[static EVIDENCE_PLACES_MAX],
-                size_t *count, struct err *err)
-{
-    cleanup_free struct nic_table *t = calloc(1, sizeof *t);
-    if (!t)
-        return err_set(err, KPEER_ENOMEM, "no memory to list network interfaces");
-    int rc = pin_list(pin, t, err);
-    if (!rc)
-        *count = places_find(t, pin, out);
-    return rc;
 }
 
 static void add_net(struct host_nets *nets, const struct network *net)
@@ -61,12 +47,12 @@ void places_networks(const struct nic_table *t, const struct evidence_pin *pin, 
 
 void places_neighbours(struct seeds *seeds, const struct evidence_place *places, size_t n, uint16_t port)
 {
-    cleanup_free struct nic_table *t = n ? calloc(1, sizeof *t) : NULL;
-    if (!t || nic_neighbours(t, NULL))
+    struct nic_table t;
+    if (n == 0 || nic_neighbours(&t, NULL))
         return;
-    for (size_t i = 0; i < t->neighbour_count; i++)
+    for (size_t i = 0; i < t.neighbour_count; i++)
         for (size_t k = 0; k < n; k++)
-            if (t->neighbour[i].index == places[k].index &&
-                network_contains(&places[k].net, &t->neighbour[i].address))
-                seeds_remember(seeds, &t->neighbour[i].address, port);
+            if (t.neighbour[i].index == places[k].index &&
+                network_contains(&places[k].net, &t.neighbour[i].address))
+                seeds_remember(seeds, &t.neighbour[i].address, port);
 }

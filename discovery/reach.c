@@ -1,8 +1,8 @@
 #include "discovery/reach.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <net/if.h>
-#include <netinet/in.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,14 +11,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "protocol/base/address.h"
 #include "protocol/base/mem.h"
 
 #define PROOF_BYTES   16
 #define IP_UDP_BYTES  28 /* headers in front of a datagram */
 #define GUESTS_MAX    128
 #define TRIES_MAX     (SURVEY_SPREAD * SURVEY_TCP_PORTS)
-#define ENDS_MAX      (SURVEY_PORTS + 1 + GUESTS_MAX + TRIES_MAX)
+#define ENDS_MAX      (SURVEY_PORTS + GUESTS_MAX + TRIES_MAX)
 #define EVENTS        64
 #define DATAGRAMS     256 /* taken in at once */
 #define RECEIVE_BYTES (1024 * 1024)
@@ -26,7 +25,7 @@
 /* Datagrams are sent at once, and again for as long as nobody says that it is enough. */
 static const uint32_t round_ms[] = {0, 300, 900, 1800};
 
-enum end_kind { END_FREE = 0, END_LISTENER, END_GUEST, END_HEARER, END_SENDER, END_TRY };
+enum end_kind { END_FREE = 0, END_LISTENER, END_GUEST, END_HEARER, END_TRY };
 
 struct end {
     enum end_kind kind;
@@ -54,26 +53,11 @@ struct reach {
     uint64_t begun_ms;
     size_t rounds; /* of datagrams that were sent */
     size_t tries;  /* that go on */
-    uint64_t now_ms;
     struct end end[ENDS_MAX];
     uint8_t buffer[SURVEY_MTU_MAX];
 };
 
 /* ---- ends ---- */
-
-static struct end *add_end(struct reach *r, enum end_kind kind, int fd, uint32_t events)
-{
-    size_t i = 0;
-    while (i < ENDS_MAX && r->end[i].kind != END_FREE)
-        i++;
-    if (i == ENDS_MAX)
-        return NULL;
-    struct epoll_event ev = {.events = events, .data.u32 = (uint32_t)i};
-    if (epoll_ctl(r->epoll_fd, EPOLL_CTL_ADD, fd, &ev))
-        return NULL;
-    r->end[i] = (struct end){.kind = kind, .fd = fd};
-    return &r->end[i];
-}
 
 /* A reset leaves nothing behind: the port is free at once for whoever needs it. */
 static void close_hard(int fd)
@@ -83,13 +67,32 @@ static void close_hard(int fd)
     close(fd);
 }
 
+/* Owns `fd`, also when it fails and returns NULL. */
+static struct end *add_end(struct reach *r, struct end end, uint32_t events)
+{
+    uint32_t i = 0;
+    while (i < ENDS_MAX && r->end[i].kind != END_FREE)
+        i++;
+    struct epoll_event ev = {.events = events, .data.u32 = i};
+    if (i == ENDS_MAX || epoll_ctl(r->epoll_fd, EPOLL_CTL_ADD, end.fd, &ev)) {
+        close_hard(end.fd);
+        return NULL;
+    }
+    r->tries += end.kind == END_TRY;
+    r->end[i] = end;
+    return &r->end[i];
+}
+
+static bool await_input(struct reach *r, const struct end *e)
+{
+    struct epoll_event ev = {.events = EPOLLIN, .data.u32 = (uint32_t)(e - r->end)};
+    return epoll_ctl(r->epoll_fd, EPOLL_CTL_MOD, e->fd, &ev) == 0;
+}
+
 static void drop_end(struct reach *r, struct end *e)
 {
     r->tries -= e->kind == END_TRY;
-    if (e->kind == END_TRY || e->kind == END_GUEST)
-        close_hard(e->fd);
-    else
-        close(e->fd);
+    close_hard(e->fd);
     e->kind = END_FREE;
 }
 
@@ -105,12 +108,8 @@ static void close_all(struct reach *r)
 
 static bool to_sockaddr(const char *text, uint16_t port, struct sockaddr_in *out)
 {
-    struct address a;
     *out = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port)};
-    if (address_parse(text, &a) || a.n != 4)
-        return false;
-    memcpy(&out->sin_addr, a.b, 4);
-    return true;
+    return inet_pton(AF_INET, text, &out->sin_addr) == 1;
 }
 
 /* Bound to our proven address, so that it is that network which is tried; -1 with errno. */
@@ -141,13 +140,10 @@ static uint8_t open_tcp(struct reach *r, unsigned port)
     int fd = open_bound_socket(r, SOCK_STREAM, survey_port(port, r->order.tunnel));
     if (fd < 0)
         return errno == EADDRINUSE ? LISTEN_LIVE : LISTEN_NOT;
-    struct end *e = listen(fd, GUESTS_MAX) == 0 ? add_end(r, END_LISTENER, fd, EPOLLIN) : NULL;
-    if (!e) {
-        close(fd);
-        return LISTEN_NOT;
-    }
-    e->port = port;
-    return LISTEN_OURS;
+    if (listen(fd, GUESTS_MAX) == 0)
+        return add_end(r, (struct end){END_LISTENER, fd, .port = port}, EPOLLIN) ? LISTEN_OURS : LISTEN_NOT;
+    close(fd);
+    return LISTEN_NOT;
 }
 
 static uint8_t open_udp(struct reach *r)
@@ -156,10 +152,8 @@ static uint8_t open_udp(struct reach *r)
     if (fd < 0)
         return LISTEN_NOT; /* Flannel's device, or whoever has the port: left alone */
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &room, sizeof room);
-    if (add_end(r, END_HEARER, fd, 0)) /* what comes waits until we know who may come */
-        return LISTEN_OURS;
-    close(fd);
-    return LISTEN_NOT;
+    /* What comes waits until we know who may come. */
+    return add_end(r, (struct end){.kind = END_HEARER, .fd = fd}, 0) ? LISTEN_OURS : LISTEN_NOT;
 }
 
 static uint16_t mtu_of(const char *interface)
@@ -202,14 +196,15 @@ static void make_proof(const struct reach *r, const struct peer_id *who, uint16_
 
 /* ---- trying ---- */
 
-static void note_try(struct reach *r, unsigned host, unsigned port, enum survey_reach what)
-{
-    r->told.seen.tcp[host][port] = (uint8_t)what;
-}
-
 static enum survey_reach reach_of(int why)
 {
     return why == ECONNREFUSED || why == ECONNRESET ? REACH_REFUSED : REACH_FILTERED;
+}
+
+static void end_try(struct reach *r, struct end *e, enum survey_reach what)
+{
+    r->told.seen.tcp[e->host][e->port] = (uint8_t)what;
+    drop_end(r, e);
 }
 
 static void begin_try(struct reach *r, unsigned host, unsigned port)
@@ -219,29 +214,13 @@ static void begin_try(struct reach *r, unsigned host, unsigned port)
     if (to->listen[port] == LISTEN_NOT || !to_sockaddr(to->address, survey_port(port, r->order.tunnel), &sa))
         return;
     int fd = open_bound_socket(r, SOCK_STREAM, 0);
-    if (fd < 0)
+    struct end *e =
+        fd < 0 ? NULL : add_end(r, (struct end){END_TRY, fd, .host = host, .port = port}, EPOLLOUT);
+    if (!e)
         return;
-    note_try(r, host, port, REACH_FILTERED); /* until we know better */
-    if (connect(fd, (struct sockaddr *)&sa, sizeof sa) && errno != EINPROGRESS) {
-        note_try(r, host, port, reach_of(errno));
-        close(fd);
-        return;
-    }
-    struct end *e = add_end(r, END_TRY, fd, EPOLLOUT);
-    if (!e) {
-        note_try(r, host, port, REACH_UNTRIED);
-        close(fd);
-        return;
-    }
-    e->host = host;
-    e->port = port;
-    r->tries++;
-}
-
-static void end_try(struct reach *r, struct end *e, enum survey_reach what)
-{
-    note_try(r, e->host, e->port, what);
-    drop_end(r, e);
+    r->told.seen.tcp[host][port] = REACH_FILTERED; /* until we know better */
+    if (connect(fd, (struct sockaddr *)&sa, sizeof sa) && errno != EINPROGRESS)
+        end_try(r, e, reach_of(errno));
 }
 
 static void read_proof(struct reach *r, struct end *e)
@@ -267,16 +246,13 @@ static void try_ready(struct reach *r, struct end *e, uint32_t events)
 {
     int why = 0;
     socklen_t n = sizeof why;
-    struct epoll_event ev = {.events = EPOLLIN, .data.u32 = (uint32_t)(e - r->end)};
-    if (!(events & EPOLLOUT)) {
+    if (!(events & EPOLLOUT))
         read_proof(r, e);
-        return;
-    }
-    if (getsockopt(e->fd, SOL_SOCKET, SO_ERROR, &why, &n) || why)
+    else if (getsockopt(e->fd, SOL_SOCKET, SO_ERROR, &why, &n) || why)
         end_try(r, e, reach_of(why));
     else if (r->order.next[e->host].listen[e->port] == LISTEN_LIVE)
         end_try(r, e, REACH_OK);
-    else if (epoll_ctl(r->epoll_fd, EPOLL_CTL_MOD, e->fd, &ev))
+    else if (!await_input(r, e))
         end_try(r, e, REACH_UNTRIED);
 }
 
@@ -293,37 +269,29 @@ static void send_datagram(struct reach *r, int fd, const struct reach_host *to, 
     (void)sendto(fd, d, length - IP_UDP_BYTES, 0, (struct sockaddr *)&sa, sizeof sa);
 }
 
-/* The longest and the shortest first; the sizes between them only where that was not enough. */
-static void send_round(struct reach *r, int fd)
+static uint16_t path_mtu(const struct reach *r, const struct reach_host *other)
 {
-    uint16_t size[SURVEY_SIZES];
-    bool all = r->rounds > 0;
-    memset(r->buffer, 0, sizeof r->buffer);
-    for (size_t i = 0; i < r->order.count; i++) {
-        const struct reach_host *to = &r->order.next[i];
-        uint16_t mtu = to->mtu && to->mtu < r->order.mtu ? to->mtu : r->order.mtu;
-        size_t count = survey_sizes(mtu, size);
-        for (size_t k = 0; k < count && to->listen[SURVEY_UDP] == LISTEN_OURS; k++)
-            if (all || k == 0 || k + 1 == count)
-                send_datagram(r, fd, to, size[k]);
-    }
+    return other->mtu && other->mtu < r->order.mtu ? other->mtu : r->order.mtu;
 }
 
-static struct end *open_sender(struct reach *r)
+/* The longest and the shortest first; the sizes between them only where that was not enough. */
+static void send_round(struct reach *r)
 {
+    uint16_t size[SURVEY_SIZES];
     int whole = IP_PMTUDISC_PROBE; /* never in pieces, whatever was learnt of the path before */
-    for (size_t i = 0; i < ENDS_MAX; i++)
-        if (r->end[i].kind == END_SENDER)
-            return &r->end[i];
     int fd = open_bound_socket(r, SOCK_DGRAM, 0);
     if (fd < 0)
-        return NULL;
-    struct end *e = setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &whole, sizeof whole) == 0
-                        ? add_end(r, END_SENDER, fd, 0)
-                        : NULL;
-    if (!e)
-        close(fd);
-    return e;
+        return;
+    bool ready = setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &whole, sizeof whole) == 0;
+    memset(r->buffer, 0, sizeof r->buffer);
+    for (size_t i = 0; ready && i < r->order.count; i++) {
+        const struct reach_host *to = &r->order.next[i];
+        size_t count = survey_sizes(path_mtu(r, to), size);
+        for (size_t k = 0; k < count && to->listen[SURVEY_UDP] == LISTEN_OURS; k++)
+            if (r->rounds > 0 || k == 0 || k + 1 == count)
+                send_datagram(r, fd, to, size[k]);
+    }
+    close(fd);
 }
 
 static void do_try(struct reach *r, const struct reach_order *order, uint64_t now_ms)
@@ -335,8 +303,7 @@ static void do_try(struct reach *r, const struct reach_order *order, uint64_t no
     r->begun_ms = now_ms;
     for (uint32_t i = 0; i < ENDS_MAX; i++)
         if (r->end[i].kind == END_HEARER)
-            (void)epoll_ctl(r->epoll_fd, EPOLL_CTL_MOD, r->end[i].fd,
-                            &(struct epoll_event){.events = EPOLLIN, .data.u32 = i});
+            (void)await_input(r, &r->end[i]);
     for (unsigned host = 0; host < order->count; host++)
         for (unsigned port = 0; port < SURVEY_TCP_PORTS; port++)
             begin_try(r, host, port);
@@ -350,8 +317,9 @@ static void accept_guests(struct reach *r, const struct end *listener)
     int fd;
     make_proof(r, &r->order.me, survey_port(listener->port, r->order.tunnel), proof);
     while ((fd = accept4(listener->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)) >= 0) {
-        if (send(fd, proof, sizeof proof, MSG_NOSIGNAL) != (ssize_t)sizeof proof ||
-            !add_end(r, END_GUEST, fd, EPOLLIN | EPOLLRDHUP))
+        if (send(fd, proof, sizeof proof, MSG_NOSIGNAL) == (ssize_t)sizeof proof)
+            (void)add_end(r, (struct end){.kind = END_GUEST, .fd = fd}, EPOLLIN | EPOLLRDHUP);
+        else
             close_hard(fd);
     }
 }
@@ -396,12 +364,6 @@ static void end_ready(struct reach *r, struct end *e, uint32_t events)
     case END_TRY:
         try_ready(r, e, events);
         break;
-    case END_SENDER: {
-        int why;
-        socklen_t n = sizeof why;
-        (void)getsockopt(e->fd, SOL_SOCKET, SO_ERROR, &why, &n); /* a refusal is seen by who hears nothing */
-        break;
-    }
     case END_FREE:
         break;
     }
@@ -413,7 +375,7 @@ static bool all_heard(const struct reach *r)
 {
     for (size_t i = 0; i < r->order.count && r->told.listen[SURVEY_UDP] == LISTEN_OURS; i++) {
         const struct reach_host *from = &r->order.before[i];
-        uint16_t mtu = from->mtu && from->mtu < r->order.mtu ? from->mtu : r->order.mtu;
+        uint16_t mtu = path_mtu(r, from);
         uint16_t most = mtu > SURVEY_SMALL_BYTES ? mtu : SURVEY_SMALL_BYTES;
         if (from->address[0] && r->told.seen.heard[i] < most)
             return false;
@@ -429,16 +391,14 @@ static void send_report(struct reach *r)
     r->report(r->ctx, &told);
 }
 
-static uint64_t tick_try(struct reach *r)
+static uint64_t tick_try(struct reach *r, uint64_t now_ms)
 {
     uint64_t end_ms = r->begun_ms + r->order.limit_ms;
-    if (r->rounds < COUNT_OF(round_ms) && r->now_ms >= r->begun_ms + round_ms[r->rounds]) {
-        struct end *e = open_sender(r);
-        if (e)
-            send_round(r, e->fd);
+    if (r->rounds < COUNT_OF(round_ms) && now_ms >= r->begun_ms + round_ms[r->rounds]) {
+        send_round(r);
         r->rounds++;
     }
-    if (!r->reported && (r->now_ms >= end_ms || (r->tries == 0 && all_heard(r))))
+    if (!r->reported && (now_ms >= end_ms || (r->tries == 0 && all_heard(r))))
         send_report(r);
     uint64_t round = r->rounds < COUNT_OF(round_ms) ? r->begun_ms + round_ms[r->rounds] : UINT64_MAX;
     return r->reported || round < end_ms ? round : end_ms;
@@ -446,12 +406,11 @@ static uint64_t tick_try(struct reach *r)
 
 uint64_t reach_tick(struct reach *r, uint64_t now_ms)
 {
-    r->now_ms = now_ms;
     if (r->order.survey == 0)
         return UINT64_MAX;
     if (r->due)
         send_report(r);
-    return r->order.survey && r->told.what == REACH_TRY ? tick_try(r) : UINT64_MAX;
+    return r->order.survey && r->told.what == REACH_TRY ? tick_try(r, now_ms) : UINT64_MAX;
 }
 
 void reach_readable(struct reach *r, uint64_t now_ms)
@@ -468,7 +427,6 @@ void reach_readable(struct reach *r, uint64_t now_ms)
 
 void reach_do(struct reach *r, const struct reach_order *order, uint64_t now_ms)
 {
-    r->now_ms = now_ms;
     if (order->what == REACH_OPEN)
         do_open(r, order);
     else if (order->what == REACH_TRY)

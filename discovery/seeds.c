@@ -1,21 +1,28 @@
 #include "discovery/seeds.h"
 
-static struct seed *find_seed(struct seeds *s, const struct address *address, uint16_t port)
+/* Its place in the table; s->count: it has none. */
+static size_t find_seed(const struct seeds *s, const struct address *address, uint16_t port)
 {
-    for (size_t i = 0; i < s->count; i++)
-        if (s->seed[i].port == port && address_equal(&s->seed[i].address, address))
-            return &s->seed[i];
-    return NULL;
+    size_t i = 0;
+    while (i < s->count && (s->seed[i].port != port || !address_equal(&s->seed[i].address, address)))
+        i++;
+    return i;
+}
+
+/* Finds or appends it. NULL: the table is full. */
+static struct seed *enter_seed(struct seeds *s, const struct address *address, uint16_t port, bool permanent)
+{
+    size_t i = find_seed(s, address, port);
+    if (i == SEEDS_MAX)
+        return NULL;
+    if (i == s->count)
+        s->seed[s->count++] = (struct seed){.address = *address, .port = port, .permanent = permanent};
+    return &s->seed[i];
 }
 
 bool seeds_add(struct seeds *s, const struct address *address, uint16_t port)
 {
-    if (find_seed(s, address, port))
-        return true;
-    if (s->count == SEEDS_MAX)
-        return false;
-    s->seed[s->count++] = (struct seed){.address = *address, .port = port, .permanent = true};
-    return true;
+    return enter_seed(s, address, port, true) != NULL;
 }
 
 static bool is_expired(const struct seed *seed, uint64_t now_ms, uint32_t expiry_ms)
@@ -26,40 +33,32 @@ static bool is_expired(const struct seed *seed, uint64_t now_ms, uint32_t expiry
 void seeds_heard(struct seeds *s, const struct address *address, uint16_t port, uint64_t now_ms,
                  uint32_t expiry_ms)
 {
-    struct seed *seed = find_seed(s, address, port);
-    for (size_t i = 0; !seed && s->count == SEEDS_MAX && i < s->count; i++)
+    struct seed *seed = enter_seed(s, address, port, false);
+    for (size_t i = 0; !seed && i < s->count; i++)
         if (is_expired(&s->seed[i], now_ms, expiry_ms)) {
             seed = &s->seed[i];
             *seed = (struct seed){.address = *address, .port = port};
         }
-    if (!seed) {
-        if (s->count == SEEDS_MAX)
-            return;
-        seed = &s->seed[s->count++];
-        *seed = (struct seed){.address = *address, .port = port};
-    }
-    seed->heard_ms = now_ms;
+    if (seed)
+        seed->heard_ms = now_ms;
 }
 
 void seeds_remember(struct seeds *s, const struct address *address, uint16_t port)
 {
-    if (s->count < SEEDS_MAX && !find_seed(s, address, port))
-        s->seed[s->count++] = (struct seed){.address = *address, .port = port};
+    (void)enter_seed(s, address, port, false);
 }
 
 bool seeds_greets(const struct seeds *s, const struct address *address, uint16_t port, uint64_t now_ms,
                   uint32_t expiry_ms)
 {
-    for (size_t i = 0; i < s->count; i++)
-        if (s->seed[i].port == port && address_equal(&s->seed[i].address, address))
-            return !is_expired(&s->seed[i], now_ms, expiry_ms);
-    return false;
+    size_t i = find_seed(s, address, port);
+    return i < s->count && !is_expired(&s->seed[i], now_ms, expiry_ms);
 }
 
-void seeds_each(struct seeds *s, uint64_t now_ms, uint32_t expiry_ms, bool searching,
-                void (*send)(void *ctx, const struct seed *seed), void *ctx)
+size_t seeds_due(struct seeds *s, uint64_t now_ms, uint32_t expiry_ms, bool searching,
+                 const struct seed *due[static SEEDS_MAX])
 {
-    size_t silent = searching ? SEEDS_SILENT_MAX : 0, first = s->turn;
+    size_t silent = searching ? SEEDS_SILENT_MAX : 0, first = s->turn, count = 0;
     for (size_t i = 0; i < s->count; i++) {
         size_t at = (first + i) % s->count;
         struct seed *seed = &s->seed[at];
@@ -72,6 +71,7 @@ void seeds_each(struct seeds *s, uint64_t now_ms, uint32_t expiry_ms, bool searc
             s->turn = (at + 1) % s->count;
         }
         seed->sent_ms = now_ms;
-        send(ctx, seed);
+        due[count++] = seed;
     }
+    return count;
 }

@@ -49,9 +49,9 @@ void seeds_remember(struct seeds *s, const struct address *address, uint16_t por
 bool seeds_greets(const struct seeds *s, const struct address *address, uint16_t port, uint64_t now_ms,
                   uint32_t expiry_ms);
 
-/* Calls `send` for each address whose turn it is, and notes it. Those silent for `expiry_ms` have one only
- * when `searching`. */
-void seeds_each(struct seeds *s, uint64_t now_ms, uint32_t expiry_ms, bool searching,
-                void (*send)(void *ctx, const struct seed *seed), void *ctx);
+/* Lists the addresses whose turn it is, notes that, and returns their number. Those silent for `expiry_ms`
+ * have one only when `searching`. */
+size_t seeds_due(struct seeds *s, uint64_t now_ms, uint32_t expiry_ms, bool searching,
+                 const struct seed *due[static SEEDS_MAX]);
 
 #endif

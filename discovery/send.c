@@ -24,17 +24,23 @@ static int seal_copy(struct discovery *d, const struct evidence_place *place, ui
     return beacon_encode(key ? key->seal : d->cfg.keys->key[0].seal, nonce, &b, out, n, NULL);
 }
 
-/* A unicast copy names the address that the kernel sends from on the way there. */
-static void send_to_seed(void *ctx, const struct seed *seed)
+static const struct multicast *unicast_net(const struct discovery *d)
 {
-    struct discovery *d = ctx;
-    const struct multicast *net = d->seed_net.fd >= 0 ? &d->seed_net : &d->net;
-    const struct evidence_place *places;
-    size_t n, count = evidence_places(d->evidence, &places);
-    const struct evidence_place *place = multicast_route(places, count, &seed->address);
+    return d->seed_net.fd >= 0 ? &d->seed_net : &d->net;
+}
+
+/* A unicast copy names the address that the kernel sends from on the way there. */
+static void send_to_seeds(struct discovery *d, const struct evidence_place *places, size_t count,
+                          bool searching)
+{
+    const struct seed *due[SEEDS_MAX];
     uint8_t out[BEACON_MAX_BYTES];
-    if (place && seal_copy(d, place, out, &n) == 0)
-        (void)multicast_send_to(net, place, &seed->address, seed->port, out, n);
+    size_t n, seeds = seeds_due(&d->seeds, d->now_ms, seed_expiry_ms(d), searching, due);
+    for (size_t i = 0; i < seeds; i++) {
+        const struct evidence_place *place = multicast_route(places, count, &due[i]->address);
+        if (place && seal_copy(d, place, out, &n) == 0)
+            multicast_send_to(unicast_net(d), place, &due[i]->address, due[i]->port, out, n);
+    }
 }
 
 /* From where to send to this address: the place that we use if it is on its subnet, else the one that the
@@ -54,11 +60,9 @@ static const struct evidence_place *place_towards(const struct discovery *d, con
 static void send_alone(const struct discovery *d, const char *address, uint16_t port, const uint8_t *bytes,
                        size_t n)
 {
-    const struct multicast *net = d->seed_net.fd >= 0 ? &d->seed_net : &d->net;
-    const struct evidence_place *place;
     struct address to;
-    if (address_parse(address, &to) == 0 && (place = place_towards(d, &to)) != NULL)
-        (void)multicast_send_to(net, place, &to, port, bytes, n);
+    if (address_parse(address, &to) == 0)
+        multicast_send_to(unicast_net(d), place_towards(d, &to), &to, port, bytes, n);
 }
 
 void discovery_remember(struct discovery *d, const char *address)
@@ -137,13 +141,10 @@ void discovery_announce(struct discovery *d, const struct hello *hello, uint64_t
     bool searching = begin_search(d);
     bool everywhere = searching || goes_everywhere(d);
     for (size_t i = 0; i < count; i++)
-        if ((everywhere || !is_empty(d, &places[i])) && seal_copy(d, &places[i], out, &n) == 0) {
-            (void)multicast_send(&d->net, &places[i], out, n);
-            if (searching)
-                (void)multicast_broadcast(&d->net, &places[i], out, n);
-        }
+        if ((everywhere || !is_empty(d, &places[i])) && seal_copy(d, &places[i], out, &n) == 0)
+            multicast_send(&d->net, &places[i], searching, out, n);
     if (searching)
         places_neighbours(&d->seeds, places, count, d->cfg.seed_port);
-    seeds_each(&d->seeds, d->now_ms, seed_expiry_ms(d), searching, send_to_seed, d);
+    send_to_seeds(d, places, count, searching);
     evidence_next(d->evidence);
 }

@@ -227,7 +227,8 @@ static void test_limits(void **state)
     assert_int_equal(nic_parse(&t, d.b, d.n), 0);
     assert_int_equal(t.count, NIC_MAX);
     assert_int_equal(t.nic[0].address_count, NIC_ADDRESSES_MAX);
-    assert_int_equal(t.left_out, 5 + 3);
+    assert_int_equal(t.nic[NIC_MAX - 1].index, NIC_MAX); /* the first ones are kept */
+    assert_int_equal(t.nic[0].address[NIC_ADDRESSES_MAX - 1].address.b[3], NIC_ADDRESSES_MAX - 1);
 }
 
 /* Many pods leave room for the host's own interfaces, whatever was there first. */
@@ -245,7 +246,7 @@ static void test_many_pods(void **state)
     assert_int_equal(t.count, NIC_MAX);
     assert_non_null(find(&t, "eth0"));
     assert_non_null(find(&t, "veth1"));
-    assert_int_equal(t.left_out, 4);
+    assert_int_equal(t.nic[NIC_MAX - 2].index, NIC_MAX - 1); /* only the last one made room */
 }
 
 static void test_a_name_without_its_end(void **state)

@@ -10,16 +10,11 @@
 
 #define EXPIRY 10000
 
-static void count(void *ctx, const struct seed *seed)
-{
-    ++*(unsigned *)ctx;
-}
+static const struct seed *due[SEEDS_MAX];
 
 static unsigned sent(struct seeds *s, uint64_t now_ms)
 {
-    unsigned n = 0;
-    seeds_each(s, now_ms, EXPIRY, false, count, &n);
-    return n;
+    return (unsigned)seeds_due(s, now_ms, EXPIRY, false, due);
 }
 
 static struct address numbered(unsigned i)
@@ -76,7 +71,7 @@ static void test_the_silent_are_searched(void **state)
     assert_int_equal(s.count, 2 * SEEDS_SILENT_MAX);
     assert_int_equal(sent(&s, 1000), 0);
     for (uint64_t t = 1; t <= 2; t++)
-        seeds_each(&s, t * SEEDS_INTERVAL_MS, EXPIRY, true, count, &n);
+        n += (unsigned)seeds_due(&s, t * SEEDS_INTERVAL_MS, EXPIRY, true, due);
     assert_int_equal(n, 2 * SEEDS_SILENT_MAX);
     for (size_t i = 0; i < s.count; i++)
         assert_int_not_equal(s.seed[i].sent_ms, 0);
