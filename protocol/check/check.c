@@ -8,8 +8,6 @@
 #include "protocol/base/wanted.h"
 #include "protocol/check/look.h"
 
-/* Room is kept for what is said of those who find none. */
-
 bool check_fit_for_master(const struct profile *p)
 {
     return p->has_facts && p->role != ROLE_WORKER && p->facts.cpus >= CHECK_MASTER_CPUS &&
@@ -70,11 +68,9 @@ static void look_at_clocks(struct look *l)
         int64_t off = l->host[i].clock_offset_ms - median;
         write_span(much, sizeof much, off);
         if (l->host[i].has_offset && (off > CHECK_CLOCK_MS || off < -CHECK_CLOCK_MS))
-            check_add(
-                l->list, FINDING_RED, "clock", &who, 1,
-                "set its clock (to see how, there: `kpeer preflight`), then kpeer continues automatically",
-                "the clock of %s (%s) is %s %s the group's", look_at(l, i)->name, look_at(l, i)->address,
-                much, off < 0 ? "behind" : "ahead of");
+            check_add(l->list, FINDING_RED, PROBE_CLOCK, &who, 1, NULL,
+                      "the clock of %s (%s) is %s %s the group's", look_at(l, i)->name,
+                      look_at(l, i)->address, much, off < 0 ? "behind" : "ahead of");
     }
 }
 
@@ -94,15 +90,11 @@ uint32_t check_pod_ranges(const char *pod_cidr)
     return net.prefix > CHECK_POD_PREFIX ? 0 : (uint32_t)1 << (CHECK_POD_PREFIX - net.prefix);
 }
 
-#define RANGES_HINT                                                                                          \
-    "choose other values for pod_cidr or service_cidr in kpeer.yaml, the same on every host, then on each: " \
-    "`sudo kpeer up`"
-
 static void look_at_own_ranges(struct look *l, size_t i, const char *pod, const char *service)
 {
     uint16_t who = (uint16_t)i;
     if (check_cidr_overlap(pod, service))
-        check_add(l->list, FINDING_RED, "ranges", &who, 1, RANGES_HINT,
+        check_add(l->list, FINDING_RED, PROBE_RANGES, &who, 1, NULL,
                   "the pod range %s and the service range %s overlap", pod, service);
 }
 
@@ -112,10 +104,9 @@ static void look_at_room(struct look *l, const char *pod)
     const uint16_t who = 0;
     uint32_t room = check_pod_ranges(pod);
     if (l->count > room)
-        check_add(l->list, FINDING_RED, "pod-range", &who, 1,
+        check_add(l->list, FINDING_RED, PROBE_POD_RANGE, &who, 1,
                   l->founded ? "let another host leave first; or recreate the cluster, with a larger pod_cidr"
-                             : "choose a larger pod_cidr in kpeer.yaml, the same on every host, then on "
-                               "each: `sudo kpeer up`",
+                             : NULL,
                   "the pod range %s has room for %u, and there are %zu hosts: each takes a /%d", pod, room,
                   l->count, CHECK_POD_PREFIX);
 }
@@ -142,10 +133,10 @@ static void look_at_network(struct look *l, size_t first, const char *net, const
         if (has_net(look_at(l, i), net))
             who[count++] = (uint16_t)i;
     check_names(l->host, who, count, names, sizeof names);
-    check_add(l->list, FINDING_RED, "network", who, count,
+    check_add(l->list, FINDING_RED, PROBE_NETWORK, who, count,
               l->founded
                   ? "the cluster keeps its ranges: give that network another one, or take it off this host"
-                  : RANGES_HINT,
+                  : NULL,
               "the %s range %s overlaps the network %s of %s", what, range, net, names);
 }
 
@@ -194,7 +185,7 @@ static void look_at_configuration(struct look *l)
                  held = holder < l->count ? look_at(l, holder)->facts.config_digest : 0;
         if (digest > 1 && held > 1 && (digest | 1) != (held | 1)) {
             const uint16_t who[] = {(uint16_t)holder, (uint16_t)i};
-            check_add(l->list, FINDING_RED, "kubeadm-config", who, 2,
+            check_add(l->list, FINDING_RED, PROBE_KUBEADM_CONFIG, who, 2,
                       "keep them on one host only, or make them the same; then: `sudo kpeer up`",
                       "%s and %s have different /etc/kpeer/kubeadm.yaml or /etc/kpeer/patches",
                       look_at(l, holder)->name, p->name);
@@ -208,12 +199,12 @@ static void look_at_configuration(struct look *l)
         return;
     const uint16_t who = (uint16_t)holder;
     if (pinned < l->count)
-        check_add(l->list, FINDING_RED, "kubeadm-config", &who, 1,
+        check_add(l->list, FINDING_RED, PROBE_KUBEADM_CONFIG, &who, 1,
                   "copy the files and the setting to the host with role: master; then there: `sudo kpeer up`",
                   "%s has role: master, but lacks the kubeadm.yaml, patches or encrypt_secrets of %s",
                   look_at(l, pinned)->name, look_at(l, holder)->name);
     else
-        check_add(l->list, FINDING_RED, "kubeadm-config", &who, 1,
+        check_add(l->list, FINDING_RED, PROBE_KUBEADM_CONFIG, &who, 1,
                   "put all of them on one host that has 2 CPUs, 1700 MB and no role: worker; then there: "
                   "`sudo kpeer up`",
                   "%s has kubeadm.yaml, patches or encrypt_secrets, but no host that can be the master has "
@@ -232,8 +223,7 @@ static void look_for_a_master(struct look *l)
     }
     const struct profile *p = look_at(l, best);
     uint16_t who = (uint16_t)best;
-    check_add(l->list, FINDING_RED, "master", &who, 1,
-              "give one host 2 CPUs and 1700 MB or more, or remove role: worker from one that has them",
+    check_add(l->list, FINDING_RED, PROBE_MASTER, &who, 1, NULL,
               "no host here can be the master: that takes %d CPUs and %d MB; %s has %u and %u",
               CHECK_MASTER_CPUS, CHECK_MASTER_MEMORY_MB, p->name, p->facts.cpus, p->facts.memory_mb);
 }
@@ -266,7 +256,7 @@ static void look_at_record(struct look *l, const struct record *record)
     const struct profile *me = look_at(l, 0);
     const uint16_t who = 0;
     if (!version_same_minor(me->facts.kubernetes_version, record->kubernetes_version))
-        check_add(l->list, FINDING_RED, "kubernetes", &who, 1,
+        check_add(l->list, FINDING_RED, PROBE_KUBERNETES, &who, 1,
                   "set kubernetes to the cluster's version in kpeer.yaml here, then: `sudo kpeer up`",
                   "%s has Kubernetes %s, the cluster has %s", me->name,
                   me->facts.kubernetes_version[0] ? me->facts.kubernetes_version : "(no kubeadm)",

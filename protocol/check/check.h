@@ -8,6 +8,7 @@
 #ifndef KPEER_CHECK_H
 #define KPEER_CHECK_H
 
+#include "protocol/check/probe.h"
 #include "protocol/formation/statement.h"
 
 #define CHECK_MASTER_CPUS      2 /* kubeadm's floor for a control plane */
@@ -26,7 +27,7 @@ struct check_host {
 
 struct check_fault {
     enum finding_level level;       /* FINDING_RED forbids to found or join, FINDING_WARN does not */
-    char check[16];                 /* "name", "machine-id", "clock", … */
+    char check[16];                 /* the name of a probe */
     size_t host_count;              /* at fault, in all */
     uint16_t host[CHECK_NAMED_MAX]; /* the first of them, by their place among those looked at */
     char text[256];                 /* empty: all is well */
@@ -46,10 +47,6 @@ static inline bool check_full(const struct check_list *list)
 {
     return list->count == list->room;
 }
-
-/* Adds a fault of the `count` hosts in `who` (their places), if there is room and its level is wanted. */
-void check_add(struct check_list *list, enum finding_level level, const char *check, const uint16_t *who,
-               size_t count, const char *hint, const char *fmt, ...) __attribute__((format(printf, 7, 8)));
 
 /* "a (192.168.56.11), b (192.168.56.12) and 3 more" for the hosts in `who`. */
 void check_names(const struct check_host *host, const uint16_t *who, size_t count, char *out, size_t bytes);

@@ -1,18 +1,16 @@
-/* Adds findings to the result of a group's check, and lists the hosts that they concern. */
+/* Adds findings to the result of a group's check, and groups and lists the hosts that they concern. */
 #include "protocol/check/look.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "protocol/base/address.h"
 #include "protocol/base/mem.h"
-#include "protocol/check/look.h"
 
 #define HOST_BYTES (STEP_NAME_BYTES + STEP_ADDRESS_BYTES)
 #define MORE_BYTES sizeof " and 65535 more"
 
-void check_add(struct check_list *list, enum finding_level level, const char *check, const uint16_t *who,
+void check_add(struct check_list *list, enum finding_level level, enum probe_id id, const uint16_t *who,
                size_t count, const char *hint, const char *fmt, ...)
 {
     va_list ap;
@@ -20,13 +18,37 @@ void check_add(struct check_list *list, enum finding_level level, const char *ch
         return;
     struct check_fault *f = &list->fault[list->count++];
     *f = (struct check_fault){.level = level, .host_count = count};
-    mem_clip_text(f->check, sizeof f->check, check);
+    mem_clip_text(f->check, sizeof f->check, probes[id].check);
     if (count > 0)
         memcpy(f->host, who, (count < CHECK_NAMED_MAX ? count : CHECK_NAMED_MAX) * sizeof who[0]);
     va_start(ap, fmt);
     vsnprintf(f->text, sizeof f->text, fmt, ap);
     va_end(ap);
-    mem_clip_text(f->hint, sizeof f->hint, hint);
+    mem_clip_text(f->hint, sizeof f->hint, hint ? hint : probes[id].next);
+}
+
+void alike_add(struct alike *a, uint64_t key)
+{
+    if (a->count == CHECK_HOSTS_MAX)
+        return;
+    size_t at = key % COUNT_OF(a->slot);
+    a->key[a->count++] = key;
+    if (!key)
+        return;
+    while (a->slot[at] && a->key[a->slot[at] - 1] != key)
+        at = (at + 1) % COUNT_OF(a->slot);
+    if (!a->slot[at])
+        a->slot[at] = (uint16_t)a->count;
+    a->size[a->slot[at] - 1]++;
+}
+
+size_t alike_list(const struct alike *a, size_t first, uint16_t *who)
+{
+    size_t count = 0;
+    for (size_t i = first; count < a->size[first]; i++)
+        if (a->key[i] == a->key[first])
+            who[count++] = (uint16_t)i;
+    return count;
 }
 
 static void list_words(const struct check_host *host, const uint16_t *who, size_t count, bool addresses,

@@ -3,26 +3,60 @@
 #include <string.h>
 
 #include "protocol/base/hint.h"
+#include "protocol/base/mem.h"
 
-#define HOST    (PROBE_HEALTH | PROBE_REPAIRS)
-#define APPS    (PROBE_HEALTH | PROBE_VERIFY | PROBE_APPS | PROBE_SHARED)
-#define PODS    "`kubectl -n kube-system get pods -o wide`"
-#define REBOOT  "restart this host: `sudo systemctl reboot`"
-#define PROXY   "check the Service proxy on this host: " PODS
-#define KUBELET "let TCP 10250 pass from the master to this host; check its certificate: `kubectl get csr`"
+#define HOST         (PROBE_HEALTH | PROBE_REPAIRS)
+#define APPS         (PROBE_HEALTH | PROBE_VERIFY | PROBE_APPS | PROBE_SHARED)
+#define PODS         "`kubectl -n kube-system get pods -o wide`"
+#define REBOOT       "restart this host: `sudo systemctl reboot`"
+#define PROXY        "check the Service proxy on this host: " PODS
+#define KUBELET      "let TCP 10250 pass from the master to this host; check its certificate: `kubectl get csr`"
+#define EVERYWHERE   " in kpeer.yaml, the same on every host, then on each: `sudo kpeer up`"
+#define OTHER_RANGES "choose other values for pod_cidr or service_cidr" EVERYWHERE
 
 const struct probe probes[PROBE_COUNT] = {
+    [PROBE_NONE] = {.check = ""},
+    [PROBE_HOST_NAME] = {.check = "name"},
+    [PROBE_MACHINE_ID] = {.check = "machine-id"},
+    [PROBE_PRODUCT_UUID] = {"product-uuid",
+                            .next = "give the cloned VM a hardware UUID of its own in its hypervisor"},
+    [PROBE_HARDWARE] = {"hardware", .next = "give the cloned VM new hardware addresses in its hypervisor"},
+    [PROBE_KUBERNETES] =
+        {"kubernetes",
+         .next = "set the same kubernetes in kpeer.yaml on all hosts, then on each: `sudo kpeer up`"},
+    [PROBE_POD_RANGE] = {"pod-range", .next = "choose a larger pod_cidr" EVERYWHERE},
+    [PROBE_RANGES] = {"ranges", .next = OTHER_RANGES},
+    [PROBE_NETWORK] = {"network", .next = OTHER_RANGES},
+    [PROBE_CLOCK] =
+        {"clock", PROBE_HEALTH,
+         .next = "set its clock (to see how, there: `kpeer preflight`), then kpeer continues automatically"},
+    [PROBE_MASTER] =
+        {"master",
+         .next = "give one host 2 CPUs and 1700 MB or more, or remove role: worker from one that has them"},
+    [PROBE_KUBEADM_CONFIG] = {.check = "kubeadm-config"},
+    [PROBE_ANSWER] = {"answer", .next = "see `kpeer members`; on each of them: `kpeer status`"},
+    [PROBE_PORT] = {"port", .next = "open it there (`sudo nft list ruleset`, `sudo iptables -S`, `sudo ufw "
+                                    "status`), and in any firewall in between"},
     [PROBE_MODULES] = {"modules", HOST, "the kernel modules are loaded", NULL},
     [PROBE_BRIDGE_NETFILTER] = {"bridge-netfilter", HOST, "bridged packets are filtered", NULL},
     [PROBE_IP_FORWARD] = {"ip-forward", HOST, "packets are forwarded", NULL},
     [PROBE_SWAP] = {"swap", HOST, "swap is off", NULL},
     [PROBE_CERTIFICATE] = {"kubelet-certificate", HOST, "the kubelet's certificate is valid", NULL},
+    [PROBE_STOPPED] = {"stopped", PROBE_HEALTH, .next = NULL},
     [PROBE_RUNTIME] = {"runtime", HOST, "the container runtime runs", NULL},
     [PROBE_KUBELET] = {"kubelet", HOST, "the kubelet runs", NULL},
     [PROBE_API] = {"api", PROBE_HEALTH, "the API server responds", HINT_ON "the master: `sudo kpeer why`"},
+    [PROBE_DISK] = {"disk", PROBE_HEALTH,
+                    .next = "see what fills it: `sudo du -xh --max-depth=3 / | sort -h | tail`"},
+    [PROBE_MEMORY] = {"memory", PROBE_HEALTH, .next = "see what uses it: ps aux --sort=-rss | head"},
+    [PROBE_PROCESSES] = {"processes", PROBE_HEALTH,
+                         .next = "see who has them: ps -eo user= | sort | uniq -c | sort -n | tail"},
+    [PROBE_IDENTITY] = {.check = "identity"},
     [PROBE_NODE] = {"node", PROBE_HEALTH, "the Node is Ready", "`sudo journalctl -u kubelet -n 50`"},
     [PROBE_FLANNEL] = {"flannel", HOST, "Flannel has set up this host", REBOOT},
     [PROBE_POD_NETWORK] = {"pod-network", HOST, "pods on this host respond", REBOOT},
+    [PROBE_CONTROLLERS] = {"controllers", PROBE_HEALTH,
+                           .next = "`sudo journalctl -u kubelet -n 50`; `ls /etc/kubernetes/manifests`"},
     [PROBE_REACHED] = {"reached", PROBE_VERIFY, "pods reach the test pod", "`sudo kpeer preflight`"},
     [PROBE_MTU] = {"mtu", APPS, "full-size packets reach pods on other hosts",
                    "give all hosts, and the network between them, the same MTU; compare: ip link"},
@@ -51,14 +85,44 @@ const struct probe probes[PROBE_COUNT] = {
          "`kubectl get persistentvolumes,storageclasses`; on that host: `df /var/lib/kpeer-volumes`"},
     [PROBE_LOGS] = {"logs", PROBE_VERIFY, "kubectl logs works", KUBELET},
     [PROBE_EXEC] = {"exec", PROBE_VERIFY, "kubectl exec works", KUBELET},
+    [PROBE_SCHEDULED] = {.check = "scheduled"},
+    [PROBE_SERVES] = {.check = "serves"},
+    [PROBE_ADDRESS] = {.check = "address"},
+    [PROBE_REMOVED] = {.check = "removed"},
 };
+
+enum probe_id probe_id_of(const char *check)
+{
+    enum probe_id id = PROBE_COUNT - 1;
+
+    while (id != PROBE_NONE && !probe_is(check, id))
+        id--;
+    return id;
+}
 
 const struct probe *probe_find(const char *check)
 {
-    static const struct probe unknown = {"", 0, "", NULL};
+    return &probes[probe_id_of(check)];
+}
 
-    for (const struct probe *p = probes; p < probes + PROBE_COUNT; p++)
-        if (strcmp(p->check, check) == 0)
-            return p;
-    return &unknown;
+bool probe_is(const char *check, enum probe_id id)
+{
+    return strcmp(check, probes[id].check) == 0;
+}
+
+struct finding probe_finding(enum probe_id id, enum finding_level level, const char *detail, const char *next)
+{
+    struct finding f = {.level = level};
+
+    next = next ? next : probes[id].next;
+    mem_clip_text(f.check, sizeof f.check, probes[id].check);
+    mem_clip_text(f.detail, sizeof f.detail, detail ? detail : probes[id].passed);
+    mem_clip_text(f.next, sizeof f.next, next ? next : "");
+    return f;
+}
+
+void probe_add(struct step_result *result, struct finding finding)
+{
+    if (result->finding_count < STEP_FINDINGS_MAX)
+        result->findings[result->finding_count++] = finding;
 }

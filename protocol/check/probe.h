@@ -1,24 +1,49 @@
 /*
- * The table of probes: everything that kpeer checks on a member of a cluster. `up`, the health check,
- * `status`, `why` and `verify` take a probe's name, wording and next step from here. The root side runs the
- * probes (peer/executor/health). Pure; anybody may use this module.
+ * The table of probes: everything that kpeer checks between the hosts of a group and on a member of a
+ * cluster. `up`, the health check, `status`, `why`, `verify` and the group's part of `preflight` take a
+ * probe's name, wording and next step from here. This directory runs the probes between hosts, and the root
+ * side the others (peer/executor/health). Pure; anybody may use this module.
  */
 #ifndef KPEER_CHECK_PROBE_H
 #define KPEER_CHECK_PROBE_H
 
-/* Probes run in this order: a cause comes before its consequences. */
+#include "protocol/wire/step.h"
+
+/* The probes of a member run in this order: a cause comes before its consequences. */
 enum probe_id {
+    PROBE_NONE,
+    /* between hosts */
+    PROBE_HOST_NAME,
+    PROBE_MACHINE_ID,
+    PROBE_PRODUCT_UUID,
+    PROBE_HARDWARE,
+    PROBE_KUBERNETES,
+    PROBE_POD_RANGE,
+    PROBE_RANGES,
+    PROBE_NETWORK,
+    PROBE_CLOCK, /* also on a member, as PROBE_MTU is also between hosts */
+    PROBE_MASTER,
+    PROBE_KUBEADM_CONFIG,
+    PROBE_ANSWER,
+    PROBE_PORT,
+    /* on a member */
     PROBE_MODULES,
     PROBE_BRIDGE_NETFILTER,
     PROBE_IP_FORWARD,
     PROBE_SWAP,
     PROBE_CERTIFICATE,
+    PROBE_STOPPED, /* a user has stopped, disabled or masked a service, which stays so */
     PROBE_RUNTIME,
     PROBE_KUBELET,
     PROBE_API,
+    PROBE_DISK,
+    PROBE_MEMORY,
+    PROBE_PROCESSES,
+    PROBE_IDENTITY,
     PROBE_NODE,
     PROBE_FLANNEL,
     PROBE_POD_NETWORK,
+    PROBE_CONTROLLERS,
     PROBE_REACHED,
     PROBE_MTU,
     PROBE_API_SERVICE,
@@ -35,6 +60,11 @@ enum probe_id {
     PROBE_VOLUME,
     PROBE_LOGS,
     PROBE_EXEC,
+    /* on the master, of the test pod */
+    PROBE_SCHEDULED,
+    PROBE_SERVES,
+    PROBE_ADDRESS,
+    PROBE_REMOVED,
     PROBE_COUNT
 };
 
@@ -50,7 +80,7 @@ enum probe_flag {
 struct probe {
     const char *check; /* the stable name in findings and JSON */
     unsigned flags;
-    const char *passed; /* what is true when it passes */
+    const char *passed; /* what is true when it passes; NULL: only failures are reported */
     const char *next;   /* what to do when it fails, unless the probe knows better; may be NULL */
 };
 
@@ -60,7 +90,18 @@ struct probe {
 
 extern const struct probe probes[PROBE_COUNT];
 
-/* The row of a finding's `check`. Never NULL: an unknown name gets a row without flags. */
+/* The row of a finding's `check`. Never NULL: an unknown name gets the row PROBE_NONE. */
 const struct probe *probe_find(const char *check);
+enum probe_id probe_id_of(const char *check);
+
+/* Whether a finding's `check` is that probe's. */
+bool probe_is(const char *check, enum probe_id id);
+
+/* A probe's finding. `detail` NULL: what is true when it passes. `next` NULL: the probe's usual step. */
+struct finding probe_finding(enum probe_id id, enum finding_level level, const char *detail,
+                             const char *next);
+
+/* Appends a finding to a result, if there is room. */
+void probe_add(struct step_result *result, struct finding finding);
 
 #endif

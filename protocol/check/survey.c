@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "protocol/base/mem.h"
+#include "protocol/check/look.h"
 
 uint16_t survey_port(size_t port, uint16_t tunnel)
 {
@@ -39,6 +40,7 @@ size_t survey_sizes(uint16_t mtu, uint16_t out[static SURVEY_SIZES])
 /* ---- what was seen, as a table of tries ---- */
 
 enum outcome { NOT_TRIED, GOOD, BAD };
+enum way { WAY_IN, WAY_OUT, WAYS }; /* tries to reach a host, and tries by it */
 
 struct judge {
     const struct survey_host *host;
@@ -46,9 +48,8 @@ struct judge {
     size_t count;
     struct check_host *check; /* the same hosts, as the group's check wants them */
     struct check_list *list;
-    uint32_t all; /* lines on which nobody reaches anybody */
-    uint8_t *in;  /* by host: lines on which nobody reaches it */
-    uint8_t *out; /* … and on which it reaches nobody */
+    uint32_t all;          /* lines on which nobody reaches anybody */
+    uint8_t *blamed[WAYS]; /* by host: lines on which nobody reaches it, or it reaches nobody */
 };
 
 static size_t count_between(const struct judge *j, size_t from, size_t to)
@@ -74,37 +75,46 @@ static enum outcome judge_try(const struct judge *j, size_t from, size_t to, uns
 }
 
 /* Where the spread begins and ends, a host's tries are a part of the ring. */
-static size_t nth_after(const struct judge *j, size_t i, size_t d)
+static size_t nth_partner(const struct judge *j, size_t i, enum way way, size_t d)
 {
-    return (i + 1 + d) % j->ring;
-}
-
-static size_t nth_before(const struct judge *j, size_t i, size_t d)
-{
-    return (i + j->ring - 1 - d) % j->ring;
+    return (way == WAY_IN ? i + j->ring - 1 - d : i + 1 + d) % j->ring;
 }
 
 struct tally {
     size_t tried, failed;
+    uint8_t reach; /* how the first failure went */
+    unsigned most; /* the longest packet that got through on a path that carries less than it should */
 };
 
-static void add_try(const struct judge *j, size_t from, size_t to, unsigned line, struct tally *t)
+static void add_tries(const struct judge *j, size_t from, size_t to, uint32_t lines, struct tally *t)
 {
-    enum outcome o = judge_try(j, from, to, line);
-    t->tried += o != NOT_TRIED;
-    t->failed += o == BAD;
+    size_t d = count_between(j, from, to);
+    for (unsigned line = 0; line < LINES; line++) {
+        enum outcome o = lines & LINE(line) ? judge_try(j, from, to, line) : NOT_TRIED;
+        t->tried += o != NOT_TRIED;
+        if (o == BAD && t->failed++ == 0 && line < SURVEY_TCP_PORTS)
+            t->reach = j->host[from].seen.tcp[d][line];
+        if (o == BAD && line == LINE_PATH && j->host[to].seen.heard[d] > t->most)
+            t->most = j->host[to].seen.heard[d];
+    }
 }
 
-/* All tries to reach a host (`in`) or by it, but those that the other end is to blame for. */
-static struct tally tally_of(const struct judge *j, size_t i, unsigned line, bool in)
+/* Adds a host's tries. `fair`: without those that the other end is to blame for. */
+static void add_host(const struct judge *j, size_t i, enum way way, uint32_t lines, bool fair,
+                     struct tally *t)
+{
+    for (size_t d = 0; d < survey_spread(j->ring); d++) {
+        size_t other = nth_partner(j, i, way, d);
+        uint32_t excused = fair ? j->blamed[way == WAY_IN ? WAY_OUT : WAY_IN][other] : 0;
+        add_tries(j, way == WAY_IN ? other : i, way == WAY_IN ? i : other, lines & ~excused, t);
+    }
+}
+
+static struct tally tally_all(const struct judge *j, uint32_t lines)
 {
     struct tally t = {0};
-    for (size_t d = 0; d < survey_spread(j->ring); d++) {
-        size_t other = in ? nth_before(j, i, d) : nth_after(j, i, d);
-        if ((in ? j->out : j->in)[other] & LINE(line))
-            continue;
-        add_try(j, in ? other : i, in ? i : other, line, &t);
-    }
+    for (size_t i = 0; i < j->ring; i++)
+        add_host(j, i, WAY_IN, lines, false, &t);
     return t;
 }
 
@@ -113,31 +123,26 @@ static struct tally tally_of(const struct judge *j, size_t i, unsigned line, boo
 /* The host that explains most of what failed, as long as there is one for which all fails. */
 static bool blame_one(struct judge *j, unsigned line)
 {
-    size_t best = 0, who = 0;
-    bool in = true;
+    size_t best = 0;
+    uint8_t *blame = NULL;
     for (size_t i = 0; i < j->ring; i++)
-        for (int way = 1; way >= 0; way--) {
-            if ((way ? j->in : j->out)[i] & LINE(line))
-                continue;
-            struct tally t = tally_of(j, i, line, way);
+        for (enum way way = WAY_IN; way < WAYS; way++) {
+            struct tally t = {0};
+            add_host(j, i, way, LINE(line) & ~(uint32_t)j->blamed[way][i], true, &t);
             if (t.failed >= 2 && t.failed == t.tried && t.failed > best) {
                 best = t.failed;
-                who = i;
-                in = way;
+                blame = &j->blamed[way][i];
             }
         }
-    if (best)
-        (in ? j->in : j->out)[who] |= (uint8_t)LINE(line);
-    return best > 0;
+    if (blame)
+        *blame |= (uint8_t)LINE(line);
+    return blame != NULL;
 }
 
 static void find_blame(struct judge *j)
 {
     for (unsigned line = 0; line < LINES; line++) {
-        struct tally t = {0};
-        for (size_t i = 0; i < j->ring; i++)
-            for (size_t d = 0; d < survey_spread(j->ring); d++)
-                add_try(j, i, nth_after(j, i, d), line, &t);
+        struct tally t = tally_all(j, LINE(line));
         if (t.failed >= 3 && t.failed == t.tried)
             j->all |= LINE(line);
         else
@@ -149,7 +154,7 @@ static void find_blame(struct judge *j)
 /* Lines on which `from` does not reach `to`, and neither host alone is to blame for it. */
 static uint32_t find_lines_between(const struct judge *j, size_t from, size_t to)
 {
-    uint32_t lines = 0, known = j->all | j->out[from] | j->in[to];
+    uint32_t lines = 0, known = j->all | j->blamed[WAY_OUT][from] | j->blamed[WAY_IN][to];
     for (unsigned line = 0; line < LINES; line++)
         if (!(known & LINE(line)) && judge_try(j, from, to, line) == BAD)
             lines |= LINE(line);
@@ -182,147 +187,83 @@ static const char *how_word(uint8_t reach)
     return reach == REACH_REFUSED ? "refused" : reach == REACH_OTHER ? "another host answers" : "no answer";
 }
 
-/* How the first of these tries went that failed. */
-static const char *tell_how(const struct judge *j, size_t from, size_t to, uint32_t lines)
-{
-    for (unsigned p = 0; p < SURVEY_TCP_PORTS; p++)
-        if (lines & LINE(p) && judge_try(j, from, to, p) == BAD)
-            return how_word(j->host[from].seen.tcp[count_between(j, from, to)][p]);
-    return "no answer";
-}
-
-static const char *how_one(const struct judge *j, size_t i, uint32_t lines, bool in)
-{
-    for (size_t d = 0; d < survey_spread(j->ring); d++) {
-        size_t other = in ? nth_before(j, i, d) : nth_after(j, i, d);
-        size_t from = in ? other : i, to = in ? i : other;
-        for (unsigned p = 0; p < SURVEY_PORTS; p++)
-            if (lines & LINE(p) && judge_try(j, from, to, p) == BAD)
-                return tell_how(j, from, to, lines);
-    }
-    return "no answer";
-}
-
-/* The longest packet that got through on one of these paths that carry less than they should. */
-static unsigned find_longest_packet(const struct judge *j, size_t i, bool in)
-{
-    unsigned most = 0;
-    for (size_t d = 0; d < survey_spread(j->ring); d++) {
-        size_t other = in ? nth_before(j, i, d) : nth_after(j, i, d);
-        size_t from = in ? other : i, to = in ? i : other;
-        if (judge_try(j, from, to, LINE_PATH) == BAD &&
-            j->host[to].seen.heard[count_between(j, from, to)] > most)
-            most = j->host[to].seen.heard[count_between(j, from, to)];
-    }
-    return most;
-}
-
-#define FIREWALL_HINT                                                                                        \
-    "open it there (`sudo nft list ruleset`, `sudo iptables -S`, `sudo ufw status`), and in any firewall "   \
-    "in between"
+#define NAME_BYTES (STEP_NAME_BYTES + STEP_ADDRESS_BYTES + 32)
 #define PATH_HINT                                                                                            \
     "check the MTU of the network in between (virtual switch, VPN, tunnel), or set the same smaller one on " \
-    "all "                                                                                                   \
-    "hosts"
-
-static const char *name_host(const struct judge *j, size_t i, char out[static 120])
-{
-    const struct profile *p = j->host[i].check.profile;
-    snprintf(out, 120, "%s (%s)", p->name, p->address);
-    return out;
-}
-
-static size_t first_failed(const struct judge *j, uint32_t lines)
-{
-    size_t i = 0;
-    for (; i + 1 < j->ring; i++)
-        for (unsigned line = 0; line < LINES; line++)
-            if (lines & LINE(line) && tally_of(j, i, line, true).failed)
-                return i;
-    return i;
-}
+    "all hosts"
 
 static void tell_all(struct judge *j)
 {
     char ports[64];
-    unsigned most = 0;
-    if (j->all == 0)
-        return;
     port_words(j, j->all, ports, sizeof ports);
     if (j->all & PORT_LINES)
-        check_add(j->list, FINDING_RED, "port", NULL, 0, FIREWALL_HINT, "no host reaches another on %s: %s",
-                  ports, how_one(j, first_failed(j, j->all), j->all, true));
-    for (size_t i = 0; i < j->ring; i++)
-        most = find_longest_packet(j, i, true) > most ? find_longest_packet(j, i, true) : most;
+        check_add(j->list, FINDING_RED, PROBE_PORT, NULL, 0, NULL, "no host reaches another on %s: %s", ports,
+                  how_word(tally_all(j, j->all & PORT_LINES).reach));
     if (j->all & LINE(LINE_PATH))
-        check_add(j->list, FINDING_RED, "mtu", NULL, 0, PATH_HINT,
-                  "between the hosts, packets of up to %u bytes get through, longer ones do not", most);
+        check_add(j->list, FINDING_RED, PROBE_MTU, NULL, 0, PATH_HINT,
+                  "between the hosts, packets of up to %u bytes get through, longer ones do not",
+                  tally_all(j, LINE(LINE_PATH)).most);
 }
 
-static void tell_one(struct judge *j, size_t i)
+static void tell_one(struct judge *j, uint16_t at)
 {
-    char ports[64], who[120];
-    uint16_t at = (uint16_t)i;
-    name_host(j, i, who);
-    port_words(j, j->in[i], ports, sizeof ports);
-    if (j->in[i] & PORT_LINES)
-        check_add(j->list, FINDING_RED, "port", &at, 1, FIREWALL_HINT, "no host reaches %s of %s: %s", ports,
-                  who, how_one(j, i, j->in[i], true));
-    port_words(j, j->out[i], ports, sizeof ports);
-    if (j->out[i] & PORT_LINES)
-        check_add(j->list, FINDING_RED, "port", &at, 1, FIREWALL_HINT, "%s reaches %s of no other host: %s",
-                  who, ports, how_one(j, i, j->out[i], false));
-    for (int in = 1; in >= 0; in--)
-        if ((in ? j->in : j->out)[i] & LINE(LINE_PATH))
-            check_add(j->list, FINDING_RED, "mtu", &at, 1, PATH_HINT,
-                      "packets %s %s get through up to %u bytes, longer ones do not", in ? "to" : "from", who,
-                      find_longest_packet(j, i, in));
+    char ports[64], who[NAME_BYTES];
+    check_names(j->check, &at, 1, who, sizeof who);
+    for (enum way way = WAY_IN; way < WAYS; way++) {
+        struct tally t = {0};
+        port_words(j, j->blamed[way][at], ports, sizeof ports);
+        add_host(j, at, way, j->blamed[way][at] & PORT_LINES, false, &t);
+        if (t.failed && way == WAY_IN)
+            check_add(j->list, FINDING_RED, PROBE_PORT, &at, 1, NULL, "no host reaches %s of %s: %s", ports,
+                      who, how_word(t.reach));
+        else if (t.failed)
+            check_add(j->list, FINDING_RED, PROBE_PORT, &at, 1, NULL, "%s reaches %s of no other host: %s",
+                      who, ports, how_word(t.reach));
+    }
+    for (enum way way = WAY_IN; way < WAYS; way++) {
+        struct tally t = {0};
+        add_host(j, at, way, j->blamed[way][at] & LINE(LINE_PATH), false, &t);
+        if (t.failed)
+            check_add(j->list, FINDING_RED, PROBE_MTU, &at, 1, PATH_HINT,
+                      "packets %s %s get through up to %u bytes, longer ones do not",
+                      way == WAY_IN ? "to" : "from", who, t.most);
+    }
 }
 
-static void tell_ports_between(struct judge *j, const uint16_t *from, size_t count, size_t to, uint32_t lines)
+static void tell_hosts_between(struct judge *j, const uint16_t *from, size_t count, uint16_t to,
+                               uint32_t lines)
 {
-    char ports[64], who[120], names[100];
-    uint16_t pair[] = {from[0], (uint16_t)to}, at = (uint16_t)to;
+    char ports[64], who[NAME_BYTES], names[100];
+    uint16_t pair[] = {from[0], to};
+    struct tally t = {0};
+    add_tries(j, from[0], to, lines, &t);
     port_words(j, lines, ports, sizeof ports);
     check_names(j->check, from, count, names, sizeof names);
-    if (count == 1)
-        check_add(j->list, FINDING_RED, "port", pair, 2, FIREWALL_HINT, "%s does not reach %s of %s: %s",
-                  names, ports, name_host(j, to, who), tell_how(j, from[0], to, lines));
-    else
-        check_add(j->list, FINDING_RED, "port", &at, 1, FIREWALL_HINT,
-                  "%s of %s: %s, from %s; others reach it", ports, name_host(j, to, who),
-                  tell_how(j, from[0], to, lines), names);
-}
-
-static void tell_path_between(struct judge *j, const uint16_t *from, size_t count, size_t to)
-{
-    char who[120], names[100];
-    uint16_t pair[] = {from[0], (uint16_t)to}, at = (uint16_t)to;
-    unsigned most = j->host[to].seen.heard[count_between(j, from[0], to)];
-    check_names(j->check, from, count, names, sizeof names);
-    check_add(j->list, FINDING_RED, "mtu", count == 1 ? pair : &at, count == 1 ? 2 : 1, PATH_HINT,
-              "packets from %s to %s get through up to %u bytes, longer ones do not", names,
-              name_host(j, to, who), most);
+    check_names(j->check, &to, 1, who, sizeof who);
+    if (lines & PORT_LINES && count == 1)
+        check_add(j->list, FINDING_RED, PROBE_PORT, pair, 2, NULL, "%s does not reach %s of %s: %s", names,
+                  ports, who, how_word(t.reach));
+    else if (lines & PORT_LINES)
+        check_add(j->list, FINDING_RED, PROBE_PORT, &to, 1, NULL, "%s of %s: %s, from %s; others reach it",
+                  ports, who, how_word(t.reach), names);
+    if (lines & LINE(LINE_PATH))
+        check_add(j->list, FINDING_RED, PROBE_MTU, count == 1 ? pair : &to, count == 1 ? 2 : 1, PATH_HINT,
+                  "packets from %s to %s get through up to %u bytes, longer ones do not", names, who, t.most);
 }
 
 /* Those for whom the same fails on the way to one host are told together. */
-static void tell_between(struct judge *j, size_t to)
+static void tell_between(struct judge *j, uint16_t to)
 {
     uint16_t from[SURVEY_SPREAD];
-    size_t spread = survey_spread(j->ring);
-    for (size_t d = 0; d < spread && !check_full(j->list); d++) {
-        uint32_t lines = find_lines_between(j, nth_before(j, to, d), to);
-        size_t count = 0;
-        bool told = lines == 0;
-        for (size_t e = 0; e < d && !told; e++)
-            told = find_lines_between(j, nth_before(j, to, e), to) == lines;
-        for (size_t e = d; e < spread && !told; e++)
-            if (find_lines_between(j, nth_before(j, to, e), to) == lines)
-                from[count++] = (uint16_t)nth_before(j, to, e);
-        if (!told && lines & PORT_LINES)
-            tell_ports_between(j, from, count, to, lines & PORT_LINES);
-        if (!told && lines & LINE(LINE_PATH))
-            tell_path_between(j, from, count, to);
+    struct alike a = {0};
+    for (size_t d = 0; d < survey_spread(j->ring); d++)
+        alike_add(&a, find_lines_between(j, nth_partner(j, to, WAY_IN, d), to));
+    for (size_t d = 0; d < a.count && !check_full(j->list); d++) {
+        size_t count = alike_list(&a, d, from);
+        for (size_t k = 0; k < count; k++)
+            from[k] = (uint16_t)nth_partner(j, to, WAY_IN, from[k]);
+        if (count)
+            tell_hosts_between(j, from, count, to, (uint32_t)a.key[d]);
     }
 }
 
@@ -341,44 +282,34 @@ static void judge_answers(struct judge *j)
             continue;
         check_names(j->check, who, count, names, sizeof names);
         if (a == ANSWER_BUSY)
-            check_add(j->list, FINDING_WARN, "answer", who, count, "check again in a moment",
+            check_add(j->list, FINDING_WARN, PROBE_ANSWER, who, count, "check again in a moment",
                       "not checked, a step runs there: %s", names);
         else
-            check_add(j->list, FINDING_RED, "answer", who, count,
-                      "see `kpeer members`; on each of them: `kpeer status`", "no answer in time from %s",
+            check_add(j->list, FINDING_RED, PROBE_ANSWER, who, count, NULL, "no answer in time from %s",
                       names);
     }
 }
 
-static uint16_t common_mtu(const struct judge *j)
-{
-    uint16_t best = 0;
-    size_t best_count = 0;
-    for (size_t i = 0; i < j->count && 2 * best_count <= j->count; i++) {
-        size_t count = 0;
-        uint16_t mtu = j->host[i].mtu;
-        for (size_t k = 0; k < j->count && mtu; k++)
-            count += j->host[k].mtu == mtu;
-        if (count > best_count || (count == best_count && mtu > best)) {
-            best = mtu;
-            best_count = count;
-        }
-    }
-    return best;
-}
-
+/* The commonest MTU is right; the largest where there is no commonest. */
 static void judge_mtu(struct judge *j)
 {
-    uint16_t common = common_mtu(j);
-    char who[120];
+    struct alike a = {0};
+    size_t best = 0;
+    char who[NAME_BYTES];
+    for (size_t i = 0; i < j->count; i++)
+        alike_add(&a, j->host[i].mtu);
+    for (size_t i = 0; i < a.count; i++)
+        if (a.size[i] > a.size[best] || (a.size[i] == a.size[best] && a.key[i] > a.key[best]))
+            best = i;
     for (size_t i = 0; i < j->count && !check_full(j->list); i++) {
-        uint16_t at = (uint16_t)i, mtu = j->host[i].mtu;
+        uint16_t at = (uint16_t)i, mtu = j->host[i].mtu, common = j->host[best].mtu;
+        check_names(j->check, &at, 1, who, sizeof who);
         if (mtu && mtu != common)
             check_add(
-                j->list, FINDING_RED, "mtu", &at, 1,
+                j->list, FINDING_RED, PROBE_MTU, &at, 1,
                 "give its interface the MTU of the others (ip link set dev NAME mtu N, and in its network "
                 "configuration)",
-                "the interface of %s has an MTU of %u, the others' is %u", name_host(j, i, who), mtu, common);
+                "the interface of %s has an MTU of %u, the others' is %u", who, mtu, common);
     }
 }
 
@@ -392,16 +323,16 @@ int survey_judge(const struct survey_host *host, size_t ring, size_t count, stru
     for (size_t i = 0; i < count; i++)
         check[i] = host[i].check;
     j.check = check;
-    j.in = blamed;
-    j.out = blamed + count;
+    j.blamed[WAY_IN] = blamed;
+    j.blamed[WAY_OUT] = blamed + count;
     check_hosts(check, count, false, list);
     judge_answers(&j);
     judge_mtu(&j);
     find_blame(&j);
     tell_all(&j);
     for (size_t i = 0; i < ring; i++)
-        tell_one(&j, i);
+        tell_one(&j, (uint16_t)i);
     for (size_t i = 0; i < ring; i++)
-        tell_between(&j, i);
+        tell_between(&j, (uint16_t)i);
     return 0;
 }

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "protocol/check/look.h"
 #include "protocol/check/survey.h"
 
 #define MOST 100
@@ -143,6 +144,38 @@ static void test_nobody_reaches_anybody(void **state)
                         "between the hosts, packets of up to 1400 bytes get through, longer ones do not");
 }
 
+/* The first host serves no API, so all that fails on the way to it is the MTU. */
+static void test_a_refusal_beside_a_small_mtu(void **state)
+{
+    make(4);
+    host[0].serves = false;
+    for (size_t from = 0; from < hosts; from++)
+        for (size_t to = 0; to < hosts; to++) {
+            saw(from, to, 0, REACH_REFUSED);
+            saw(from, to, SURVEY_UDP, 1400);
+        }
+    assert_int_equal(judge(), 2);
+    assert_string_equal(fault[0].text, "no host reaches another on TCP 6443: refused");
+}
+
+static void test_hosts_are_grouped_by_key(void **state)
+{
+    const uint64_t far = 7 + 2 * CHECK_HOSTS_MAX; /* has the slot of 7 */
+    const uint64_t keys[] = {0, 7, far, 0, 7, far, 7};
+    struct alike a = {0};
+    uint16_t who[CHECK_HOSTS_MAX];
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+        alike_add(&a, keys[i]);
+    assert_int_equal(alike_list(&a, 0, who), 0);
+    assert_int_equal(alike_list(&a, 4, who), 0);
+    assert_int_equal(alike_list(&a, 2, who), 2);
+    assert_int_equal(alike_list(&a, 1, who), 3);
+    assert_memory_equal(who, ((const uint16_t[]){1, 4, 6}), 3 * sizeof who[0]);
+    for (uint64_t key = 1; key < (uint64_t)3 * CHECK_HOSTS_MAX; key++)
+        alike_add(&a, key);
+    assert_int_equal(a.count, CHECK_HOSTS_MAX);
+}
+
 static void test_what_is_not_looked_at(void **state)
 {
     make(20);
@@ -218,6 +251,8 @@ int main(void)
         cmocka_unit_test(test_what_goes_out),
         cmocka_unit_test(test_pairs),
         cmocka_unit_test(test_nobody_reaches_anybody),
+        cmocka_unit_test(test_a_refusal_beside_a_small_mtu),
+        cmocka_unit_test(test_hosts_are_grouped_by_key),
         cmocka_unit_test(test_what_is_not_looked_at),
         cmocka_unit_test(test_mtu),
         cmocka_unit_test(test_a_ring_larger_than_the_spread),
