@@ -85,7 +85,7 @@ static uint64_t tolerance_ms(const struct node *n)
     uint64_t usual_ms = n->cfg.health_ms;
     if (!h->passed && is_of_apps(h->check))
         return usual_ms * (is_cause_known(n) ? FAILING_TIMES : STARTING_TIMES);
-    bool is_pod = strcmp(h->check, probes[PROBE_SYSTEM_POD].check) == 0;
+    bool is_pod = probe_is(h->check, PROBE_SYSTEM_POD);
     return is_pod || (!h->passed && h->of_proven) ? usual_ms / 2 : 0;
 }
 
@@ -182,9 +182,7 @@ static bool find_clock(struct node *n, struct finding *out)
     }
     if (check_own_clock(host, count, &fault))
         return false;
-    *out = (struct finding){.level = FINDING_RED, .check = "clock"};
-    mem_clip_text(out->detail, sizeof out->detail, fault.text);
-    mem_clip_text(out->next, sizeof out->next, fault.hint);
+    *out = probe_finding(PROBE_CLOCK, FINDING_RED, fault.text, fault.hint);
     return true;
 }
 
@@ -194,9 +192,9 @@ static bool counts_here(const struct node *n, const struct finding *f)
 {
     if (f->level != FINDING_RED)
         return false;
-    if (strcmp(f->check, "dns") == 0)
+    if (probe_is(f->check, PROBE_NAME_SERVER))
         return n->health.named;
-    if (strcmp(f->check, "api") != 0 || node_is_master(n))
+    if (!probe_is(f->check, PROBE_API) || node_is_master(n))
         return true;
     const struct member *master = node_member(n, &n->acting.id);
     return master && master->state == STATE_ALIVE && health_node_works(n, master);
@@ -209,7 +207,7 @@ static void note_warning(struct health *h, const struct step_result *r)
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX && !found.check[0]; i++) {
         const struct finding *f = &r->findings[i];
         if (f->level == FINDING_WARN && is_of_apps(f->check) &&
-            (h->named || strcmp(f->check, probes[PROBE_OUTSIDE_NAME].check) != 0))
+            (h->named || !probe_is(f->check, PROBE_OUTSIDE_NAME)))
             found = *f;
     }
     h->warns = found.check[0] && strcmp(found.check, h->warning.check) == 0;
@@ -227,8 +225,8 @@ static void judge_findings(struct node *n, const struct step_result *r)
     }
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
         const struct finding *f = &r->findings[i];
-        bool is_dns = strcmp(f->check, "dns") == 0;
-        if (f->level == FINDING_RED && strcmp(f->check, "api") == 0) {
+        bool is_dns = probe_is(f->check, PROBE_NAME_SERVER);
+        if (f->level == FINDING_RED && probe_is(f->check, PROBE_API)) {
             masters_way_avoid(n);
             probed = false;
         }
@@ -293,7 +291,7 @@ static bool update_registries(struct node *n, const struct step_result *r)
                      .blob_bytes = strlen(CONFIG_TASK_REGISTRIES)};
     bool differ = false;
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++)
-        differ |= strcmp(r->findings[i].check, probes[PROBE_REGISTRIES].check) == 0;
+        differ |= probe_is(r->findings[i].check, PROBE_REGISTRIES);
     if (!differ)
         h->update_ms = h->updates = 0;
     if (!differ || !n->cfg.fix || n->now_ms < h->update_ms)
@@ -314,7 +312,7 @@ static void health_tick(struct node *n)
     }
     if (h->step)
         return;
-    if ((health_is_lost(h) || h->asked) && strcmp(h->check, "kubelet-certificate") == 0 &&
+    if ((health_is_lost(h) || h->asked) && probe_is(h->check, PROBE_CERTIFICATE) &&
         n->now_ms >= h->certify_ms) {
         certify_ask(n);
         h->step = certify_run(n);

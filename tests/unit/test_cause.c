@@ -64,7 +64,7 @@ static void begin(const char *failed)
 {
     memset(&result, 0, sizeof result);
     if (*failed)
-        health_tell(&h, failed, "", "the probe failed");
+        health_fail(&h, probe_id_of(failed), "", "the probe failed");
 }
 
 static void explain(const char *failed, const char *pods, const char *log)

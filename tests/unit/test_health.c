@@ -19,7 +19,8 @@ static void expect(const char *backend, const char *words)
     struct step_result result = {0};
     struct health h = {.ctx = &w.ctx, .result = &result};
 
-    assert_int_equal(health_flannel(&h, backend), words == NULL);
+    snprintf(h.node.network_backend, sizeof h.node.network_backend, "%s", backend);
+    assert_int_equal(health_network(&h), words == NULL);
     assert_int_equal(result.finding_count, words != NULL);
     if (words && !strstr(result.findings[0].detail, words))
         fail_msg("%s: %s", words, result.findings[0].detail);

@@ -34,19 +34,12 @@ static void apply_object(const struct exec_ctx *ctx, const char *path, const cha
     json_decref(object);
 }
 
-static int port_of(const json_t *service)
-{
-    const json_t *ports = json_object_get(json_object_get(service, "spec"), "ports");
-
-    return (int)json_integer_value(json_object_get(json_array_get(ports, 0), "port"));
-}
-
 void canary_renew(const struct exec_ctx *ctx)
 {
     json_auto_t *canary = api_read(ctx, CANARY);
     int port = PORT_FIRST + (int)(time(NULL) / PORT_S % PORTS);
 
-    if (port_of(canary) == port)
+    if (probes_port(canary, "port") == port)
         return;
     json_auto_t *servers = api_read(ctx, SERVERS);
     if (!probes_addresses(servers))
@@ -85,15 +78,15 @@ enum outcome canary_probe(struct probing *p)
         if (!canary) /* the masters run an older kpeer */
             return OUTCOME_SKIPPED;
         mem_clip_text(address, sizeof address, apps_text(canary, "spec", "clusterIP", NULL));
-        cleanup_fd int fd =
-            dial_tcp(&(struct dial){p->pod.netns, address, p->wait_ms * 2 / 3, 0}, (uint16_t)port_of(canary));
+        cleanup_fd int fd = dial_tcp(&(struct dial){p->pod.netns, address, p->wait_ms * 2 / 3, 0},
+                                     probes_port(canary, "port"));
         /* The certificate shows that no other machine has accepted the connection. */
         if (fd >= 0 && api_check_socket(p->ctx, fd, p->api, NULL) == 0)
             return OUTCOME_PASSED;
     }
     if (!has_current_backends(p->ctx))
         return OUTCOME_SKIPPED;
-    return probes_report(p, OUTCOME_FAILED,
+    return probes_report(p, OUTCOME_FAILED, NULL,
                          "pods cannot reach new Services: " PROBE_NAMESPACE "/" PROBE_NAME
                          " does not respond at %s, so the Service proxy is not updating its rules",
                          address);

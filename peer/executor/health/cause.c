@@ -15,18 +15,18 @@
 #define DEPLOYMENTS "/apis/apps/v1/namespaces/kube-system/deployments?resourceVersion=0"
 #define ROLES_MAX   4
 
-/* The pods that can explain a finding, each before those that need it. "": there is no finding. */
+/* The pods that can explain a finding, each before those that need it. PROBE_NONE: there is no finding. */
 static const struct suspects {
-    const char *check;
+    enum probe_id id;
     enum pod_role roles[ROLES_MAX];
 } suspects[] = {
-    {"", {POD_PROXY, POD_NETWORK, POD_DNS, POD_PLANE}},
-    {"node", {POD_NETWORK}},
-    {HEALTH_FLANNEL, {POD_NETWORK}},
-    {HEALTH_PODS, {POD_NETWORK}},
-    {"api-service", {POD_PROXY, POD_NETWORK, POD_AGENT}},
-    {"service", {POD_PROXY, POD_NETWORK, POD_AGENT}},
-    {"cluster-dns", {POD_DNS}},
+    {PROBE_NONE, {POD_PROXY, POD_NETWORK, POD_DNS, POD_PLANE}},
+    {PROBE_NODE, {POD_NETWORK}},
+    {PROBE_FLANNEL, {POD_NETWORK}},
+    {PROBE_POD_NETWORK, {POD_NETWORK}},
+    {PROBE_API_SERVICE, {POD_PROXY, POD_NETWORK, POD_AGENT}},
+    {PROBE_SERVICE, {POD_PROXY, POD_NETWORK, POD_AGENT}},
+    {PROBE_CLUSTER_DNS, {POD_DNS}},
 };
 
 static const char *red_check(const struct step_result *r)
@@ -40,7 +40,7 @@ static const char *red_check(const struct step_result *r)
 static const struct suspects *find_suspects(const char *check)
 {
     for (size_t i = 0; i < COUNT_OF(suspects); i++)
-        if (strcmp(suspects[i].check, check) == 0)
+        if (probe_is(check, suspects[i].id))
             return &suspects[i];
     return NULL;
 }
@@ -107,12 +107,11 @@ bool cause_explain_pods(struct health *h, const json_t *pods, time_t now)
         if (s->roles[i] == POD_NETWORK && !f.known && find_failure(h, pods, POD_PROXY, now, &proxy))
             f = proxy;
         cause_word(&f, h->result);
-        if (!s->check[0])
-            health_tell(h, probes[PROBE_SYSTEM_POD].check, probes[PROBE_SYSTEM_POD].next,
-                        "the system pod %.100s %.40s", f.name, f.state);
+        if (s->id == PROBE_NONE)
+            health_fail(h, PROBE_SYSTEM_POD, NULL, "the system pod %.100s %.40s", f.name, f.state);
         return true;
     }
-    if (s && s->check[0] && s->roles[0] == POD_PROXY)
+    if (s && s->id != PROBE_NONE && s->roles[0] == POD_PROXY)
         explain_silent_proxy(h, pods);
     return false;
 }
@@ -183,18 +182,18 @@ void cause_explain(struct health *h)
 
     if (!*check && exec_ignores(h->ctx->cfg, probes[PROBE_SYSTEM_POD].check, NULL))
         return;
-    if (strcmp(check, "api") == 0 || strcmp(check, "controllers") == 0) {
-        cause_explain_plane(h, strcmp(check, "api") == 0);
+    if (probe_is(check, PROBE_API) || probe_is(check, PROBE_CONTROLLERS)) {
+        cause_explain_plane(h, probe_is(check, PROBE_API));
         return;
     }
     const json_t *pods = find_suspects(check) ? h->pods : NULL;
     if (!pods && !*check) { /* after a reboot, no probe runs before the API server does */
         cause_explain_plane(h, true);
         if (h->result->text[0])
-            health_tell(h, probes[PROBE_SYSTEM_POD].check, "", "the control plane on this host does not run");
+            health_fail(h, PROBE_SYSTEM_POD, "", "the control plane on this host does not run");
     }
-    if (!pods || cause_explain_pods(h, pods, time(NULL)) ||
-        strcmp(check, probes[PROBE_CLUSTER_DNS].check) != 0 || !files_exists(h->ctx, KUBE_ADMIN))
+    if (!pods || cause_explain_pods(h, pods, time(NULL)) || !probe_is(check, PROBE_CLUSTER_DNS) ||
+        !files_exists(h->ctx, KUBE_ADMIN))
         return;
     json_auto_t *deployments = api_read_as_admin(h->ctx, DEPLOYMENTS);
     json_auto_t *unscheduled = api_read_as_admin(h->ctx, "/api/v1" HEALTH_PODS_ON);

@@ -5,7 +5,7 @@
  *
  *   cause.c        which pod explains which finding; on a master, DNS pods that no host has
  *   cause_pod.c    the role and the failure of one pod
- *   cause_plane.c  the control plane, without the API
+ *   cause_plane.c  whether the control plane runs, and why not, without the API
  *   cause_known.c  the table of known errors, the wording and the steps
  */
 #ifndef KPEER_HEALTH_CAUSE_H

@@ -1,33 +1,64 @@
-/* Why a part of the control plane does not run, from files and the kubelet's journal only. */
+/* Whether the parts of the control plane run, and why not, from files and the kubelet's journal only. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/health/cause.h"
+#include "peer/executor/host/parse.h"
 #include "peer/executor/kube/files.h"
 #include "protocol/base/mem.h"
+
+#define TABLE_MAX ((size_t)1024 * 1024)
 
 /* Each needs the ones before it. */
 static const struct component {
     const char *name;
     uint16_t port;
-    bool of_api;
+    const char *fault; /* NULL: the API server does not respond without it */
 } components[] = {
-    {"etcd", 2379, true},
-    {"kube-apiserver", 6443, true},
-    {"kube-controller-manager", 10257, false},
-    {"kube-scheduler", 10259, false},
+    {"etcd", 2379, NULL},
+    {"kube-apiserver", 6443, NULL},
+    {"kube-controller-manager", 10257,
+     "the controller manager does not run: the pods of a lost host stay lost"},
+    {"kube-scheduler", 10259, "the scheduler does not run: new pods get no host"},
 };
+
+/* On whatever address. A table that cannot be read, as one of very many sockets, shows nothing wrong. */
+static bool is_listening(const struct exec_ctx *ctx, uint16_t port)
+{
+    static const char *const tables[] = {"/proc/net/tcp", "/proc/net/tcp6"};
+
+    for (size_t i = 0; i < COUNT_OF(tables); i++) {
+        cleanup_free char *text = NULL;
+        size_t n = 0;
+
+        if (files_read(ctx, tables[i], TABLE_MAX, &text, &n, NULL) != 0 || parse_tcp_listens(text, port))
+            return true;
+    }
+    return false;
+}
+
+/* Without these, everything looks well until a host or a pod is lost. */
+void health_controllers(struct health *h)
+{
+    bool passed = true;
+
+    if (!files_exists(h->ctx, HEALTH_API_MANIFEST))
+        return;
+    for (const struct component *c = components; passed && c < components + COUNT_OF(components); c++)
+        passed = !c->fault || is_listening(h->ctx, c->port) ||
+                 health_fail(h, PROBE_CONTROLLERS, NULL, "%s", c->fault);
+}
 
 /* A log that is older than the manifest is of another pod. Without a log, the kubelet could not start one. */
 static void find_error(struct exec_ctx *ctx, const struct component *c, time_t changed, struct pod_failure *f)
 {
     time_t recent = time(NULL) - CAUSE_BACKOFF_S, since = changed > recent ? changed : recent;
-    char prefix[FILES_PATH_BYTES], said[LAST_WORDS_BYTES];
+    char said[LAST_WORDS_BYTES];
 
-    snprintf(prefix, sizeof prefix, "%s_%s_", f->space, f->name);
-    cleanup_free char *log = last_words_read_newest(ctx, prefix, c->name, since);
+    cleanup_free char *log = last_words_read_newest(ctx, TEXTF("%s_%s_", f->space, f->name), c->name, since);
     if (log)
         cause_take_log(f, log);
     if (f->error[0])
@@ -38,12 +69,11 @@ static void find_error(struct exec_ctx *ctx, const struct component *c, time_t c
 
 static bool explain_component(struct health *h, const struct component *c)
 {
-    char name[2 * STEP_NAME_BYTES];
+    const char *name = TEXTF("%s-%s", c->name, h->step->node_name);
     struct pod_failure f = {"kube-system",          name, h->step->node_name, c->name, "", "",
                             .state = "does not run"};
     struct stat manifest;
 
-    snprintf(name, sizeof name, "%s-%s", c->name, h->step->node_name);
     snprintf(f.manifest, sizeof f.manifest, CAUSE_MANIFESTS "/%s.yaml", c->name);
     if (stat(exec_at(h->ctx, f.manifest), &manifest) != 0) {
         snprintf(f.error, sizeof f.error, "its manifest %s is missing", f.manifest);
@@ -59,13 +89,9 @@ static bool explain_component(struct health *h, const struct component *c)
 
 static bool is_manifest(const char *name)
 {
-    char expected[64];
-
-    for (size_t i = 0; i < COUNT_OF(components); i++) {
-        snprintf(expected, sizeof expected, "%s.yaml", components[i].name);
-        if (strcmp(name, expected) == 0)
+    for (size_t i = 0; i < COUNT_OF(components); i++)
+        if (strcmp(name, TEXTF("%s.yaml", components[i].name)) == 0)
             return true;
-    }
     return false;
 }
 
@@ -74,6 +100,6 @@ void cause_explain_plane(struct health *h, bool api)
     if (!files_has_entry(h->ctx, CAUSE_MANIFESTS, is_manifest))
         return;
     for (const struct component *c = components; c < components + COUNT_OF(components); c++)
-        if (c->of_api == api && !health_listens(h->ctx, c->port) && explain_component(h, c))
+        if ((c->fault == NULL) == api && !is_listening(h->ctx, c->port) && explain_component(h, c))
             return;
 }

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/network/cni.h"
-#include "peer/executor/kube/files.h"
 #include "peer/executor/network/policy.h"
 #include "protocol/base/mem.h"
 
@@ -22,11 +22,6 @@ static const json_t *get_list(const json_t *object, const char *part, const char
     return json_object_get(part ? json_object_get(object, part) : object, name);
 }
 
-static bool has_prefix(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* ---- roles ---- */
 
 static bool mounts_host_path(const json_t *pod, const char *prefix)
@@ -34,7 +29,7 @@ static bool mounts_host_path(const json_t *pod, const char *prefix)
     const json_t *volumes = get_list(pod, "spec", "volumes");
 
     for (size_t i = 0; i < json_array_size(volumes); i++)
-        if (has_prefix(apps_text(json_array_get(volumes, i), "hostPath", "path", NULL), prefix))
+        if (text_after(apps_text(json_array_get(volumes, i), "hostPath", "path", NULL), prefix))
             return true;
     return false;
 }
@@ -67,7 +62,7 @@ enum pod_role cause_role(const json_t *pod)
     const char *space = apps_text(pod, "metadata", "namespace", NULL); /* a template has none */
 
     if (*space && strcmp(space, "kube-system") != 0 &&
-        !has_prefix(apps_text(pod, "spec", "priorityClassName", NULL), SYSTEM_PRIORITY))
+        !text_after(apps_text(pod, "spec", "priorityClassName", NULL), SYSTEM_PRIORITY))
         return POD_OTHER;
     if (strcmp(apps_text(pod, "metadata", "labels", "app", NULL), POLICY_NAME) == 0)
         return POD_OTHER; /* traffic passes while it is down */
@@ -156,11 +151,10 @@ static char *read_log(const struct pod_check *c, json_int_t start, time_t since)
 {
     const char *hash = apps_text(c->pod, "metadata", "annotations", MIRROR, NULL);
     const struct pod_failure *f = c->failure;
-    char directory[FILES_PATH_BYTES];
+    const char *uid = *hash ? hash : apps_text(c->pod, "metadata", "uid", NULL);
 
-    snprintf(directory, sizeof directory, "%s_%s_%s", f->space, f->name,
-             *hash ? hash : apps_text(c->pod, "metadata", "uid", NULL));
-    return last_words_read(c->ctx, directory, f->container, (unsigned)start, since);
+    return last_words_read(c->ctx, TEXTF("%s_%s_%s", f->space, f->name, uid), f->container, (unsigned)start,
+                           since);
 }
 
 /* The runtime reports "Unknown" for a container that a reboot has stopped. */

@@ -4,7 +4,6 @@
  * asks for one with a bootstrap token, as when the host joined.
  */
 #include <errno.h>
-#include <limits.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <sodium.h>
@@ -14,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/services.h"
@@ -36,6 +36,27 @@ static bool read_life(const struct exec_ctx *ctx, struct x509_life *life)
 
     return files_read(ctx, API_CERTIFICATE, X509_TEXT_MAX, &pem, &n, NULL) == 0 &&
            x509_life(pem, n, life, NULL) == 0;
+}
+
+bool health_certificate(struct health *h)
+{
+    char date[32] = "";
+    struct x509_life life;
+    time_t now = time(NULL);
+    struct tm tm;
+
+    if (!read_life(h->ctx, &life))
+        return false; /* it has not joined yet */
+    h->result->until_s = life.until_s > 0 ? (uint64_t)life.until_s : 0;
+    if (now < life.from_s)
+        return health_fail(h, PROBE_CLOCK,
+                           "set it: `sudo timedatectl set-ntp true`; or: `sudo date -s 'YYYY-MM-DD HH:MM'`",
+                           "the clock of this host is behind: its kubelet's certificate is not valid yet");
+    if (now <= life.until_s)
+        return true;
+    strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&(time_t){life.until_s}, &tm));
+    return health_fail(h, PROBE_CERTIFICATE, "to renew it: `sudo kpeer up`",
+                       "the kubelet's certificate expired on %s", date);
 }
 
 static int put_secret(const struct exec_ctx *ctx, const char *path, const char *text, size_t n,
@@ -78,7 +99,8 @@ static X509 *sign_again(const struct exec_ctx *ctx, const char *pem, size_t n)
 static int put_certificate(const struct exec_ctx *ctx, const char *text, size_t n, struct err *err)
 {
     const char *path = exec_at(ctx, API_CERTIFICATE);
-    char name[80], link[PATH_MAX + 8];
+    const char *link = TEXTF("%s.new", path);
+    char name[80];
     time_t now = time(NULL);
     struct tm tm;
     int code;
@@ -88,7 +110,6 @@ static int put_certificate(const struct exec_ctx *ctx, const char *text, size_t 
     code = put_secret(ctx, name, text, n, err);
     if (code)
         return code;
-    snprintf(link, sizeof(link), "%s.new", path);
     (void)unlink(link);
     if (symlink(strrchr(name, '/') + 1, link) || rename(link, path))
         return err_errno(err, errno, "cannot replace %s", path);

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/health/dial.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
@@ -33,7 +34,6 @@
 #define REASON             "HostLost"
 #define MESSAGE            "kpeer: neither the agent nor the kubelet responds"
 #define TIME_FORMAT        "%Y-%m-%dT%H:%M:%SZ"
-#define PATH_BYTES         512
 
 struct hosts {
     struct apps_host *host;
@@ -147,13 +147,13 @@ static int set_condition(const struct exec_ctx *ctx, const json_t *object, const
                          const char *status, struct err *err)
 {
     const char *space = apps_text(object, "metadata", "namespace", NULL);
-    char path[PATH_BYTES], now[32];
+    char now[32];
     struct web_answer answer;
     struct tm utc;
 
     strftime(now, sizeof now, TIME_FORMAT, gmtime_r(&(time_t){time(NULL)}, &utc));
-    snprintf(path, sizeof path, "/api/v1/%s%s%s/%s/status", space[0] ? "namespaces/" : "nodes", space,
-             space[0] ? "/pods" : "", apps_text(object, "metadata", "name", NULL));
+    const char *path = TEXTF("/api/v1/%s%s%s/%s/status", space[0] ? "namespaces/" : "nodes", space,
+                             space[0] ? "/pods" : "", apps_text(object, "metadata", "name", NULL));
     json_auto_t *patch =
         json_pack("{s:{s:s},s:{s:[{s:s,s:s,s:s,s:s,s:s}]}}", "metadata", "uid",
                   apps_text(object, "metadata", "uid", NULL), "status", "conditions", "type", type, "status",
@@ -203,10 +203,9 @@ static int evict_pods(struct exec_ctx *ctx, const json_t *pods, struct err *err)
 static int find_pods(struct check *c, const char *node, json_t *ready, json_t *movable, struct err *err)
 {
     json_auto_t *pods = json_array();
-    char path[PATH_BYTES];
     bool evicts = false;
 
-    snprintf(path, sizeof path, "/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", node);
+    const char *path = TEXTF("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", node);
     int rc = is_eviction_on(c->ctx, &evicts, err);
     if (rc == 0)
         rc = api_list(c->ctx, &(struct api_list){path, "Pod", .once = true}, pods, err);
@@ -250,10 +249,9 @@ static int fail_over(struct check *c, const struct apps_host *host, const json_t
 static int check_host(struct check *c, const struct apps_host *host, struct err *err)
 {
     json_auto_t *node = NULL;
-    char path[PATH_BYTES];
     struct err why = {0};
 
-    snprintf(path, sizeof path, "/api/v1/nodes/%s", host->name);
+    const char *path = TEXTF("/api/v1/nodes/%s", host->name);
     int rc = api_get(c->ctx, true, path, &node, &why);
     if (rc == KPEER_ENOTFOUND)
         return 0;

@@ -41,7 +41,7 @@ int health_renew_certificate(struct exec_ctx *ctx, struct err *err);
 /* ---- the parts of a look ---- */
 
 /* What may help against a fault of kpeer's own pod network. */
-enum health_remedy { REMEDY_NONE, REMEDY_RESTART_FLANNEL, REMEDY_RESTART_PROBE, REMEDY_RESTART_PODS };
+enum health_remedy { REMEDY_NONE, REMEDY_RESTART_NETWORK, REMEDY_RESTART_PROBE, REMEDY_RESTART_PODS };
 
 struct health {
     struct exec_ctx *ctx;
@@ -56,20 +56,11 @@ struct health {
 /* From the API server's cache, which has an index of pods by Node. */
 #define HEALTH_PODS_ON "/pods?resourceVersion=0&fieldSelector=spec.nodeName%3D"
 
-/* That somebody stopped, disabled or masked a service, which stays so. */
-#define HEALTH_STOPPED "stopped"
+#define HEALTH_API_MANIFEST "/etc/kubernetes/manifests/kube-apiserver.yaml" /* only a master has it */
 
-/* The findings about the pod network: what Flannel's pod makes, and what the others need. */
-#define HEALTH_FLANNEL "flannel"
-#define HEALTH_PODS    "pod-network"
-
-/* Adds a red finding. */
-void health_tell(struct health *h, const char *check, const char *next, const char *fmt, ...)
+/* Adds a red finding, and returns false. `next` NULL: the probe's usual step. */
+bool health_fail(struct health *h, enum probe_id id, const char *next, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
-
-/* The same with the name and the next step of a probe. Returns false. */
-bool health_fail(struct health *h, enum probe_id id, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
 
 /* Lists this Node's pods, and sets result->network. The caller releases h->pods. */
 void health_identify(struct health *h);
@@ -97,9 +88,8 @@ bool health_services(struct health *h);
 /* The Node as the API server has it. Where `running` is false, why it is not Ready is known. */
 void health_node(struct health *h, bool running);
 
-/* What Flannel's pod makes when it starts, and does not miss later; false: some of it is gone. `backend`:
- * "vxlan". */
-bool health_flannel(struct health *h, const char *backend);
+/* What the pod network's pod makes when it starts, and does not miss later; false: some of it is gone. */
+bool health_network(struct health *h);
 
 /* The probe pod at the address that is known, or else health_probe_pod. */
 void health_pods(struct health *h);
@@ -109,9 +99,6 @@ void health_apps(struct health *h);
 
 /* Labels the Node for the NetworkPolicy controller, and warns about policies that are not enforced. */
 void health_policy(struct health *h);
-
-/* Whether a program on this host listens on a TCP port. */
-bool health_listens(const struct exec_ctx *ctx, uint16_t port);
 
 /* On a master: the controller manager and the scheduler. */
 void health_controllers(struct health *h);

@@ -6,30 +6,6 @@
 #include "peer/executor/floating/floating.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/host/host.h"
-#include "protocol/base/mem.h"
-
-__attribute__((format(printf, 4, 0))) static void add_red(struct health *h, const char *check,
-                                                          const char *next, const char *fmt, va_list ap)
-{
-    struct finding *f;
-
-    if (h->result->finding_count == STEP_FINDINGS_MAX)
-        return;
-    f = &h->result->findings[h->result->finding_count++];
-    f->level = FINDING_RED;
-    mem_copy_text(f->check, sizeof(f->check), check);
-    mem_copy_text(f->next, sizeof(f->next), next);
-    vsnprintf(f->detail, sizeof(f->detail), fmt, ap);
-}
-
-void health_tell(struct health *h, const char *check, const char *next, const char *fmt, ...)
-{
-    va_list ap;
-
-    va_start(ap, fmt);
-    add_red(h, check, next, fmt, ap);
-    va_end(ap);
-}
 
 static void add_hand_edits(const struct exec_ctx *ctx, struct step_result *result)
 {
@@ -40,13 +16,15 @@ static void add_hand_edits(const struct exec_ctx *ctx, struct step_result *resul
     result->blob_bytes = result->blob ? strlen(names) : 0;
 }
 
-bool health_fail(struct health *h, enum probe_id id, const char *fmt, ...)
+bool health_fail(struct health *h, enum probe_id id, const char *next, const char *fmt, ...)
 {
+    char detail[ERR_TEXT_BYTES];
     va_list ap;
 
     va_start(ap, fmt);
-    add_red(h, probes[id].check, probes[id].next, fmt, ap);
+    vsnprintf(detail, sizeof detail, fmt, ap);
     va_end(ap);
+    probe_add(h->result, probe_finding(id, FINDING_RED, detail, next));
     return false;
 }
 

@@ -4,6 +4,7 @@
 #include <netdb.h>
 #include <stdio.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/health/dial.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/api/api.h"
@@ -35,7 +36,7 @@ static int read_own_mtu(const struct probing *p, char name[static IF_NAMESIZE])
 {
     cleanup_free char *text = NULL;
     struct ifaddrs *all = NULL;
-    char address[NI_MAXHOST], path[64];
+    char address[NI_MAXHOST];
     size_t n = 0;
 
     if (getifaddrs(&all) != 0)
@@ -47,8 +48,9 @@ static int read_own_mtu(const struct probing *p, char name[static IF_NAMESIZE])
             strcmp(address, p->step->address) == 0)
             mem_clip_text(name, IF_NAMESIZE, i->ifa_name);
     freeifaddrs(all);
-    snprintf(path, sizeof path, "/sys/class/net/%s/mtu", name);
-    return files_read(p->ctx, path, 4096, &text, &n, NULL) == 0 ? (int)strtol(text, NULL, 10) : 0;
+    return files_read(p->ctx, TEXTF("/sys/class/net/%s/mtu", name), 4096, &text, &n, NULL) == 0
+               ? (int)strtol(text, NULL, 10)
+               : 0;
 }
 
 static enum outcome report_loss(struct probing *p, const char *peer, int bytes, bool to_all)
@@ -57,15 +59,15 @@ static enum outcome report_loss(struct probing *p, const char *peer, int bytes, 
     int own = read_own_mtu(p, name), usual = bytes <= ETHERNET_MTU ? ETHERNET_MTU : JUMBO_MTU;
 
     if (!to_all || !own || own >= usual || own >= bytes + OVERHEAD_MAX)
-        return probes_report(p, to_all || p->targets ? OUTCOME_FAILED : OUTCOME_WARNED,
+        return probes_report(p, to_all || p->targets ? OUTCOME_FAILED : OUTCOME_WARNED, NULL,
                              "packets of %d bytes are lost between pods here and on %s: an MTU on the way is "
                              "too small",
                              bytes, peer);
-    snprintf(p->next, sizeof p->next, "`sudo ip link set dev %s mtu %d`  # or the MTU of the other hosts",
-             name, usual);
-    return probes_report(p, OUTCOME_FAILED,
-                         "packets of %d bytes are lost between pods here and on %s: the MTU of %s is %d",
-                         bytes, peer, name, own);
+    return probes_report(
+        p, OUTCOME_FAILED,
+        TEXTF("`sudo ip link set dev %s mtu %d`  # or the MTU of the other hosts", name, usual),
+        "packets of %d bytes are lost between pods here and on %s: the MTU of %s is %d", bytes, peer, name,
+        own);
 }
 
 /* Each host tries the hosts that follow it in the list. One that fails with all of them is at fault; one that
@@ -79,7 +81,8 @@ enum outcome mtu_probe(struct probing *p)
     int bytes = 0;
 
     if (!count)
-        return probes_report(p, OUTCOME_SKIPPED, "skipped: the Service " PROBE_PODS " lists no pods yet");
+        return probes_report(p, OUTCOME_SKIPPED, NULL,
+                             "skipped: the Service " PROBE_PODS " lists no pods yet");
     while (own < count &&
            strcmp(apps_text(json_array_get(pods, own), "nodeName", NULL), p->step->node_name) != 0)
         own++;
@@ -104,9 +107,9 @@ enum outcome mtu_probe(struct probing *p)
     }
     if (lost)
         return report_loss(p, lost, bytes, passed == 0);
-    if (silent && p->targets) { /* in a health check, a host that is down is not this host's fault */
-        mem_clip_text(p->next, sizeof p->next, probes[PROBE_REACHED].next);
-        return probes_report(p, OUTCOME_FAILED, "pods on %s do not respond to packets of any size", silent);
-    }
-    return passed ? OUTCOME_PASSED : probes_report(p, OUTCOME_SKIPPED, "skipped: there is no other host");
+    if (silent && p->targets) /* in a health check, a host that is down is not this host's fault */
+        return probes_report(p, OUTCOME_FAILED, probes[PROBE_REACHED].next,
+                             "pods on %s do not respond to packets of any size", silent);
+    return passed ? OUTCOME_PASSED
+                  : probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: there is no other host");
 }

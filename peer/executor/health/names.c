@@ -1,7 +1,7 @@
 /* Whether one of this host's name servers responds. */
 #include <fcntl.h>
-#include <stdio.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/health/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/inside.h"
@@ -11,7 +11,6 @@
 void health_names(struct health *h)
 {
     struct inside_resolver r;
-    char next[ERR_HINT_BYTES];
     bool answered = false;
 
     inside_read_resolver(open(exec_at(h->ctx, "/etc/resolv.conf"), O_RDONLY | O_NONBLOCK | O_CLOEXEC), &r);
@@ -19,13 +18,12 @@ void health_names(struct health *h)
         return;
     for (size_t i = 0; i < r.servers && !answered; i++)
         answered = dial_name(&(struct dial){DIAL_HOST, r.server[i], WAIT_MS, WAIT_MS}, NULL, NULL) == 0;
-    snprintf(next, sizeof(next),
-             "start that name server, or replace it in /etc/resolv.conf; check the route: `ip route get %s`",
-             r.server[0]);
-    health_tell(h, "dns", next,
-                r.servers == 1 ? "the name server %s does not answer"
-                               : "no name server answers: %s and others",
-                r.server[0]);
-    if (answered)
-        h->result->findings[h->result->finding_count - 1].level = FINDING_GREEN;
+    const char *detail =
+        TEXTF(r.servers == 1 ? "the name server %s does not answer" : "no name server answers: %s and others",
+              r.server[0]);
+    const char *next =
+        TEXTF("start that name server, or replace it in /etc/resolv.conf; check the route: `ip route get %s`",
+              r.server[0]);
+    probe_add(h->result,
+              probe_finding(PROBE_NAME_SERVER, answered ? FINDING_GREEN : FINDING_RED, detail, next));
 }

@@ -1,9 +1,8 @@
-/* What the cluster says of this host's Node, and the certificate by which the kubelet asks. */
-#include <stdio.h>
+/* What the cluster says of this host's Node. */
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
@@ -13,108 +12,59 @@
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/node/node_settings.h"
-#include "peer/executor/kube/parse.h"
-#include "peer/executor/pki/x509.h"
 #include "protocol/base/mem.h"
 
 #define REJOIN "`sudo kpeer leave --force`; then: `sudo kpeer up`"
-#define TUNNEL "flannel." /* and the number of the VXLAN */
 
 static const struct {
-    const char *condition, *check, *text, *next;
+    const char *condition;
+    enum probe_id id;
+    const char *what;
 } pressures[] = {
-    {"DiskPressure", "disk", "the kubelet reports that the disk is nearly full, and evicts pods",
-     "see what fills it: `sudo du -xh --max-depth=3 / | sort -h | tail`"},
-    {"MemoryPressure", "memory", "the kubelet reports that memory is short, and evicts pods",
-     "see what uses it: ps aux --sort=-rss | head"},
-    {"PIDPressure", "processes", "the kubelet reports that there are too many processes, and evicts pods",
-     "see who has them: ps -eo user= | sort | uniq -c | sort -n | tail"},
+    {"DiskPressure", PROBE_DISK, "the disk is nearly full"},
+    {"MemoryPressure", PROBE_MEMORY, "memory is short"},
+    {"PIDPressure", PROBE_PROCESSES, "there are too many processes"},
 };
-
-bool health_certificate(struct health *h)
-{
-    cleanup_text char *pem = NULL;
-    char date[32] = "";
-    size_t n = 0;
-    struct x509_life life;
-    time_t now = time(NULL), until;
-    struct tm tm;
-    if (files_read(h->ctx, API_CERTIFICATE, X509_TEXT_MAX, &pem, &n, NULL) != 0 ||
-        x509_life(pem, n, &life, NULL) != 0)
-        return false; /* it has not joined yet */
-    h->result->until_s = life.until_s > 0 ? (uint64_t)life.until_s : 0;
-    if (now < life.from_s) {
-        health_tell(h, "clock",
-                    "set it: `sudo timedatectl set-ntp true`; or: `sudo date -s 'YYYY-MM-DD HH:MM'`",
-                    "the clock of this host is behind: its kubelet's certificate is not valid yet");
-        return false;
-    }
-    if (now <= life.until_s)
-        return true;
-    until = (time_t)life.until_s;
-    strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&until, &tm));
-    health_tell(h, "kubelet-certificate", "to renew it: `sudo kpeer up`",
-                "the kubelet's certificate expired on %s", date);
-    return false;
-}
 
 static void tell_api(struct health *h, int code, const struct err *why)
 {
     if (code == KPEER_EAUTH)
-        health_tell(h, "node", REJOIN, "the API server and this host do not accept each other: %.80s",
+        health_fail(h, PROBE_NODE, REJOIN, "the API server and this host do not accept each other: %.80s",
                     why->text);
-    else if (files_exists(h->ctx, "/etc/kubernetes/manifests/kube-apiserver.yaml"))
-        health_tell(h, "api", probes[PROBE_NODE].next, "%.150s", why->text);
+    else if (files_exists(h->ctx, HEALTH_API_MANIFEST))
+        health_fail(h, PROBE_API, probes[PROBE_NODE].next, "%.150s", why->text);
     else
-        (void)health_fail(h, PROBE_API, "%.150s", why->text);
-}
-
-static bool is_tunnel(const char *link)
-{
-    return strncmp(link, TUNNEL, strlen(TUNNEL)) == 0;
+        health_fail(h, PROBE_API, NULL, "%.150s", why->text);
 }
 
 /* A worker has its master. A master may be alone. The pod of a deleted Node stays an endpoint for a while. */
 static bool has_other_hosts(const struct health *h)
 {
-    if (!files_exists(h->ctx, "/etc/kubernetes/manifests/kube-apiserver.yaml"))
+    if (!files_exists(h->ctx, HEALTH_API_MANIFEST))
         return true;
     json_auto_t *endpoints = api_read(h->ctx, PROBE_PATH "/endpoints/" PROBE_PODS);
     const json_t *pods = probes_addresses(endpoints);
 
     for (size_t i = 0; i < json_array_size(pods); i++) {
         const char *name = apps_text(json_array_get(pods, i), "nodeName", NULL);
-        char path[300];
         if (!name[0] || strcmp(name, h->step->node_name) == 0)
             continue;
-        snprintf(path, sizeof path, "/api/v1/nodes/%s", name);
-        json_auto_t *node = api_read_as_admin(h->ctx, path);
+        json_auto_t *node = api_read_as_admin(h->ctx, TEXTF("/api/v1/nodes/%s", name));
         if (node)
             return true;
     }
     return false;
 }
 
-bool health_flannel(struct health *h, const char *backend)
+bool health_network(struct health *h)
 {
-    const char *lost = NULL;
+    bool only_with_peers;
+    const char *lost = cni_find_loss(h->ctx, &h->node, &only_with_peers);
 
-    if (!files_has_entry(h->ctx, CNI_FOLDER, cni_is_read))
-        lost = "the configuration of the pod network in " CNI_FOLDER " is gone";
-    else if (!backend[0] && files_exists(h->ctx, "/run/flannel/subnet.env"))
-        lost =
-            "the Node was recreated, and Flannel has not set its address: pods on this host are unreachable"
-            "";
-    else if (strcmp(backend, "vxlan") != 0)
+    if (!lost || (only_with_peers && !has_other_hosts(h)))
         return true;
-    else if (!files_has_entry(h->ctx, "/sys/class/net", is_tunnel))
-        lost = "Flannel's interface is gone: pods on this host do not reach those of others";
-    else if (cni_lacks_routes(h->ctx) && has_other_hosts(h)) /* it does not add them with its interface */
-        lost = "Flannel's routes are gone: pods on this host do not reach those of others";
-    if (!lost)
-        return true;
-    h->remedy = REMEDY_RESTART_FLANNEL;
-    return health_fail(h, PROBE_FLANNEL, "%s", lost);
+    h->remedy = REMEDY_RESTART_NETWORK;
+    return health_fail(h, PROBE_FLANNEL, NULL, "%s", lost);
 }
 
 bool health_read_node(struct health *h)
@@ -134,15 +84,16 @@ bool health_read_node(struct health *h)
     if (code) {
         tell_api(h, code, &why);
     } else if (h->node_missing) {
-        health_tell(h, "node", "`sudo systemctl restart kubelet`  # it makes its Node when it starts",
+        health_fail(h, PROBE_NODE, "`sudo systemctl restart kubelet`  # it makes its Node when it starts",
                     "the cluster has no Node %s%s", name,
                     maintenance_node_is_deleted(h->ctx) ? " any more: it was deleted" : "");
     } else if (a.status == 401 || a.status == 403) {
-        health_tell(h, "node", REJOIN, "the API server refuses this host's kubelet (%d)", a.status);
+        health_fail(h, PROBE_NODE, REJOIN, "the API server refuses this host's kubelet (%d)", a.status);
     } else if (a.status == 200) {
         for (size_t i = 0; i < COUNT_OF(pressures); i++)
             if (parse_condition(a.body, a.n, pressures[i].condition))
-                health_tell(h, pressures[i].check, pressures[i].next, "%s", pressures[i].text);
+                health_fail(h, pressures[i].id, NULL, "the kubelet reports that %s, and evicts pods",
+                            pressures[i].what);
         if (h->ctx->kind == STEP_HEALTH)
             node_settings_check(h->ctx, name, &a, h->result);
     }
@@ -157,20 +108,17 @@ bool health_node_ready(struct health *h)
 
     if (h->node.ready)
         return true;
-    if (h->result->network == STEP_NETWORK_NONE) {
-        health_tell(h, "node", PROBE_INSTALL_NETWORK, PROBE_NO_NETWORK);
-        return false;
-    }
+    if (h->result->network == STEP_NETWORK_NONE)
+        return health_fail(h, PROBE_NODE, PROBE_INSTALL_NETWORK, PROBE_NO_NETWORK);
     if (strstr(reason, "NetworkPluginNotReady"))
-        return health_fail(h, PROBE_NODE, "the Node is not Ready: %s does not run here yet",
-                           cni_is_flannel(h->ctx) ? "Flannel" : "the pod network");
-    return health_fail(h, PROBE_NODE, "the Node is not Ready: %.130s",
+        return health_fail(h, PROBE_NODE, NULL, "the Node is not Ready: %s does not run here yet",
+                           cni_of(h->ctx)->name);
+    return health_fail(h, PROBE_NODE, NULL, "the Node is not Ready: %.130s",
                        reason[0] ? reason : "its kubelet has not reported yet");
 }
 
 void health_node(struct health *h, bool running)
 {
-    if (health_read_node(h) && (!cni_is_flannel(h->ctx) || health_flannel(h, h->node.flannel_backend)) &&
-        running)
+    if (health_read_node(h) && health_network(h) && running)
         (void)health_node_ready(h);
 }

@@ -1,10 +1,9 @@
 /* The pod network of this host, by the probe pod that the proof was made with. */
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
+#include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
@@ -12,95 +11,75 @@
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kube/manifest.h"
-#include "peer/executor/kube/parse.h"
 #include "peer/executor/node/sandboxes.h"
 #include "protocol/base/hint.h"
 
-#define BRIDGE      "/sys/class/net/cni0"
+#define BRIDGE      "/sys/class/net/" CNI_BRIDGE
 #define CLOSED_PORT 9 /* nothing listens in the pod: to be refused by it is its answer */
 
 static bool pod_answers(const char *address)
 {
-    int fd = web_connect(address, CLOSED_PORT);
+    cleanup_fd int fd = web_connect(address, CLOSED_PORT);
 
-    if (fd >= 0)
-        close(fd);
     return fd >= 0 || fd == -ECONNREFUSED;
-}
-
-/* A pod that was started anew has another address. Without an answer of the API server nothing is known. */
-static bool find_pod(const struct health *h, struct parse_pod *pod)
-{
-    struct web_answer a;
-    bool found = api_get_probe(h->ctx, h->step->node_name, &a, NULL) == 0 && a.status == 200 &&
-                 parse_pod(a.body, a.n, pod, NULL) == 0;
-
-    free(a.body);
-    return found;
 }
 
 /* The list of all pods of a full host may be too long for one response. */
 void health_identify(struct health *h)
 {
-    char path[256 + STEP_NAME_BYTES];
-
-    snprintf(path, sizeof path, "/api/v1%s%s", HEALTH_PODS_ON, h->step->node_name);
-    h->pods = api_read(h->ctx, path);
+    h->pods = api_read(h->ctx, TEXTF("/api/v1%s%s", HEALTH_PODS_ON, h->step->node_name));
     h->result->network = cni_identify(h->ctx, h->pods);
-    snprintf(path, sizeof path, "/api/v1/namespaces/kube-system%s%s", HEALTH_PODS_ON, h->step->node_name);
-    h->pods = h->pods ? h->pods : api_read(h->ctx, path);
+    if (!h->pods)
+        h->pods =
+            api_read(h->ctx, TEXTF("/api/v1/namespaces/kube-system%s%s", HEALTH_PODS_ON, h->step->node_name));
 }
 
 static void suggest_remedy(struct health *h, enum health_remedy remedy)
 {
-    if (h->remedy == REMEDY_NONE && cni_is_flannel(h->ctx))
+    if (h->remedy == REMEDY_NONE && cni_of(h->ctx)->managed)
         h->remedy = remedy;
 }
 
 static bool check_bridge_range(struct health *h)
 {
-    if (!cni_bridge_is_former(h->ctx))
+    if (!cni_is_bridge_stale(h->ctx))
         return true;
     suggest_remedy(h, REMEDY_RESTART_PODS);
-    health_tell(
-        h, HEALTH_PODS, "`sudo kpeer up`  # it gives the pods on this host other addresses",
+    return health_fail(
+        h, PROBE_POD_NETWORK, "`sudo kpeer up`  # it gives the pods on this host other addresses",
         "this host's Node has another range of pods than before: the pods that run here are unreachable");
-    return false;
 }
 
 static bool report_silent_pod(struct health *h, const char *address)
 {
-    if (!cni_is_flannel(h->ctx)) {
-        health_tell(h, HEALTH_PODS,
-                    "check the pod network's own pods; after replacing it, recreate all other pods, also: "
-                    "`kubectl -n " PROBE_NAMESPACE " delete pods --all`",
-                    "pods on this host do not answer: %s is the probe's", address);
-        return false;
-    }
+    if (!cni_of(h->ctx)->managed)
+        return health_fail(h, PROBE_POD_NETWORK,
+                           "check the pod network's own pods; after replacing it, recreate all other pods, "
+                           "also: `kubectl -n " PROBE_NAMESPACE " delete pods --all`",
+                           "pods on this host do not answer: %s is the probe's", address);
     bool bridge = files_exists(h->ctx, BRIDGE);
     suggest_remedy(h, bridge ? REMEDY_RESTART_PROBE : REMEDY_RESTART_PODS);
-    return health_fail(h, PROBE_POD_NETWORK,
+    return health_fail(h, PROBE_POD_NETWORK, NULL,
                        bridge ? "pods on this host do not answer: %s is the probe's"
                               : "pods on this host do not answer: the bridge cni0 of %s is gone",
                        address);
 }
 
+/* A pod that was started anew has another address. Without an answer of the API server nothing is known. */
 bool health_probe_pod(struct health *h, struct parse_pod *pod)
 {
-    if (!check_bridge_range(h) || !find_pod(h, pod))
+    if (!check_bridge_range(h) || !probes_find_pod(h->ctx, h->step, pod))
         return false;
     if (pod->running)
         return pod_answers(pod->ip) || report_silent_pod(h, pod->ip);
     suggest_remedy(h, REMEDY_RESTART_PROBE);
     if (pod->found)
-        health_tell(h, HEALTH_PODS, probes[PROBE_NODE].next, "the probe pod does not run: %.130s",
-                    pod->state);
-    else
-        health_tell(h, HEALTH_PODS,
-                    HINT_ON "the master: `sudo kpeer kubeconfig --install`; `kubectl -n " PROBE_NAMESPACE
-                            " describe daemonset " PROBE_NAME "`",
-                    "there is no probe pod on this host");
-    return false;
+        return health_fail(h, PROBE_POD_NETWORK, probes[PROBE_NODE].next,
+                           "the probe pod does not run: %.130s", pod->state);
+    return health_fail(h, PROBE_POD_NETWORK,
+                       HINT_ON "the master: `sudo kpeer kubeconfig --install`; `kubectl -n " PROBE_NAMESPACE
+                               " describe daemonset " PROBE_NAME "`",
+                       "there is no probe pod on this host");
 }
 
 void health_pods(struct health *h)
@@ -121,15 +100,15 @@ void health_apps(struct health *h)
     for (size_t i = 0; i < h->result->finding_count; i++)
         if (h->result->findings[i].level == FINDING_RED)
             return;
-    if (find_pod(h, &pod) && pod.running)
+    if (probes_find_pod(h->ctx, h->step, &pod) && pod.running)
         (void)probes_run(h->ctx, h->step, pod.uid, NULL, h->result);
 }
 
 /* Without the bridge no pod has a network. With it, one that starts gives it its address again. */
 void health_apply_remedy(struct health *h, const char *phase)
 {
-    if (h->remedy == REMEDY_RESTART_FLANNEL) {
-        cni_restart_flannel(h->ctx, phase, "on this host");
+    if (h->remedy == REMEDY_RESTART_NETWORK) {
+        cni_restart(h->ctx, phase, "on this host");
     } else if (h->remedy == REMEDY_RESTART_PROBE && files_exists(h->ctx, BRIDGE)) {
         exec_say(h->ctx, phase, -1, "restarting the probe pod on this host");
         sandboxes_each(h->ctx, "^" PROBE_NAME, sandbox_end);

@@ -3,10 +3,9 @@
 #include "peer/executor/network/policy.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/health/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
@@ -76,9 +75,9 @@ static enum host_state state_of(const char *label)
 
 const char *policy_choose_label(const struct exec_ctx *ctx, const char *present, const json_t *pods)
 {
-    if (present[0] ? state_of(present) == HOST_STATES : !cni_is_flannel(ctx))
+    if (present[0] ? state_of(present) == HOST_STATES : !cni_of(ctx)->needs_policy_controller)
         return present;
-    if (!cni_is_flannel(ctx) || find_pod(pods, is_other_controller))
+    if (!cni_of(ctx)->needs_policy_controller || find_pod(pods, is_other_controller))
         return labels[HOST_OTHER];
     if (ctx->cfg->network_policy == POLICY_SETTING_OFF)
         return labels[HOST_DISABLED];
@@ -87,11 +86,9 @@ const char *policy_choose_label(const struct exec_ctx *ctx, const char *present,
 
 static void set_label(const struct exec_ctx *ctx, const char *node, const char *value)
 {
-    char path[sizeof "/api/v1/nodes/" + STEP_NAME_BYTES];
     json_auto_t *patch = json_pack("{s:{s:{s:s}}}", "metadata", "labels", POLICY_LABEL, value);
 
-    snprintf(path, sizeof path, "/api/v1/nodes/%s", node);
-    (void)api_patch(ctx, path, patch, NULL); /* the next check tries again */
+    (void)api_patch(ctx, TEXTF("/api/v1/nodes/%s", node), patch, NULL); /* the next check tries again */
 }
 
 /* ---- why policies are not enforced ---- */
@@ -102,28 +99,27 @@ enum outcome policy_judge(struct probing *p, const char *label, const json_t *ca
     enum host_state state = state_of(label);
     struct parse_pod pod = {0};
 
-    if (!cni_is_flannel(p->ctx) || state == HOST_OTHER)
-        return probes_report(p, OUTCOME_SKIPPED, "skipped: left to your pod network or policy controller");
+    if (!cni_of(p->ctx)->needs_policy_controller || state == HOST_OTHER)
+        return probes_report(p, OUTCOME_SKIPPED, NULL,
+                             "skipped: left to your pod network or policy controller");
     if (state == HOST_DISABLED || (state == HOST_STATES && label[0]))
-        return probes_report(p, OUTCOME_SKIPPED, "skipped: NetworkPolicy is switched off");
-    if (state == HOST_UNSUPPORTED) {
-        mem_clip_text(
-            p->next, sizeof p->next,
-            "boot a kernel with CONFIG_NFT_QUEUE, or keep the pods that need policies off this host");
-        return probes_report(p, OUTCOME_WARNED, NOT_ENFORCED "its kernel has no nft_queue");
-    }
-    if (!own && !policy_is_noted(canary, POLICY_INSTALLED)) {
-        mem_clip_text(p->next, sizeof p->next,
-                      HINT_ON "the masters, set network_policy: true in kpeer.yaml and run `sudo kpeer up`; "
-                              "see docs/networking.md");
-        return probes_report(p, OUTCOME_WARNED, NOT_ENFORCED "the cluster has no controller for it");
-    }
+        return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: NetworkPolicy is switched off");
+    if (state == HOST_UNSUPPORTED)
+        return probes_report(
+            p, OUTCOME_WARNED,
+            "boot a kernel with CONFIG_NFT_QUEUE, or keep the pods that need policies off this host",
+            NOT_ENFORCED "its kernel has no nft_queue");
+    if (!own && !policy_is_noted(canary, POLICY_INSTALLED))
+        return probes_report(p, OUTCOME_WARNED,
+                             HINT_ON "the masters, set network_policy: true in kpeer.yaml and run `sudo "
+                                     "kpeer up`; see docs/networking.md",
+                             NOT_ENFORCED "the cluster has no controller for it");
     if (parse_pod_named(pods, apps_text(own, "metadata", "name", NULL), &pod) && pod.running)
         return OUTCOME_PASSED;
-    mem_clip_text(p->next, sizeof p->next,
-                  "if its image is missing: `sudo kpeer images pull`; else: `kubectl -n kube-system describe "
-                  "daemonset " POLICY_NAME "`");
-    return probes_report(p, OUTCOME_FAILED, NOT_ENFORCED "the controller does not run: %s",
+    return probes_report(p, OUTCOME_FAILED,
+                         "if its image is missing: `sudo kpeer images pull`; else: `kubectl -n kube-system "
+                         "describe daemonset " POLICY_NAME "`",
+                         NOT_ENFORCED "the controller does not run: %s",
                          pod.found ? pod.state : "it has no pod here");
 }
 
@@ -135,11 +131,10 @@ static enum outcome judge_older_hosts(struct probing *p, const json_t *canary)
                                 : p->ctx->cfg->network_policy == POLICY_SETTING_ON;
     char names[POLICY_NAMES_BYTES];
 
-    if (!matters || !cni_is_flannel(p->ctx) || !files_exists(p->ctx, KUBE_ADMIN) ||
+    if (!matters || !cni_of(p->ctx)->needs_policy_controller || !files_exists(p->ctx, KUBE_ADMIN) ||
         !policy_find_older(p->ctx, names) || !names[0])
         return OUTCOME_PASSED;
-    mem_clip_text(p->next, sizeof p->next, UPGRADE);
-    return probes_report(p, OUTCOME_WARNED, "%s needs a newer kpeer on %s",
+    return probes_report(p, OUTCOME_WARNED, UPGRADE, "%s needs a newer kpeer on %s",
                          is_installed ? "NetworkPolicy" : "network_policy: true", names);
 }
 
@@ -152,7 +147,7 @@ void health_policy(struct health *h)
     const char *label = policy_choose_label(h->ctx, h->node.policy_label, h->pods);
     if (strcmp(label, h->node.policy_label) != 0)
         set_label(h->ctx, h->step->node_name, label);
-    json_auto_t *canary = cni_is_flannel(h->ctx) ? api_read(h->ctx, CANARY) : NULL;
+    json_auto_t *canary = cni_of(h->ctx)->needs_policy_controller ? api_read(h->ctx, CANARY) : NULL;
     enum outcome outcome = judge_older_hosts(&p, canary);
     if (outcome == OUTCOME_PASSED && policy_is_noted(canary, POLICY_IN_USE))
         outcome = policy_judge(&p, label, canary, h->pods);
@@ -164,31 +159,18 @@ void health_policy(struct health *h)
 
 static enum outcome judge_now(struct probing *p)
 {
-    char path[256 + STEP_NAME_BYTES];
-
-    snprintf(path, sizeof path, "/api/v1/nodes/%s", p->step->node_name);
-    json_auto_t *node = api_read(p->ctx, path);
+    const char *name = p->step->node_name;
+    json_auto_t *node = api_read(p->ctx, TEXTF("/api/v1/nodes/%s", name));
     json_auto_t *canary = api_read(p->ctx, CANARY);
-    snprintf(path, sizeof path, "/api/v1/namespaces/kube-system%s%s", HEALTH_PODS_ON, p->step->node_name);
-    json_auto_t *pods = api_read(p->ctx, path);
+    json_auto_t *pods = api_read(p->ctx, TEXTF("/api/v1/namespaces/kube-system%s%s", HEALTH_PODS_ON, name));
+
     if (!node || !pods)
-        return probes_report(p, OUTCOME_SKIPPED, "skipped: the API server does not respond");
+        return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: the API server does not respond");
     const char *label = apps_text(node, "metadata", "labels", POLICY_LABEL, NULL);
     enum outcome outcome = policy_judge(p, label, canary, pods);
     /* A user without policies has nothing to do about the kernel. */
     return state_of(label) == HOST_UNSUPPORTED && !policy_is_noted(canary, POLICY_IN_USE) ? OUTCOME_SKIPPED
                                                                                           : outcome;
-}
-
-static bool open_probe_pod(const struct probing *p, struct inside *in)
-{
-    struct parse_pod pod = {0};
-    struct web_answer a;
-
-    if (api_get_probe(p->ctx, p->step->node_name, &a, NULL) == 0 && a.status == 200)
-        (void)parse_pod(a.body, a.n, &pod, NULL);
-    free(a.body);
-    return pod.running && inside_open(p->ctx, pod.uid, in) && in->netns != DIAL_HOST;
 }
 
 /* Nothing listens there: a refusal shows that a packet has arrived. */
@@ -202,14 +184,16 @@ static bool reaches_caller(const struct probing *p, const struct inside *from, u
 static enum outcome try_policy(struct probing *p)
 {
     cleanup_inside struct inside from = INSIDE_CLOSED;
+    struct parse_pod pod;
 
-    if (!open_probe_pod(p, &from)) /* policies do not apply to the host itself */
-        return probes_report(p, OUTCOME_SKIPPED, "skipped: cannot enter the network of the probe pod");
-    mem_clip_text(p->next, sizeof p->next, probes[PROBE_POLICY].next);
+    if (!probes_find_pod(p->ctx, p->step, &pod) || !pod.running || !inside_open(p->ctx, pod.uid, &from) ||
+        from.netns == DIAL_HOST) /* policies do not apply to the host itself */
+        return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: cannot enter the network of the probe pod");
     if (reaches_caller(p, &from, DENIED_PORT))
-        return probes_report(p, OUTCOME_FAILED, "a connection that a NetworkPolicy denies is not blocked");
+        return probes_report(p, OUTCOME_FAILED, NULL,
+                             "a connection that a NetworkPolicy denies is not blocked");
     if (!reaches_caller(p, &from, POLICY_ALLOWED_PORT))
-        return probes_report(p, OUTCOME_FAILED, "a connection that a NetworkPolicy allows is blocked");
+        return probes_report(p, OUTCOME_FAILED, NULL, "a connection that a NetworkPolicy allows is blocked");
     p->detail[0] = '\0';
     return OUTCOME_PASSED;
 }
@@ -225,7 +209,6 @@ enum outcome verify_policy(struct probing *p)
         outcome = judge_now(p);
         runs = outcome == OUTCOME_PASSED;
         outcome = runs ? try_policy(p) : outcome;
-    } while (outcome == OUTCOME_FAILED && clock_ms() < until_ms &&
-             exec_pause(p->ctx, TRIAL_LOOK_MS, NULL) == 0);
+    } while (outcome == OUTCOME_FAILED && trial_pause(p->ctx, until_ms));
     return outcome == OUTCOME_FAILED && !runs ? OUTCOME_WARNED : outcome;
 }

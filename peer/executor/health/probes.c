@@ -16,19 +16,37 @@
 #define API_SERVICE     "/api/v1/namespaces/default/services/kubernetes"
 #define API_PORT        443
 
-enum outcome probes_report(struct probing *p, enum outcome outcome, const char *fmt, ...)
+enum outcome probes_report(struct probing *p, enum outcome outcome, const char *next, const char *fmt, ...)
 {
     va_list ap;
 
     va_start(ap, fmt);
     vsnprintf(p->detail, sizeof p->detail, fmt, ap);
     va_end(ap);
+    mem_clip_text(p->next, sizeof p->next, next ? next : "");
     return outcome;
 }
 
 json_t *probes_addresses(const json_t *endpoints)
 {
     return json_object_get(json_array_get(json_object_get(endpoints, "subsets"), 0), "addresses");
+}
+
+uint16_t probes_port(const json_t *service, const char *field)
+{
+    const json_t *ports = json_object_get(json_object_get(service, "spec"), "ports");
+
+    return (uint16_t)json_integer_value(json_object_get(json_array_get(ports, 0), field));
+}
+
+bool probes_find_pod(const struct exec_ctx *ctx, const struct step *step, struct parse_pod *pod)
+{
+    struct web_answer a;
+    bool found = api_get_probe(ctx, step->node_name, &a, NULL) == 0 && a.status == 200 &&
+                 parse_pod(a.body, a.n, pod, NULL) == 0;
+
+    free(a.body);
+    return found;
 }
 
 static enum outcome probe_service(struct probing *p)
@@ -43,8 +61,8 @@ static enum outcome probe_api_service(struct probing *p)
 
     if (fd >= 0 && api_check_socket(p->ctx, fd, p->api, &why) == 0)
         return OUTCOME_PASSED;
-    return probes_report(p, OUTCOME_FAILED, "pods cannot reach the API server at its Service %s: %s", p->api,
-                         fd < 0 ? strerror(-fd) : why.text);
+    return probes_report(p, OUTCOME_FAILED, NULL, "pods cannot reach the API server at its Service %s: %s",
+                         p->api, fd < 0 ? strerror(-fd) : why.text);
 }
 
 static const char *explain_dns_error(int code)
@@ -61,18 +79,17 @@ static enum outcome probe_cluster_dns(struct probing *p)
     int code = 0;
 
     inside_read_resolver(inside_file(&p->pod, "etc", "resolv.conf", O_RDONLY), &r);
-    if (!r.servers || !r.services[0]) {
-        mem_clip_text(p->next, sizeof p->next,
-                      "set clusterDNS and clusterDomain in /var/lib/kubelet/config.yaml");
-        return probes_report(p, OUTCOME_FAILED, "the resolv.conf of pods does not name the cluster's DNS");
-    }
+    if (!r.servers || !r.services[0])
+        return probes_report(p, OUTCOME_FAILED,
+                             "set clusterDNS and clusterDomain in /var/lib/kubelet/config.yaml",
+                             "the resolv.conf of pods does not name the cluster's DNS");
     snprintf(name, sizeof name, "kubernetes.default.%s", r.services);
     for (size_t i = 0; i < r.servers; i++) {
         code = dial_name(&(struct dial){p->pod.netns, r.server[i], p->wait_ms, 0}, name, p->api);
         if (code == 0)
             return OUTCOME_PASSED;
     }
-    return probes_report(p, OUTCOME_FAILED, "pods cannot resolve %s: the cluster's DNS at %s %s", name,
+    return probes_report(p, OUTCOME_FAILED, NULL, "pods cannot resolve %s: the cluster's DNS at %s %s", name,
                          r.server[r.servers - 1], explain_dns_error(code));
 }
 
@@ -86,7 +103,7 @@ static enum outcome probe_outside_name(struct probing *p)
         if (dial_name(&(struct dial){p->pod.netns, r.server[i], OUTSIDE_WAIT_MS, OUTSIDE_WAIT_MS / 2}, NULL,
                       NULL) == 0)
             return OUTCOME_PASSED;
-    return probes_report(p, OUTCOME_FAILED,
+    return probes_report(p, OUTCOME_FAILED, NULL,
                          "pods cannot resolve names outside the cluster: no upstream name server responds");
 }
 
@@ -101,7 +118,6 @@ static probe_function *const functions[PROBE_COUNT] = {
 static enum outcome run_probe(struct probing *p, enum probe_id id)
 {
     p->detail[0] = '\0';
-    mem_clip_text(p->next, sizeof p->next, probes[id].next);
     bool warns = probes[id].flags & PROBE_WARNS || exec_ignores(p->ctx->cfg, probes[id].check, NULL);
     enum outcome outcome = functions[id](p);
     return outcome == OUTCOME_FAILED && warns ? OUTCOME_WARNED : outcome;
@@ -110,15 +126,12 @@ static enum outcome run_probe(struct probing *p, enum probe_id id)
 void probes_add_finding(const struct probing *p, enum probe_id id, enum outcome outcome,
                         struct step_result *result)
 {
-    if (result->finding_count == STEP_FINDINGS_MAX)
-        return;
-    struct finding *f = &result->findings[result->finding_count++];
-    f->level = outcome == OUTCOME_PASSED   ? FINDING_GREEN
-               : outcome == OUTCOME_FAILED ? FINDING_RED
-                                           : FINDING_WARN;
-    mem_copy_text(f->check, sizeof f->check, probes[id].check);
-    mem_clip_text(f->detail, sizeof f->detail, p->detail[0] ? p->detail : probes[id].passed);
-    mem_clip_text(f->next, sizeof f->next, outcome >= OUTCOME_WARNED ? p->next : "");
+    enum finding_level level = outcome == OUTCOME_PASSED   ? FINDING_GREEN
+                               : outcome == OUTCOME_FAILED ? FINDING_RED
+                                                           : FINDING_WARN;
+    const char *next = outcome < OUTCOME_WARNED ? "" : p->next[0] ? p->next : NULL;
+
+    probe_add(result, probe_finding(id, level, p->detail[0] ? p->detail : NULL, next));
 }
 
 bool probes_run(struct exec_ctx *ctx, const struct step *step, const char *uid, const struct targets *targets,

@@ -28,16 +28,16 @@ struct probing {
     char api[STEP_ADDRESS_BYTES];  /* the cluster address of the API server */
     const struct targets *targets; /* NULL in a health check */
     char detail[ERR_TEXT_BYTES];   /* set by a probe that does not pass … */
-    char next[ERR_HINT_BYTES];     /* … and this, if it knows a better step than its row */
+    char next[ERR_HINT_BYTES];     /* … and this; empty: the step of its row */
 };
 
 enum outcome { OUTCOME_PASSED, OUTCOME_SKIPPED, OUTCOME_WARNED, OUTCOME_FAILED };
 
 typedef enum outcome probe_function(struct probing *p);
 
-/* Sets p->detail and returns `outcome`. */
-enum outcome probes_report(struct probing *p, enum outcome outcome, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
+/* Sets p->next and p->detail, and returns `outcome`. `next` NULL: the probe's usual step. */
+enum outcome probes_report(struct probing *p, enum outcome outcome, const char *next, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
 
 void probes_add_finding(const struct probing *p, enum probe_id id, enum outcome outcome,
                         struct step_result *result);
@@ -50,6 +50,12 @@ bool probes_run(struct exec_ctx *ctx, const struct step *step, const char *uid, 
 
 /* The ready addresses in an Endpoints object, which may be NULL. */
 json_t *probes_addresses(const json_t *endpoints);
+
+/* A field of a Service's first port. */
+uint16_t probes_port(const json_t *service, const char *field);
+
+/* This host's probe pod. False: the API server has not answered. */
+bool probes_find_pod(const struct exec_ctx *ctx, const struct step *step, struct parse_pod *pod);
 
 probe_function mtu_probe, canary_probe;
 probe_function verify_reached, verify_service, verify_node_port, verify_load_balancer, verify_policy,

@@ -1,12 +1,12 @@
 /* The steps that verify a Node: it is this host's and passes the probes, and a pod on another host responds.
  */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/executor/health/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/host/host.h"
+#include "peer/executor/host/look.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/last_words.h"
@@ -14,7 +14,6 @@
 #include "peer/executor/node/node_name.h"
 #include "peer/executor/node/node_settings.h"
 #include "peer/executor/node/original.h"
-#include "protocol/base/mem.h"
 
 #define LOOK_MS       500
 #define ASK_WHY_MS    10000
@@ -25,9 +24,9 @@
 #define LASTS_MS      60000 /* what no waiting will change */
 #define HURRY_MS      30000 /* between two starts of the kubelet */
 #define MISSED_MS     6000  /* a kubelet tries four times in 2 s, and tells how it is every 3 s */
-#define UNTOLD_MS     15000 /* Flannel that runs has told its address by then */
+#define UNTOLD_MS     15000 /* a pod network that runs has set up the Node by then */
 #define NO_NETWORK_MS 3000  /* for a network's DaemonSet to put a pod beside the probe's … */
-#define NO_FLANNEL_MS 30000 /* … or where Flannel is expected */
+#define NO_MANAGED_MS 30000 /* … or where kpeer's own is expected */
 
 /* Who this host is, to tell its Node from another host's of the same name. */
 struct self {
@@ -46,24 +45,12 @@ struct proof {
     struct node_gone gone;
     time_t began;
     char words[LAST_WORDS_BYTES + 32]; /* the last error of the component behind it */
-    bool restarted_pods, restarted_flannel, requested_settings;
+    bool restarted_pods, restarted_network, requested_settings;
     uint64_t hurry_ms;  /* when the kubelet is restarted, if it still misses the API server; 0: it does not */
-    uint64_t untold_ms; /* since when the Node lacks Flannel's address */
+    uint64_t untold_ms; /* since when the Node has not been set up by the pod network */
     uint64_t no_network_ms;   /* since when it has no pod network */
     uint32_t network_wait_ms; /* how long that has to last */
 };
-
-static void read_word(const struct exec_ctx *ctx, const char *path, char *out, size_t room)
-{
-    cleanup_free char *bytes = NULL;
-    size_t n = 0;
-    out[0] = '\0';
-    if (files_read(ctx, path, 4096, &bytes, &n, NULL) != 0)
-        return;
-    bytes[strcspn(bytes, " \t\r\n")] = '\0';
-    if (mem_copy_text(out, room, bytes) != 0)
-        out[0] = '\0';
-}
 
 /* kubelet reports the product UUID; where the host has none, the machine-id. Some hypervisors give all their
  * machines one UUID: so both must fit, where both are told. A text that is no UUID does not equal itself. */
@@ -102,18 +89,18 @@ static bool check_identity(const struct proof *p, struct health *h)
     const struct parse_node *node = &h->node;
 
     if (!is_own(&p->self, node))
-        health_tell(h, "identity", "two hosts have this name; rename one: `sudo kpeer up --name NAME`",
+        health_fail(h, PROBE_IDENTITY, "two hosts have this name; rename one: `sudo kpeer up --name NAME`",
                     "the Node %s is another host's (system UUID %.40s, here %.40s)", node->name,
                     node->system_uuid, p->self.product_uuid[0] ? p->self.product_uuid : p->self.machine_id);
     else if (node->internal_ips != 1 || strcmp(node->internal_ip, p->step->address) != 0)
-        health_tell(
-            h, "identity",
+        health_fail(
+            h, PROBE_IDENTITY,
             "if this host had that address before: give it back, or `sudo kpeer leave`, then `sudo kpeer "
             "up`; else kubelet runs without --node-ip: look for KUBELET_EXTRA_ARGS in /etc/default/kubelet",
             "the Node's InternalIP is %s (%zu of them), it must be only %s",
             node->internal_ip[0] ? node->internal_ip : "not set", node->internal_ips, p->step->address);
-    else if (!node->pod_cidr[0] && cni_is_flannel(p->ctx))
-        health_tell(h, "identity",
+    else if (!node->pod_cidr[0] && cni_of(p->ctx)->uses_node_range)
+        health_fail(h, PROBE_IDENTITY,
                     "on the master: `kubectl get events -A --field-selector reason=CIDRNotAvailable`; a "
                     "cluster has one /24 of pod_cidr for each host, and gets no more later",
                     "no pod range is left for the Node %s, or the controller manager does not run",
@@ -123,42 +110,30 @@ static bool check_identity(const struct proof *p, struct health *h)
     return false;
 }
 
-/* Flannel writes its address to the Node when it starts, so a recreated Node lacks it. */
-static bool check_flannel_address(struct proof *p, struct health *h)
+/* A pod network may set up the Node only when it starts, so a recreated Node needs a restart of it. */
+static bool check_network(struct proof *p, struct health *h)
 {
-    if (strcmp(h->node.flannel_ip, p->step->address) == 0)
+    struct cni_fault fault;
+
+    if (cni_of(p->ctx)->verify_node(p->ctx, &h->node, p->step->address, &fault))
         return true;
     p->untold_ms = p->untold_ms ? p->untold_ms : clock_ms();
-    if (!p->restarted_flannel && clock_ms() >= p->untold_ms + UNTOLD_MS &&
-        files_exists(p->ctx, "/run/flannel/subnet.env")) {
-        p->restarted_flannel = true;
-        cni_restart_flannel(p->ctx, "prove", "to set the Node's address");
+    if (!p->restarted_network && fault.restart_helps && clock_ms() >= p->untold_ms + UNTOLD_MS) {
+        p->restarted_network = true;
+        cni_restart(p->ctx, "prove", "to set the Node's address");
     }
-    health_tell(h, HEALTH_FLANNEL,
-                "check Flannel: `kubectl get pods -A -o wide`; its interface must be the one of that address",
-                "Flannel's address on this Node is %s, it must be %s",
-                h->node.flannel_ip[0] ? h->node.flannel_ip : "not set yet", p->step->address);
-    return false;
-}
-
-/* The probe pod tolerates it, applications do not. */
-static bool check_network_taint(struct health *h)
-{
-    if (h->node.network_taint[0])
-        health_tell(h, HEALTH_PODS, "check the pod network's own pods: `kubectl get pods -A -o wide`",
-                    "the pod network has not removed the taint %s yet", h->node.network_taint);
-    return !h->node.network_taint[0];
+    return health_fail(h, probe_id_of(fault.check), fault.hint, "%s", fault.text);
 }
 
 /* Other networks have ranges of their own. */
 static bool check_pod_range(struct health *h, const struct parse_pod *pod)
 {
-    if (!cni_is_flannel(h->ctx) || parse_in_cidr(pod->ip, h->node.pod_cidr))
+    if (!cni_of(h->ctx)->uses_node_range || parse_in_cidr(pod->ip, h->node.pod_cidr))
         return true;
-    health_tell(h, HEALTH_PODS,
-                "an old cni0 or /etc/cni/net.d is in use: `sudo kpeer leave`, then `sudo kpeer up`",
-                "the probe pod's address %s is not in this Node's range %s", pod->ip, h->node.pod_cidr);
-    return false;
+    return health_fail(h, PROBE_POD_NETWORK,
+                       "an old cni0 or /etc/cni/net.d is in use: `sudo kpeer leave`, then `sudo kpeer up`",
+                       "the probe pod's address %s is not in this Node's range %s", pod->ip,
+                       h->node.pod_cidr);
 }
 
 static bool lacks_network(struct proof *p, const struct health *h)
@@ -191,9 +166,7 @@ static bool run_probes(struct proof *p, struct health *h, struct parse_pod *pod)
         memcpy(pod->ip, p->step->address, sizeof pod->ip);
         return true;
     }
-    return health_node_ready(h) &&
-           (cni_is_flannel(p->ctx) ? check_flannel_address(p, h) : check_network_taint(h)) &&
-           health_probe_pod(h, pod) && check_pod_range(h, pod);
+    return health_node_ready(h) && check_network(p, h) && health_probe_pod(h, pod) && check_pod_range(h, pod);
 }
 
 static bool look_once(struct proof *p, struct step_result *result)
@@ -206,7 +179,7 @@ static bool look_once(struct proof *p, struct step_result *result)
     if (passed)
         memcpy(result->pod_address, pod.ip, sizeof result->pod_address);
     else if (!result->finding_count)
-        (void)health_fail(&h, PROBE_API, "the API server responds with an error");
+        health_fail(&h, PROBE_API, NULL, "the API server responds with an error");
     p->missing = result->findings[0];
     result->finding_count = 0;
     if (h.remedy == REMEDY_RESTART_PODS && !p->restarted_pods) { /* a pod that starts needs only time */
@@ -221,8 +194,8 @@ static void ask_why(struct proof *p)
 {
     char said[LAST_WORDS_BYTES] = "";
     p->words[0] = '\0';
-    if (strcmp(p->missing.check, probes[PROBE_NODE].check) != 0 &&
-        (strcmp(p->missing.check, probes[PROBE_API].check) != 0 || !files_exists(p->ctx, KUBE_ADMIN)))
+    if (!probe_is(p->missing.check, PROBE_NODE) &&
+        (!probe_is(p->missing.check, PROBE_API) || !files_exists(p->ctx, KUBE_ADMIN)))
         return;
     last_words_container(p->ctx, p->began - BACKOFF_S, said);
     if (said[0]) {
@@ -285,9 +258,10 @@ static int check_name(const struct proof *p, struct err *err)
 
 static int begin_proof(struct proof *p, struct err *err)
 {
-    read_word(p->ctx, "/sys/class/dmi/id/product_uuid", p->self.product_uuid, sizeof p->self.product_uuid);
-    read_word(p->ctx, "/etc/machine-id", p->self.machine_id, sizeof p->self.machine_id);
-    p->network_wait_ms = cni_is_flannel(p->ctx) ? NO_FLANNEL_MS : NO_NETWORK_MS;
+    (void)look_line(p->ctx, "/sys/class/dmi/id/product_uuid", p->self.product_uuid,
+                    sizeof p->self.product_uuid);
+    (void)look_line(p->ctx, "/etc/machine-id", p->self.machine_id, sizeof p->self.machine_id);
+    p->network_wait_ms = cni_of(p->ctx)->managed ? NO_MANAGED_MS : NO_NETWORK_MS;
     if (!files_exists(p->ctx, KUBE_KUBELET))
         return err_set(err, KPEER_ESTATE, "this host has not joined a cluster: there is no " KUBE_KUBELET);
     return check_name(p, err);
@@ -320,7 +294,7 @@ int health_prove(struct exec_ctx *ctx, const struct step *step, struct step_resu
 int health_reach(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     const struct dial pod = {.netns = DIAL_HOST, .to = step->pod_address, .wait_ms = ECHO_MS};
-    char traffic[CNI_TRAFFIC_BYTES];
+    struct cni_tunnel tunnel;
     int rc = 0, why = 0;
     (void)result;
     if (ctx->dry_run) {
@@ -331,8 +305,8 @@ int health_reach(struct exec_ctx *ctx, const struct step *step, struct step_resu
         rc = exec_pause(ctx, 1, err);
     if (rc != KPEER_ETIMEOUT)
         return rc;
-    cni_traffic(ctx, traffic);
+    cni_tunnel(ctx, &tunnel);
     err_set(err, rc, "the pod %s on another host does not answer from here: %s", step->pod_address,
             strerror(-why));
-    return err_hint(err, "let %s pass between the hosts, and see `kubectl get pods -A`", traffic);
+    return err_hint(err, "let %s pass between the hosts, and see `kubectl get pods -A`", tunnel.traffic);
 }

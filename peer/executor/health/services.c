@@ -2,13 +2,13 @@
 #include "peer/executor/health/services.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <time.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/node/kubelet.h"
@@ -88,45 +88,40 @@ enum service_state services_state(struct exec_ctx *ctx, const char *unit)
     return strstr(res.out, "UnitFileState=disabled") ? SERVICE_DISABLED : SERVICE_STOPPED;
 }
 
-/* What is wrong with one that does not answer. False: nothing is, as far as systemd knows. */
-static bool tell_service(struct health *h, const char *check, const char *what, const char *unit)
+/* Of one that does not answer. True: nothing is wrong, as far as systemd knows. */
+static bool check_service(struct health *h, enum probe_id id, const char *what, const char *unit)
 {
-    char next[ERR_HINT_BYTES], said[LAST_WORDS_BYTES] = "";
+    char said[LAST_WORDS_BYTES] = "";
 
     switch (services_state(h->ctx, unit)) {
     case SERVICE_RUNS:
-        return false;
+        return true;
     case SERVICE_MASKED:
-        snprintf(next, sizeof(next), "`sudo systemctl unmask %s && sudo systemctl enable --now %s`", unit,
-                 unit);
-        health_tell(h, HEALTH_STOPPED, next, "%s is masked on this host, and does not run", what);
-        return true;
+        return health_fail(h, PROBE_STOPPED,
+                           TEXTF("`sudo systemctl unmask %s && sudo systemctl enable --now %s`", unit, unit),
+                           "%s is masked on this host, and does not run", what);
     case SERVICE_DISABLED:
-        snprintf(next, sizeof(next), "`sudo systemctl enable --now %s`", unit);
-        health_tell(h, HEALTH_STOPPED, next, "%s is disabled on this host, and does not run", what);
-        return true;
+        return health_fail(h, PROBE_STOPPED, TEXTF("`sudo systemctl enable --now %s`", unit),
+                           "%s is disabled on this host, and does not run", what);
     case SERVICE_STOPPED:
-        snprintf(next, sizeof(next), "`sudo systemctl start %s`", unit);
-        health_tell(h, HEALTH_STOPPED, next, "%s was stopped on this host", what);
-        return true;
+        return health_fail(h, PROBE_STOPPED, TEXTF("`sudo systemctl start %s`", unit),
+                           "%s was stopped on this host", what);
     default:
         break;
     }
-    snprintf(next, sizeof(next), "`sudo journalctl -u %s -n 50`", unit);
-    if (strcmp(unit, "kubelet") == 0)
+    if (id == PROBE_KUBELET)
         last_words_kubelet(h->ctx, time(NULL) - WORDS_S, said);
-    health_tell(h, check, next, "%s does not run%s%s", what, said[0] ? ": " : "", said);
-    return true;
+    return health_fail(h, id, TEXTF("`sudo journalctl -u %s -n 50`", unit), "%s does not run%s%s", what,
+                       said[0] ? ": " : "", said);
 }
 
 bool health_services(struct health *h)
 {
     size_t i = find_runtime(h->ctx);
-    char what[48];
+    const char *what = TEXTF("the container runtime %s", runtimes[i].unit);
 
-    snprintf(what, sizeof(what), "the container runtime %s", runtimes[i].unit);
     /* Without its runtime a kubelet ends by itself. */
-    if (!accepts(h->ctx, runtimes[i].socket) && tell_service(h, "runtime", what, runtimes[i].unit))
+    if (!accepts(h->ctx, runtimes[i].socket) && !check_service(h, PROBE_RUNTIME, what, runtimes[i].unit))
         return false;
-    return kubelet_responds() || !tell_service(h, "kubelet", "the kubelet", "kubelet");
+    return kubelet_responds() || check_service(h, PROBE_KUBELET, "the kubelet", "kubelet");
 }

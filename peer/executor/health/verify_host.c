@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/health/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
@@ -24,22 +25,19 @@
 
 static json_t *list_own_pods(const struct exec_ctx *ctx, const struct step *step)
 {
-    char path[256];
-
-    snprintf(path, sizeof path,
-             PROBE_PATH "/pods?labelSelector=app%%3D" TRIAL_NAME "&fieldSelector=spec.nodeName%%3D%s",
-             step->node_name);
-    return api_read(ctx, path);
+    return api_read(ctx, TEXTF(PROBE_PATH "/pods?labelSelector=app%%3D" TRIAL_NAME
+                                          "&fieldSelector=spec.nodeName%%3D%s",
+                               step->node_name));
 }
 
 /* ---- the probes ---- */
 
 /* `what` names the address in an error. */
-static enum outcome call_test_pod(struct probing *p, const char *what, const char *address, json_int_t port)
+static enum outcome call_test_pod(struct probing *p, const char *what, const char *address, uint16_t port)
 {
     struct web_answer a = {0};
     struct err why = {.text = "another server responds"};
-    cleanup_fd int fd = dial_tcp(&(struct dial){p->pod.netns, address, p->wait_ms, 0}, (uint16_t)port);
+    cleanup_fd int fd = dial_tcp(&(struct dial){p->pod.netns, address, p->wait_ms, 0}, port);
     bool answered =
         fd >= 0 && web_ask(fd, &(struct web_request){.address = address, .path = "/health"}, &a, &why) == 0 &&
         a.status == 200;
@@ -47,15 +45,8 @@ static enum outcome call_test_pod(struct probing *p, const char *what, const cha
     free(a.body);
     if (answered)
         return OUTCOME_PASSED;
-    return probes_report(p, OUTCOME_FAILED, "pods cannot reach %s at %s port %d: %s", what, address,
-                         (int)port, fd < 0 ? strerror(-fd) : why.text);
-}
-
-static json_int_t port_of(const json_t *service, const char *field)
-{
-    const json_t *ports = json_object_get(json_object_get(service, "spec"), "ports");
-
-    return json_integer_value(json_object_get(json_array_get(ports, 0), field));
+    return probes_report(p, OUTCOME_FAILED, NULL, "pods cannot reach %s at %s port %d: %s", what, address,
+                         port, fd < 0 ? strerror(-fd) : why.text);
 }
 
 /* The master puts the host's name in front. */
@@ -63,15 +54,16 @@ enum outcome verify_reached(struct probing *p)
 {
     const char *address = apps_text(p->targets->pod, "ip", NULL);
     const char *node = apps_text(p->targets->pod, "nodeName", NULL);
-    char traffic[CNI_TRAFFIC_BYTES];
+    struct cni_tunnel tunnel;
 
     if (call_test_pod(p, "the test pod", address, POD_PORT) == OUTCOME_PASSED)
-        return probes_report(p, OUTCOME_PASSED, "reaches the test pod %s on %s from a pod", address, node);
-    cni_traffic(p->ctx, traffic);
-    if (strcmp(node, p->step->node_name) != 0)
-        snprintf(p->next, sizeof p->next, "let %s pass between %.32s and %.32s: `kpeer preflight`", traffic,
-                 p->step->node_name, node);
-    return probes_report(p, OUTCOME_FAILED, "cannot reach the test pod %s on %s from a pod", address, node);
+        return probes_report(p, OUTCOME_PASSED, NULL, "reaches the test pod %s on %s from a pod", address,
+                             node);
+    cni_tunnel(p->ctx, &tunnel);
+    const char *next = TEXTF("let %s pass between %.32s and %.32s: `kpeer preflight`", tunnel.traffic,
+                             p->step->node_name, node);
+    return probes_report(p, OUTCOME_FAILED, strcmp(node, p->step->node_name) != 0 ? next : NULL,
+                         "cannot reach the test pod %s on %s from a pod", address, node);
 }
 
 enum outcome verify_service(struct probing *p)
@@ -79,12 +71,12 @@ enum outcome verify_service(struct probing *p)
     const json_t *service = p->targets->service;
 
     return call_test_pod(p, "a new Service", apps_text(service, "spec", "clusterIP", NULL),
-                         port_of(service, "port"));
+                         probes_port(service, "port"));
 }
 
 enum outcome verify_node_port(struct probing *p)
 {
-    return call_test_pod(p, "a node port", p->step->address, port_of(p->targets->service, "nodePort"));
+    return call_test_pod(p, "a node port", p->step->address, probes_port(p->targets->service, "nodePort"));
 }
 
 /* This host's own address if the Service has it, else its first one; "": none. */
@@ -102,19 +94,19 @@ static const char *choose_ingress(const json_t *service, const char *own)
 enum outcome verify_load_balancer(struct probing *p)
 {
     if (strcmp(apps_text(p->targets->service, "spec", "type", NULL), "LoadBalancer") != 0)
-        return probes_report(p, OUTCOME_SKIPPED, "skipped: LoadBalancer addresses are switched off");
+        return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: LoadBalancer addresses are switched off");
     do {
         json_auto_t *service = api_read(p->ctx, SERVICE);
         const char *address = choose_ingress(service, p->step->address);
         const char *note = apps_text(service, "metadata", "annotations", SERVICES_NOTE, NULL);
 
         if (address[0])
-            return call_test_pod(p, "a LoadBalancer Service", address, port_of(service, "port"));
-        if (strncmp(note, SERVICES_REFUSED, strlen(SERVICES_REFUSED)) == 0)
-            return probes_report(p, OUTCOME_SKIPPED, "skipped: %s", note + strlen(SERVICES_REFUSED));
-    } while (clock_ms() < p->targets->until_ms && exec_pause(p->ctx, TRIAL_LOOK_MS, NULL) == 0);
-    mem_clip_text(p->next, sizeof p->next, "on the master: `kpeer events`; check any other load balancer");
-    return probes_report(p, OUTCOME_FAILED, "a LoadBalancer Service gets no address");
+            return call_test_pod(p, "a LoadBalancer Service", address, probes_port(service, "port"));
+        if (text_after(note, SERVICES_REFUSED))
+            return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: %s", text_after(note, SERVICES_REFUSED));
+    } while (trial_pause(p->ctx, p->targets->until_ms));
+    return probes_report(p, OUTCOME_FAILED, "on the master: `kpeer events`; check any other load balancer",
+                         "a LoadBalancer Service gets no address");
 }
 
 /* With the container's user ID. 0 or an errno. */
@@ -140,22 +132,22 @@ enum outcome verify_volume(struct probing *p)
     struct parse_pod pod = {0};
 
     if (!p->targets->claim[0])
-        return probes_report(p, OUTCOME_SKIPPED, "skipped: volumes are switched off");
+        return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: volumes are switched off");
     for (;;) {
         json_auto_t *pods = list_own_pods(p->ctx, p->step);
 
         if (parse_pod_named(pods, p->targets->claim, &pod) && pod.running &&
             inside_open(p->ctx, pod.uid, &in))
             break;
-        if (clock_ms() >= p->targets->until_ms || exec_pause(p->ctx, TRIAL_LOOK_MS, NULL) != 0)
-            return pod.found
-                       ? probes_report(p, OUTCOME_FAILED, "a pod with a claim does not start: %s", pod.state)
-                       : probes_report(p, OUTCOME_FAILED, "a claim gets no volume");
+        if (!trial_pause(p->ctx, p->targets->until_ms))
+            return pod.found ? probes_report(p, OUTCOME_FAILED, NULL, "a pod with a claim does not start: %s",
+                                             pod.state)
+                             : probes_report(p, OUTCOME_FAILED, NULL, "a claim gets no volume");
     }
     int code = write_and_read(&in, pod.uid);
-    return code
-               ? probes_report(p, OUTCOME_FAILED, "a pod cannot write and read its claim: %s", strerror(code))
-               : OUTCOME_PASSED;
+    return code ? probes_report(p, OUTCOME_FAILED, NULL, "a pod cannot write and read its claim: %s",
+                                strerror(code))
+                : OUTCOME_PASSED;
 }
 
 /* ---- the step ---- */
@@ -164,7 +156,6 @@ enum outcome verify_volume(struct probing *p)
 int verify_publish(const struct exec_ctx *ctx, const struct parse_pod *caller,
                    const struct step_result *found)
 {
-    char path[sizeof PROBE_PATH "/pods//status" + sizeof caller->name];
     json_auto_t *rows = json_array();
 
     for (const struct finding *f = found->findings; f < found->findings + found->finding_count; f++)
@@ -172,8 +163,8 @@ int verify_publish(const struct exec_ctx *ctx, const struct parse_pod *caller,
     cleanup_free char *text = json_dumps(rows, JSON_COMPACT);
     json_auto_t *patch =
         json_pack("{s:{s:s,s:{s:s}}}", "metadata", "uid", caller->uid, "annotations", TRIAL_RESULTS, text);
-    snprintf(path, sizeof path, PROBE_PATH "/pods/%s/status", caller->name);
-    return spawn_canceled() ? KPEER_ECANCELED : api_patch(ctx, path, patch, NULL);
+    return spawn_canceled() ? KPEER_ECANCELED
+                            : api_patch(ctx, TEXTF(PROBE_PATH "/pods/%s/status", caller->name), patch, NULL);
 }
 
 /* False: something is not there yet, or the master has not got all results. */
@@ -191,10 +182,10 @@ static bool run_probes(struct exec_ctx *ctx, const struct step *step, const stru
 
 int health_verify(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
-    char name[sizeof TRIAL_CALLER + STEP_NAME_BYTES], done[PARSE_UUID_BYTES] = "";
+    const char *name = TEXTF(TRIAL_CALLER "%s", step->node_name);
+    char done[PARSE_UUID_BYTES] = "";
 
     (void)err;
-    snprintf(name, sizeof name, TRIAL_CALLER "%s", step->node_name);
     while (!ctx->dry_run && exec_pause(ctx, TRIAL_LOOK_MS, NULL) == 0) {
         struct parse_pod pod;
         json_auto_t *pods = list_own_pods(ctx, step);

@@ -17,7 +17,7 @@ static struct finding *find_room(struct step_result *r, enum finding_level level
     return NULL;
 }
 
-void trial_note(struct trial *t, enum finding_level level, const char *check, const char *next,
+void trial_note(struct trial *t, enum finding_level level, enum probe_id id, const char *next,
                 const char *fmt, ...)
 {
     struct finding *f = find_room(t->result, level);
@@ -28,11 +28,9 @@ void trial_note(struct trial *t, enum finding_level level, const char *check, co
     va_start(ap, fmt);
     vsnprintf(detail, sizeof detail, fmt, ap);
     va_end(ap);
-    f->level = level;
-    mem_copy_text(f->check, sizeof f->check, check);
-    mem_clip_text(f->detail, sizeof f->detail, detail);
+    *f = probe_finding(id, level, detail, NULL);
     mem_clip_text(f->next, STEP_NEXT_SENT_BYTES, next);
-    exec_say(t->ctx, check, -1, "%s", f->detail);
+    exec_say(t->ctx, f->check, -1, "%s", f->detail);
 }
 
 /* An API server that does not answer for a moment is asked again: until then what was seen stands. */
@@ -59,19 +57,17 @@ void trial_say(struct trial *t, const char *phase, const char *text)
     exec_say(t->ctx, phase, -1, "%s", text);
 }
 
+bool trial_pause(struct exec_ctx *ctx, uint64_t until_ms)
+{
+    return clock_ms() < until_ms && exec_pause(ctx, TRIAL_LOOK_MS, NULL) == 0;
+}
+
 int trial_await(struct trial *t, bool (*done)(struct trial *t, void *arg), void *arg, uint32_t ms,
                 struct err *err)
 {
     uint64_t until = clock_ms() + ms;
-    for (;;) {
+    do
         look_at_pods(t);
-        bool is_done = done(t, arg);
-        if (spawn_canceled())
-            return err_set(err, KPEER_ECANCELED, "stopped on request");
-        if (is_done || clock_ms() >= until)
-            return 0;
-        int rc = exec_pause(t->ctx, TRIAL_LOOK_MS, err);
-        if (rc != 0)
-            return rc == KPEER_ETIMEOUT ? 0 : rc;
-    }
+    while (!done(t, arg) && !spawn_canceled() && trial_pause(t->ctx, until));
+    return spawn_canceled() ? err_set(err, KPEER_ECANCELED, "stopped on request") : 0;
 }

@@ -11,6 +11,7 @@
 #include "peer/executor/context.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kube/parse.h"
+#include "protocol/check/probe.h"
 
 #define TRIAL_CALLER TRIAL_NAME "-from-"  /* and the name of a Node */
 #define TRIAL_CLAIM  TRIAL_NAME "-claim-" /* likewise: a claim and its pod */
@@ -33,14 +34,17 @@ struct trial {
     char told[256];
 };
 
-/* ---- verify.c ---- */
+/* ---- trial.c ---- */
 
 /* Adds a finding and reports it as progress. Where there is no room, a red one replaces another. */
-void trial_note(struct trial *t, enum finding_level level, const char *check, const char *next,
+void trial_note(struct trial *t, enum finding_level level, enum probe_id id, const char *next,
                 const char *fmt, ...) __attribute__((format(printf, 5, 6)));
 
 /* Reports progress, unless it is the same as last time. */
 void trial_say(struct trial *t, const char *phase, const char *text);
+
+/* Waits before the next attempt. False: `until_ms` or the step's deadline has passed, or it is canceled. */
+bool trial_pause(struct exec_ctx *ctx, uint64_t until_ms);
 
 /* Reads t->pods until `done` returns true or `ms` have passed. 0 either way; KPEER_ECANCELED. */
 int trial_await(struct trial *t, bool (*done)(struct trial *t, void *arg), void *arg, uint32_t ms,

@@ -1,11 +1,11 @@
 /* The checks of each host in `kpeer verify`: the results of its own probes, `kubectl logs` and `exec`. */
 #include <stdio.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/verify/trial.h"
 #include "protocol/base/mem.h"
-#include "protocol/check/probe.h"
 
 #define START_MS   60000  /* for a caller pod to run */
 #define AGENT_MS   8000   /* from then on, for its host's agent to begin */
@@ -28,16 +28,6 @@ struct hosts {
     uint64_t begun_ms;
 };
 
-static void set_finding(struct host *h, const struct probe *probe, enum finding_level level,
-                        const char *detail, const char *next)
-{
-    struct finding *f = &h->found[probe - probes];
-    f->level = level;
-    mem_clip_text(f->check, sizeof f->check, probe->check);
-    mem_clip_text(f->detail, sizeof f->detail, detail);
-    mem_clip_text(f->next, sizeof f->next, next);
-}
-
 static void read_results(struct host *h, const json_t *pod)
 {
     const char *text = apps_text(pod, "metadata", "annotations", TRIAL_RESULTS, NULL);
@@ -48,7 +38,8 @@ static void read_results(struct host *h, const json_t *pod)
         int level;
         if (json_unpack(json_array_get(rows, i), "[siss]", &check, &level, &detail, &next) == 0 &&
             probe_find(check)->flags & PROBE_VERIFY && level >= FINDING_GREEN && level <= FINDING_RED)
-            set_finding(h, probe_find(check), (enum finding_level)level, detail, next);
+            h->found[probe_id_of(check)] =
+                probe_finding(probe_id_of(check), (enum finding_level)level, detail, next);
     }
 }
 
@@ -60,31 +51,29 @@ static bool try_kubectl(struct exec_ctx *ctx, struct host *h, enum probe_id id)
                                 "/pause", "-v",        NULL};
     cleanup_result struct spawn_result res = {0};
     struct err why = {.text = "unexpected output"};
-    char detail[sizeof why.text + SPAWN_LINE_BYTES], cause[SPAWN_LINE_BYTES] = "";
+    char cause[SPAWN_LINE_BYTES] = "";
     if (h->found[id].check[0] && h->found[id].level == FINDING_GREEN)
         return true;
     if (api_request_once(ctx, id == PROBE_LOGS ? logs : exec, KUBECTL_MS, &res, &why) == 0 &&
         strstr(res.out, "pause.c")) {
-        set_finding(h, &probes[id], FINDING_GREEN, probes[id].passed, "");
+        h->found[id] = probe_finding(id, FINDING_GREEN, NULL, "");
         return true;
     }
     if (exec_left_ms(ctx) == 0) { /* this attempt shows nothing */
         if (!h->found[id].check[0])
-            set_finding(h, &probes[id], FINDING_WARN, "skipped: no time was left", MORE_TIME);
+            h->found[id] = probe_finding(id, FINDING_WARN, "skipped: no time was left", MORE_TIME);
         return false;
     }
     (void)api_classify(res.errout ? res.errout : "", cause);
-    snprintf(detail, sizeof detail, "kubectl %s fails: %s", probes[id].check, cause[0] ? cause : why.text);
-    set_finding(h, &probes[id], FINDING_RED, detail, probes[id].next);
+    const char *detail = TEXTF("kubectl %s fails: %s", probes[id].check, cause[0] ? cause : why.text);
+    h->found[id] = probe_finding(id, FINDING_RED, detail, NULL);
     return false;
 }
 
 static bool is_host_done(struct trial *t, struct host *h, uint64_t begun_ms)
 {
-    char name[sizeof TRIAL_CALLER + STEP_NAME_BYTES];
     uint64_t now = clock_ms();
-    snprintf(name, sizeof name, TRIAL_CALLER "%s", h->name);
-    read_results(h, parse_pod_named(t->pods, name, &h->pod));
+    read_results(h, parse_pod_named(t->pods, TEXTF(TRIAL_CALLER "%s", h->name), &h->pod));
     if (!h->pod.running)
         return now >= begun_ms + START_MS;
     h->running_ms = h->running_ms ? h->running_ms : now;
@@ -99,12 +88,10 @@ static bool is_host_done(struct trial *t, struct host *h, uint64_t begun_ms)
 static bool are_all_done(struct trial *t, void *arg)
 {
     struct hosts *all = arg;
-    char text[80];
     size_t done = 0;
     for (size_t i = 0; i < t->nodes; i++)
         done += is_host_done(t, &all->host[i], all->begun_ms);
-    snprintf(text, sizeof text, "waiting for the checks on each host: %zu of %zu", done, t->nodes);
-    trial_say(t, "hosts", text);
+    trial_say(t, "hosts", TEXTF("waiting for the checks on each host: %zu of %zu", done, t->nodes));
     return done == t->nodes || !t->tried.running;
 }
 
@@ -113,12 +100,12 @@ static void note_reached(struct trial *t, const struct host *h)
 {
     const struct finding *f = &h->found[PROBE_REACHED];
     if (h->started && (f->level != FINDING_GREEN || strcmp(h->name, t->tried.node) != 0))
-        trial_note(t, f->level, "reached", f->next, "%s %s", h->name, f->detail);
+        trial_note(t, f->level, PROBE_REACHED, f->next, "%s %s", h->name, f->detail);
     else if (!h->pod.running)
-        trial_note(t, FINDING_RED, "reached", "on that host: `sudo journalctl -u kubelet -n 50`",
+        trial_note(t, FINDING_RED, PROBE_REACHED, "on that host: `sudo journalctl -u kubelet -n 50`",
                    "%s does not start a pod: %s", h->name, h->pod.found ? h->pod.state : "it is not there");
     else if (!h->started)
-        trial_note(t, FINDING_WARN, "reached", "to see its state and version: `kpeer members`",
+        trial_note(t, FINDING_WARN, PROBE_REACHED, "to see its state and version: `kpeer members`",
                    "%s ran no checks inside its pod: its agent is stopped, or is an older kpeer", h->name);
 }
 
@@ -129,7 +116,7 @@ static void mark_unfinished(struct host *h)
     while (id <= PROBE_VOLUME && (h->found[id].check[0] || !(probes[id].flags & PROBE_VERIFY)))
         id++;
     if (h->started && id <= PROBE_VOLUME)
-        set_finding(h, &probes[id], FINDING_RED, "did not finish its checks in time", MORE_TIME);
+        h->found[id] = probe_finding(id, FINDING_RED, "did not finish its checks in time", MORE_TIME);
 }
 
 /* Hosts with the same result share a line. */
@@ -144,14 +131,13 @@ static void note_group(struct trial *t, struct hosts *all, size_t first, enum pr
             continue;
         h->found[id].check[0] = '\0';
         if (count++ < NAMES_MAX)
-            snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", count > 1 ? ", " : "",
-                     h->name);
+            text_append(names, sizeof names, ", ", "%s", h->name);
     }
     if (count > 1 && count == t->nodes)
         snprintf(names, sizeof names, count == t->all ? "all %zu hosts" : "%zu hosts", count);
     else if (count > NAMES_MAX)
-        snprintf(names + strlen(names), sizeof names - strlen(names), " and %zu more", count - NAMES_MAX);
-    trial_note(t, f.level, f.check, f.next, "%s: %s", names, f.detail);
+        text_append(names, sizeof names, " and ", "%zu more", count - NAMES_MAX);
+    trial_note(t, f.level, id, f.next, "%s: %s", names, f.detail);
 }
 
 int trial_check_hosts(struct trial *t, struct err *err)
@@ -166,7 +152,7 @@ int trial_check_hosts(struct trial *t, struct err *err)
     if (rc != 0 || !t->tried.running) /* no host is to blame */
         return rc;
     if (t->all == 1)
-        trial_note(t, FINDING_WARN, "reached", "", "there is no other host to call it");
+        trial_note(t, FINDING_WARN, PROBE_REACHED, "", "there is no other host to call it");
     for (size_t i = 0; i < t->nodes; i++) {
         mark_unfinished(&all->host[i]);
         note_reached(t, &all->host[i]);

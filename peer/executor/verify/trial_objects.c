@@ -1,6 +1,6 @@
 /* Creating and deleting the objects of `kpeer verify`. They all have one label and one owner. */
-#include <stdio.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -39,9 +39,7 @@ static int create_owner(struct exec_ctx *ctx, const char *image, unsigned life_s
     const char *const argv[] = {
         "get", "job", TRIAL_NAME, "-n", PROBE_NAMESPACE, "-o", "jsonpath={.metadata.uid}", NULL};
     cleanup_result struct spawn_result res = {0};
-    char text[sizeof "---\n" OWNER + PARSE_IMAGE_BYTES + 16];
-    snprintf(text, sizeof text, "---\n" OWNER, life_s, image);
-    int rc = apply_text(ctx, text, err);
+    int rc = apply_text(ctx, TEXTF("---\n" OWNER, life_s, image), err);
     if (rc == 0)
         rc = api_request(ctx, argv, TRIAL_QUERY_MS, &res, err);
     if (rc == 0)
@@ -109,10 +107,8 @@ static bool provides_volumes(struct exec_ctx *ctx)
 static int add_host(struct yamlout *y, bool with_claim, const char *node, const char *image,
                     const char *owner, struct err *err)
 {
-    char name[sizeof TRIAL_CALLER + STEP_NAME_BYTES], claim[sizeof TRIAL_CLAIM + STEP_NAME_BYTES] = "";
-    snprintf(name, sizeof name, TRIAL_CALLER "%s", node);
-    if (with_claim)
-        snprintf(claim, sizeof claim, TRIAL_CLAIM "%s", node);
+    const char *name = TEXTF(TRIAL_CALLER "%s", node),
+               *claim = with_claim ? TEXTF(TRIAL_CLAIM "%s", node) : "";
     const struct manifest_field fields[] = {{"name", name},   {"node", node},   {"image", image},
                                             {"claim", claim}, {"owner", owner}, {0}};
     int rc = add_manifest(y, caller_yaml, fields, err);
@@ -163,9 +159,8 @@ int trial_create(struct trial *t, unsigned life_s, struct err *err)
 
 static int delete_all(struct exec_ctx *ctx, bool force, struct err *err)
 {
-    char limit[32];
     uint32_t left = exec_left_ms(ctx);
-    snprintf(limit, sizeof limit, "--timeout=%us", (DELETE_MS < left ? DELETE_MS : left) / 1000);
+    const char *limit = TEXTF("--timeout=%us", (DELETE_MS < left ? DELETE_MS : left) / 1000);
     const struct api_call call = {
         .argv = (const char *const[]){"delete", TRIAL_KINDS, "-n", PROBE_NAMESPACE, "-l", "app=" TRIAL_NAME,
                                       "--ignore-not-found", limit, force ? "--force" : NULL,
@@ -208,7 +203,7 @@ static bool are_volumes_gone(struct exec_ctx *ctx)
         const json_t *volume = json_array_get(volumes, i);
         const json_t *claim = json_object_get(json_object_get(volume, "spec"), "claimRef");
         if (strcmp(apps_text(claim, "namespace", NULL), PROBE_NAMESPACE) != 0 ||
-            strncmp(apps_text(claim, "name", NULL), TRIAL_CLAIM, strlen(TRIAL_CLAIM)) != 0)
+            !text_after(apps_text(claim, "name", NULL), TRIAL_CLAIM))
             continue;
         allow_deletion(ctx, volume);
         gone = false;
@@ -220,7 +215,7 @@ bool trial_await_volumes(struct exec_ctx *ctx)
 {
     uint64_t until = clock_ms() + VOLUMES_MS;
     while (ctx->cfg->volumes && !are_volumes_gone(ctx))
-        if (clock_ms() >= until || exec_pause(ctx, TRIAL_LOOK_MS, NULL) != 0)
+        if (!trial_pause(ctx, until))
             return false;
     return true;
 }

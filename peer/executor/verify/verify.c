@@ -1,7 +1,7 @@
 /* The step of `kpeer verify` on the master: a test pod is created, checked from each host, and deleted. */
-#include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kube/kube.h"
@@ -54,12 +54,10 @@ static bool is_placed(struct trial *t, void *arg)
 
 static bool is_serving(struct trial *t, void *node)
 {
-    char text[256];
     if (t->tried.running && t->tried.ip[0])
         return true;
-    snprintf(text, sizeof text, "waiting until the test pod answers on %.63s: %.150s", (const char *)node,
-             state_of(t));
-    trial_say(t, "serves", text);
+    trial_say(t, "serves",
+              TEXTF("waiting until the test pod answers on %.63s: %.150s", (const char *)node, state_of(t)));
     return false;
 }
 
@@ -70,31 +68,30 @@ static void note_unplaced(struct trial *t)
 {
     const char *state = state_of(t);
     struct parse_node node = {0};
-    char next[160];
     if (t->all == 1)
         (void)look_at_node(t->ctx, t->step->node_name, &node, NULL);
     if (!node.role_taint[0]) {
-        trial_note(t, FINDING_RED, "scheduled",
+        trial_note(t, FINDING_RED, PROBE_SCHEDULED,
                    "is a worker ready? `kpeer members`; is it cordoned or full? `kubectl describe nodes`",
                    "no Node takes the test pod: %s", state);
         return;
     }
-    snprintf(next, sizeof next, "add a host, or let the master run pods: `kubectl taint nodes --all %s-`",
-             node.role_taint);
-    trial_note(t, FINDING_RED, "scheduled", next, "there is no worker, and the master takes no pods: %s",
+    const char *next =
+        TEXTF("add a host, or let the master run pods: `kubectl taint nodes --all %s-`", node.role_taint);
+    trial_note(t, FINDING_RED, PROBE_SCHEDULED, next, "there is no worker, and the master takes no pods: %s",
                state);
 }
 
 static void note_placed(struct trial *t)
 {
-    trial_note(t, FINDING_GREEN, "scheduled", "", "the test pod is on %s, %s", t->tried.node,
+    trial_note(t, FINDING_GREEN, PROBE_SCHEDULED, "", "the test pod is on %s, %s", t->tried.node,
                strcmp(t->tried.node, t->step->node_name) != 0 ? "a worker" : "the only host");
 }
 
 /* That it cannot be seen is not the Node's fault; where time ran out, nothing is known at all. */
-static void note_unseen(struct trial *t, const char *check, const char *node, const struct err *why)
+static void note_unseen(struct trial *t, enum probe_id id, const char *node, const struct err *why)
 {
-    trial_note(t, why->code == KPEER_ETIMEOUT ? FINDING_WARN : FINDING_RED, check,
+    trial_note(t, why->code == KPEER_ETIMEOUT ? FINDING_WARN : FINDING_RED, id,
                "see whether the API server runs: `kubectl get nodes`; give more time: `sudo kpeer verify "
                "--timeout 5m`",
                "the Node %s cannot be checked: %s", node, why->text);
@@ -105,17 +102,17 @@ static void check_address(struct trial *t)
     struct parse_node node = {0};
     struct err why;
     const char *ip = t->tried.ip;
-    if (!cni_is_flannel(t->ctx))
-        trial_note(t, FINDING_GREEN, "address", "", "the pod network has assigned %s", ip);
+    if (!cni_of(t->ctx)->uses_node_range)
+        trial_note(t, FINDING_GREEN, PROBE_ADDRESS, "", "the pod network has assigned %s", ip);
     else if (look_at_node(t->ctx, t->tried.node, &node, &why) != 0)
-        note_unseen(t, "address", t->tried.node, &why);
+        note_unseen(t, PROBE_ADDRESS, t->tried.node, &why);
     else if (!parse_in_cidr(ip, t->step->pod_cidr) || !parse_in_cidr(ip, node.pod_cidr))
-        trial_note(t, FINDING_RED, "address",
+        trial_note(t, FINDING_RED, PROBE_ADDRESS,
                    "an old cni0 or /etc/cni/net.d is in use there: `sudo kpeer leave`, then `sudo kpeer up`",
                    "%s is not in the range of %s, %s, and of all pods, %s", ip, t->tried.node,
                    node.pod_cidr[0] ? node.pod_cidr : "none", t->step->pod_cidr);
     else
-        trial_note(t, FINDING_GREEN, "address", "", "%s is in the range of %s, %s", ip, t->tried.node,
+        trial_note(t, FINDING_GREEN, PROBE_ADDRESS, "", "%s is in the range of %s, %s", ip, t->tried.node,
                    node.pod_cidr);
 }
 
@@ -129,9 +126,9 @@ static void keep_ready(struct trial *t)
         struct parse_node node = {0};
         struct err why;
         if (look_at_node(t->ctx, t->node[i], &node, &why) != 0)
-            note_unseen(t, "reached", t->node[i], &why);
+            note_unseen(t, PROBE_REACHED, t->node[i], &why);
         else if (!node.ready)
-            trial_note(t, FINDING_RED, "reached",
+            trial_note(t, FINDING_RED, PROBE_REACHED,
                        "check its kubelet there: `sudo journalctl -u kubelet -n 50`",
                        "%s cannot be asked to call: %s", t->node[i],
                        node.ready_reason[0] ? node.ready_reason : "its Node is not Ready");
@@ -151,17 +148,17 @@ static int check_placed_pod(struct trial *t, uint64_t begun_ms, struct err *err)
     if (rc != 0)
         return rc;
     if (!t->tried.running || !t->tried.ip[0]) {
-        trial_note(t, FINDING_RED, "serves",
+        trial_note(t, FINDING_RED, PROBE_SERVES,
                    "there: `kpeer images list`, `sudo kpeer images pull`; `sudo journalctl -u kubelet -n 50`",
                    "the test pod on %s does not answer: %s", node, state_of(t));
         return 0;
     }
-    trial_note(t, FINDING_GREEN, "serves", "", "it answered after %.1f s",
+    trial_note(t, FINDING_GREEN, PROBE_SERVES, "", "it answered after %.1f s",
                (double)(clock_ms() - begun_ms) / 1000);
     check_address(t);
     rc = trial_check_hosts(t, err);
     if (rc == 0 && !t->tried.running)
-        trial_note(t, FINDING_RED, "serves",
+        trial_note(t, FINDING_RED, PROBE_SERVES,
                    "there: `sudo journalctl -u kubelet -n 50`; was it out of memory? `sudo dmesg`",
                    "the test pod on %s stopped answering: %s", node, state_of(t));
     return rc;
@@ -207,16 +204,16 @@ static void end_trial(struct trial *t, uint64_t deadline_ms)
     if (rc != 0 && spawn_canceled())
         rc = delete_objects(t->ctx, deadline_ms, &why);
     if (rc != 0)
-        trial_note(t, FINDING_RED, "removed",
+        trial_note(t, FINDING_RED, PROBE_REMOVED,
                    "`kubectl -n " PROBE_NAMESPACE " delete " TRIAL_KINDS " -l app=" TRIAL_NAME
                    " --force --grace-period=0`",
                    "it is not gone yet: %s", why.text);
     else if (!canceled && !trial_await_volumes(t->ctx))
-        trial_note(t, FINDING_WARN, "removed",
+        trial_note(t, FINDING_WARN, PROBE_REMOVED,
                    "kpeer removes them when their hosts respond: `kubectl get pv`",
                    "it is gone, but the volumes of its claims are still there");
     else
-        trial_note(t, FINDING_GREEN, "removed", "", "it is gone again, after %.1f s",
+        trial_note(t, FINDING_GREEN, PROBE_REMOVED, "", "it is gone again, after %.1f s",
                    (double)(clock_ms() - begun_ms) / 1000);
 }
 
