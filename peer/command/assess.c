@@ -17,15 +17,21 @@ static json_t *judge_picture(const json_t *status, const json_t *members, bool o
     return answer;
 }
 
-json_t *assess_causes(const json_t *status, const json_t *members, bool own)
+json_t *assess_causes_of(const json_t *answer)
 {
-    json_auto_t *answer = judge_picture(status, members, own);
     json_t *causes = json_array(), *cause = json_object_get(answer, "cause");
 
     if (json_is_object(cause))
         json_array_append(causes, cause);
     json_array_extend(causes, json_object_get(answer, "also"));
     return causes;
+}
+
+json_t *assess_causes(const json_t *status, const json_t *members, bool own)
+{
+    json_auto_t *answer = judge_picture(status, members, own);
+
+    return assess_causes_of(answer);
 }
 
 json_t *assess_notes(const json_t *status, const json_t *members)
@@ -48,29 +54,23 @@ void assess_line(struct call *call, int width, const char *title, enum writer_ti
     fprintf(call->out.to, "%s\n", writer_tint_off(&call->out, tint));
 }
 
+void assess_show_one(struct call *call, int width, const char *title, enum writer_tint tint,
+                     const json_t *cause)
+{
+    assess_line(call, width, title, tint, writer_text(cause, "text"));
+    assess_line(call, width, ASSESS_TRY, tint == TINT_BAD ? TINT_BOLD : TINT_NONE,
+                writer_text(cause, "next"));
+}
+
 void assess_show(struct call *call, const json_t *causes, const char *first, int title_width, size_t most)
 {
-    const json_t *cause;
-    size_t i;
-
-    json_array_foreach(causes, i, cause)
-    {
-        if (i >= most)
-            break;
-        assess_line(call, title_width, i ? "also" : first, i ? TINT_WARN : TINT_BAD,
-                    writer_text(cause, "text"));
-        assess_line(call, title_width, ASSESS_TRY, i ? TINT_NONE : TINT_BOLD, writer_text(cause, "next"));
-    }
+    for (size_t i = 0; i < json_array_size(causes) && i < most; i++)
+        assess_show_one(call, title_width, i ? "also" : first, i ? TINT_WARN : TINT_BAD,
+                        json_array_get(causes, i));
 }
 
 void assess_show_notes(struct call *call, const json_t *notes, int title_width)
 {
-    const json_t *note;
-    size_t i;
-
-    json_array_foreach(notes, i, note)
-    {
-        assess_line(call, title_width, "note", TINT_WARN, writer_text(note, "text"));
-        assess_line(call, title_width, ASSESS_TRY, TINT_NONE, writer_text(note, "next"));
-    }
+    for (size_t i = 0; i < json_array_size(notes); i++)
+        assess_show_one(call, title_width, "note", TINT_WARN, json_array_get(notes, i));
 }

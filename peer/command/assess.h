@@ -1,6 +1,6 @@
 /*
  * The one assessment of this host and its group that `up`, `status`, `members` and `why` show: what the agent
- * tells, and what why.h concludes from it. These commands are the only callers.
+ * tells, and what why.h concludes from it. These commands and `preflight` are the only callers.
  */
 #ifndef KPEER_ASSESS_H
 #define KPEER_ASSESS_H
@@ -14,11 +14,18 @@
  * this host; else about the group. A new array of causes, the first one first; empty: none. */
 json_t *assess_causes(const json_t *status, const json_t *members, bool own);
 
+/* The same from an answer of why_judge. */
+json_t *assess_causes_of(const json_t *answer);
+
 #define ASSESS_TRY "try"
 
 /* A line of a title and a text, which goes on below itself on a terminal; nothing where there is no text.
  * With the title ASSESS_TRY it is advice: each command in it has a line of its own there. */
 void assess_line(struct call *call, int width, const char *title, enum writer_tint tint, const char *text);
+
+/* The "text" and the "next" of a cause, a note or a fault of the survey. */
+void assess_show_one(struct call *call, int width, const char *title, enum writer_tint tint,
+                     const json_t *cause);
 
 /* What is no fault and worth knowing, in the same form; may be NULL. */
 json_t *assess_notes(const json_t *status, const json_t *members);

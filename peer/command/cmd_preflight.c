@@ -1,18 +1,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
+#include "peer/command/assess.h"
 #include "peer/command/command.h"
 #include "peer/command/folders.h"
 #include "peer/command/inspect.h"
 #include "peer/command/local.h"
 #include "peer/config/config_check.h"
 #include "peer/report/checks.h"
-#include "peer/report/survey.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 
-#define RED_STATUS 5 /* of KPEER_EPREFLIGHT */
-#define ANSWER_MS  5000
+#define RED_STATUS  5  /* of KPEER_EPREFLIGHT */
+#define TITLE_WIDTH 19 /* as below the table of checks */
+#define ANSWER_MS   5000
 
 struct preflight {
     struct inspect in; /* first: the lines of its steps lead back here */
@@ -74,6 +76,24 @@ static bool can_mend(const json_t *checks)
     return false;
 }
 
+/* Its faults name their hosts, and read as the causes of `kpeer why` do. */
+static void show_group(struct call *call, const json_t *group)
+{
+    const json_t *faults = json_object_get(group, "faults");
+    size_t hosts = json_array_size(json_object_get(group, "hosts")), count = json_array_size(faults);
+    char took[32];
+
+    writer_duration(took, sizeof took, json_integer_value(json_object_get(group, "took_ms")));
+    fprintf(call->out.to, "\ngroup: %zu host%s, %s (%s)\n", hosts, hosts == 1 ? "" : "s",
+            count ? TEXTF("%zu fault%s", count, count == 1 ? "" : "s") : "no problems between them", took);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *fault = json_array_get(faults, i);
+        bool red = strcmp(writer_text(fault, "level"), "red") == 0;
+
+        assess_show_one(call, TITLE_WIDTH, writer_text(fault, "check"), red ? TINT_BAD : TINT_WARN, fault);
+    }
+}
+
 static int show_report(struct preflight *f, const json_t *answer, struct err *err)
 {
     struct call *call = f->in.call;
@@ -92,10 +112,9 @@ static int show_report(struct preflight *f, const json_t *answer, struct err *er
             writer_tint_off(&call->out, tint));
     if (can_mend(checks) && !command_flag(call, "fix"))
         fprintf(call->out.to, "  try: sudo kpeer preflight --fix%s\n", folders_flags());
-    if (!json_is_object(group))
-        return 0;
-    fprintf(call->out.to, "\n");
-    return report_survey_show(&call->out, group, err);
+    if (json_is_object(group))
+        show_group(call, group);
+    return 0;
 }
 
 /* ---- the three uses ---- */

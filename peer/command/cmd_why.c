@@ -133,59 +133,40 @@ static int gather_picture(struct call *call, json_t *picture, struct err *err)
 
 /* ---- what is shown ---- */
 
-static void print_line(struct call *call, const char *title, enum writer_tint tint, const char *text)
-{
-    assess_line(call, TITLE_WIDTH, title, tint, text);
-}
-
 static void show_answer(struct call *call, const json_t *answer)
 {
-    const json_t *cause = json_object_get(answer, "cause"), *x;
+    json_auto_t *causes = assess_causes_of(answer);
+    const json_t *x;
     bool ready = json_is_true(json_object_get(answer, "ready"));
     size_t i;
 
-    print_line(call, "seen", json_is_null(cause) && ready ? TINT_GOOD : TINT_WARN,
-               writer_text(answer, "symptom"));
+    assess_line(call, TITLE_WIDTH, "seen", !json_array_size(causes) && ready ? TINT_GOOD : TINT_WARN,
+                writer_text(answer, "symptom"));
     json_array_foreach(json_object_get(answer, "chain"), i, x)
-        print_line(call, "since", TINT_NONE, json_string_value(x));
-    if (!json_is_null(cause))
-        print_line(call, "cause", TINT_BAD, writer_text(cause, "text"));
-    else if (!ready)
-        print_line(call, "cause", TINT_NONE, writer_text(answer, "working"));
-    print_line(call, ASSESS_TRY, TINT_BOLD, writer_text(cause, "next"));
-    json_array_foreach(json_object_get(answer, "also"), i, x)
-    {
-        print_line(call, "also", TINT_WARN, writer_text(x, "text"));
-        print_line(call, ASSESS_TRY, TINT_NONE, writer_text(x, "next"));
-    }
-    json_array_foreach(json_object_get(answer, "notes"), i, x)
-    {
-        print_line(call, "note", TINT_WARN, writer_text(x, "text"));
-        print_line(call, ASSESS_TRY, TINT_NONE, writer_text(x, "next"));
-    }
+        assess_line(call, TITLE_WIDTH, "since", TINT_NONE, json_string_value(x));
+    assess_line(call, TITLE_WIDTH, "cause", TINT_NONE, writer_text(answer, "working"));
+    assess_show(call, causes, "cause", TITLE_WIDTH, SIZE_MAX);
+    assess_show_notes(call, json_object_get(answer, "notes"), TITLE_WIDTH);
     if (geteuid() != 0)
-        print_line(call, "more", TINT_DIM,
-                   "as root this also checks this host and the connections between hosts");
+        assess_line(call, TITLE_WIDTH, "more", TINT_DIM,
+                    "as root this also checks this host and the connections between hosts");
 }
 
 int cmd_why(struct call *call, struct err *err)
 {
-    json_t *picture = json_pack("{s:o}", "host", host_name(call)), *answer = NULL;
-    bool well = false;
+    json_auto_t *picture = json_pack("{s:o}", "host", host_name(call)), *answer = NULL;
     int code = picture ? gather_picture(call, picture, err) : err_set(err, KPEER_ENOMEM, "out of memory");
 
     if (code == 0)
         code = why_judge(picture, call->arg_count ? call->args[0] : NULL, &answer, err);
+    if (code)
+        return code;
     folders_tree(answer);
-    if (!code) {
-        well =
-            json_is_true(json_object_get(answer, "ready")) && json_is_null(json_object_get(answer, "cause"));
-        if (writer_is_data(&call->out))
-            code = writer_value(&call->out, answer, err);
-        else
-            show_answer(call, answer);
-    }
-    json_decref(picture);
-    json_decref(answer);
+    if (writer_is_data(&call->out))
+        code = writer_value(&call->out, answer, err);
+    else
+        show_answer(call, answer);
+    bool well =
+        json_is_true(json_object_get(answer, "ready")) && json_is_null(json_object_get(answer, "cause"));
     return code ? code : well ? 0 : 1;
 }

@@ -1,17 +1,46 @@
-/* What all rules use: members in words, hosts, and how a cause is told. */
+/* What all rules use: queries of the picture, members in words, and how a cause is told. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/command/why_state.h"
-#include "peer/report/writer.h"
+
+/* ---- objects ---- */
+
+bool why_is(const json_t *object, const char *key, const char *word)
+{
+    return strcmp(writer_text(object, key), word) == 0;
+}
+
+bool why_flag(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+json_int_t why_number(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+const json_t *why_first(const json_t *list, const char *key, const char *word)
+{
+    for (size_t i = 0; *word && i < json_array_size(list); i++)
+        if (why_is(json_array_get(list, i), key, word))
+            return json_array_get(list, i);
+    return NULL;
+}
+
+json_t *why_select(const json_t *list, const char *key, const char *word, bool wanted)
+{
+    json_t *found = json_array();
+
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (why_is(json_array_get(list, i), key, word) == wanted)
+            json_array_append(found, json_array_get(list, i));
+    return found;
+}
 
 /* ---- members ---- */
-
-bool why_is(const json_t *member, const char *key, const char *word)
-{
-    return strcmp(writer_text(member, key), word) == 0;
-}
 
 bool why_absent(const json_t *member)
 {
@@ -50,125 +79,112 @@ const char *why_name(const json_t *member, char out[static WHY_HOST_BYTES])
     return out;
 }
 
-void why_member_text(const struct why *w, const json_t *member, char *out, size_t room)
+const char *why_list(const json_t *list, const char *key, char out[static WHY_TEXT_BYTES])
+{
+    size_t n = json_array_size(list);
+
+    out[0] = '\0';
+    for (size_t i = 0; i < n && strlen(out) < WHY_TEXT_BYTES / 2; i++)
+        text_append(out, WHY_TEXT_BYTES, i + 1 < n ? ", " : " and ", "%.70s (%.50s)",
+                    writer_text(json_array_get(list, i), key),
+                    writer_text(json_array_get(list, i), "address"));
+    return out;
+}
+
+const char *why_member_text(const struct why *w, const json_t *member, char out[static WHY_TEXT_BYTES])
 {
     char name[WHY_HOST_BYTES], ago[32];
     const char *note = writer_text(member, "note");
 
-    writer_duration(ago, sizeof ago, json_integer_value(json_object_get(member, "last_heard_ms")));
-    why_name(member, name);
+    writer_duration(ago, sizeof ago, why_number(member, "last_heard_ms"));
+    snprintf(out, WHY_TEXT_BYTES, "%s%s", why_name(member, name), member == w->master ? ", the master," : "");
     if (why_absent(member) && json_is_false(json_object_get(member, "heard")))
-        snprintf(out, room, "%s%s has not been seen since the agent here started", name,
-                 member == w->master ? ", the master," : "");
+        text_append(out, WHY_TEXT_BYTES, " ", "has not been seen since the agent here started");
     else if (why_absent(member))
-        snprintf(out, room, "%s%s was last seen %s ago", name, member == w->master ? ", the master," : "",
-                 ago);
+        text_append(out, WHY_TEXT_BYTES, " ", "was last seen %s ago", ago);
     else if (why_left(member))
-        snprintf(out, room, "%s%s %s", name, member == w->master ? ", the master," : "", why_parting(member));
+        text_append(out, WHY_TEXT_BYTES, " ", "%s", why_parting(member));
     else
-        snprintf(out, room, "%s%s is %s%s%s", name, member == w->master ? ", the master," : "",
-                 writer_text(member, "phase"), *note ? ": " : "", note);
+        text_append(out, WHY_TEXT_BYTES, " ", "is %s%s%s", writer_text(member, "phase"), *note ? ": " : "",
+                    note);
+    return out;
 }
 
-const char *why_error(const struct why *w)
+const char *why_error(const struct why *w, const json_t *member)
 {
-    if (w->own)
+    if (member == w->self)
         return writer_text(w->status, "error");
-    return why_left(w->subject) ? "" : writer_text(w->subject, "note");
+    return why_left(member) ? "" : writer_text(member, "note");
 }
-
-/* ---- hosts ---- */
 
 const char *why_sign(const struct why *w, const char *word)
 {
     return writer_text(json_object_get(w->status, "signs"), word);
 }
 
-const json_t *why_find_id(const struct why *w, const char *id)
+const json_t *why_find_host(const json_t *list, const json_t *host)
 {
-    const json_t *m;
-    size_t i;
+    for (size_t i = 0; host && i < json_array_size(list); i++) {
+        const json_t *each = json_array_get(list, i);
 
-    json_array_foreach(w->members, i, m)
-    {
-        if (*id && why_is(m, "id", id))
-            return m;
+        if (why_is(each, "name", writer_text(host, "name")) &&
+            why_is(each, "address", writer_text(host, "address")))
+            return each;
     }
     return NULL;
 }
 
-json_t *why_hosts_by_id(const struct why *w, const json_t *ids)
+json_t *why_concerned(const struct why *w)
 {
-    json_t *hosts = json_array();
-    const json_t *id;
-    size_t i;
+    const json_t *ids = json_object_get(w->facts, "hosts");
+    json_t *found = json_array();
 
-    json_array_foreach(ids, i, id)
-    {
-        const json_t *m = why_find_id(w, json_string_value(id));
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        const char *id = json_string_value(json_array_get(ids, i));
 
-        if (m)
-            json_array_append_new(hosts, why_host(writer_text(m, "name"), writer_text(m, "address")));
+        json_array_append_new(found, json_deep_copy(why_first(w->members, "id", id ? id : "")));
     }
-    return hosts;
+    return found;
 }
 
-json_t *why_host(const char *name, const char *address)
-{
-    return json_pack("{s:s, s:s}", "name", name, "address", address);
-}
+/* ---- causes ---- */
 
-json_t *why_hosts(const json_t *member)
+static json_t *make_cause(const char *kind, const json_t *who, const char *next, const char *text)
 {
+    size_t count = json_is_object(who) ? 1 : json_array_size(who);
     json_t *hosts = json_array();
+    char safe[WHY_TEXT_BYTES];
 
-    if (member)
-        json_array_append_new(hosts, why_host(writer_text(member, "name"), writer_text(member, "address")));
-    return hosts;
-}
+    for (size_t i = 0; i < count; i++) {
+        const json_t *host = json_is_object(who) ? who : json_array_get(who, i);
 
-json_t *why_this_host(const struct why *w)
-{
-    json_t *hosts = why_hosts(w->self);
-
-    if (json_array_size(hosts) == 0)
-        json_array_append_new(hosts, why_host(writer_text(w->picture, "host"), ""));
-    return hosts;
-}
-
-size_t why_count_alive(const struct why *w)
-{
-    const json_t *m;
-    size_t i, count = 0;
-
-    json_array_foreach(w->members, i, m) count += why_is(m, "state", "alive");
-    return count;
-}
-
-static bool is_told(const struct why *w, const json_t *hosts, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(w->causes); i++) {
-        const json_t *cause = json_array_get(w->causes, i);
-
-        if (why_is(cause, "text", text) ||
-            (i < w->before && json_equal(json_object_get(cause, "hosts"), hosts)))
-            return true;
+        json_array_append_new(hosts, json_pack("{s:s, s:s}", "name", writer_text(host, "name"), "address",
+                                               writer_text(host, "address")));
     }
-    return false;
+    writer_safe(safe, sizeof safe, text); /* it may have been cut within a character */
+    return json_pack("{s:s, s:o, s:s, s:s}", "kind", kind, "hosts", hosts, "text", safe, "next", next);
 }
 
-void why_add(struct why *w, const char *kind, json_t *hosts, const char *next, const char *fmt, ...)
+void why_add(struct why *w, const char *kind, const json_t *who, const char *next, const char *fmt, ...)
 {
-    char text[WHY_TEXT_BYTES], safe[WHY_TEXT_BYTES];
+    char text[WHY_TEXT_BYTES];
     va_list ap;
 
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
-    writer_safe(safe, sizeof safe, text); /* it may have been cut within a character */
-    if (is_told(w, hosts, safe))
-        json_decref(hosts);
-    else
-        json_array_append_new(w->causes, json_pack("{s:s, s:o, s:s, s:s}", "kind", kind, "hosts", hosts,
-                                                   "text", safe, "next", next));
+    json_auto_t *cause = make_cause(kind, who, next, text);
+    for (size_t i = 0; i < json_array_size(w->causes); i++) {
+        const json_t *told = json_array_get(w->causes, i);
+
+        if (why_is(told, "text", writer_text(cause, "text")) ||
+            (i < w->before && json_equal(json_object_get(told, "hosts"), json_object_get(cause, "hosts"))))
+            return;
+    }
+    json_array_append(w->causes, cause);
+}
+
+void why_note(struct why *w, const char *kind, const json_t *who, const char *next, const char *text)
+{
+    json_array_append_new(w->notes, make_cause(kind, who, next, text));
 }

@@ -1,9 +1,5 @@
 /* The faults that members' health checks report, in the reports' own words: one cause for each probe. */
-#include <stdio.h>
-#include <string.h>
-
 #include "peer/command/why_state.h"
-#include "peer/report/writer.h"
 #include "protocol/base/hint.h"
 #include "protocol/check/probe.h"
 
@@ -47,16 +43,14 @@ struct affected {
 
 static struct affected find_affected(const struct why *w, const char *check)
 {
-    struct affected a = {json_array(), NULL, true};
+    struct affected a = {json_array(), NULL, !why_first(w->alive, "phase", "ready")};
 
-    for (size_t i = 0; i < json_array_size(w->members); i++) {
-        const json_t *m = json_array_get(w->members, i);
+    for (size_t i = 0; i < json_array_size(w->alive); i++) {
+        json_t *m = json_array_get(w->alive, i);
 
-        if (why_alive(m) && why_is(m, "phase", "ready"))
-            a.all = false;
         if (!why_is(report_of(m), "check", check))
             continue;
-        json_array_append_new(a.hosts, why_host(writer_text(m, "name"), writer_text(m, "address")));
+        json_array_append(a.hosts, m);
         if (!a.best || rank_report(w, m) > rank_report(w, a.best))
             a.best = m;
     }
@@ -69,31 +63,15 @@ static void add_affected(struct why *w, const struct affected *a)
     const json_t *report = report_of(a->best);
     const char *name = writer_text(a->best, "name"), *cause = writer_text(report, "cause");
     const char *step = writer_text(report, "next");
-    char scope[WHY_HOST_BYTES] = "", from[WHY_HOST_BYTES] = "", next[WHY_TEXT_BYTES];
+    size_t count = json_array_size(a->hosts);
     bool own = a->best == w->self;
+    const char *scope = count > 1 ? TEXTF("%zu hosts are affected: ", count) : "";
+    const char *from = own || *cause ? "" : TEXTF("%.80s reports: ", name); /* a cause names its host */
 
-    if (a->all)
-        snprintf(scope, sizeof scope, "the whole cluster is affected: ");
-    else if (json_array_size(a->hosts) > 1)
-        snprintf(scope, sizeof scope, "%zu hosts are affected: ", json_array_size(a->hosts));
-    if (!own && !*cause) /* a cause names its host */
-        snprintf(from, sizeof from, "%.80s reports: ", name);
-    if (own || hint_names_host(step))
-        snprintf(next, sizeof next, "%s", step);
-    else
-        snprintf(next, sizeof next, HINT_ON "%.80s: %s", name, step);
-    why_add(w, "health", json_incref(a->hosts), next, "%s%s%s", scope, from,
+    why_add(w, "health", a->hosts,
+            own || hint_names_host(step) ? step : TEXTF(HINT_ON "%.80s: %s", name, step), "%s%s%s",
+            a->all ? "the whole cluster is affected: " : scope, from,
             *cause ? cause : writer_text(report, "text"));
-}
-
-static bool is_surveyed(const struct why *w, const char *check)
-{
-    const json_t *faults = json_object_get(json_object_get(w->picture, "group"), "faults");
-
-    for (size_t i = 0; i < json_array_size(faults); i++)
-        if (why_is(json_array_get(faults, i), "check", check))
-            return true;
-    return false;
 }
 
 /* The subject's fault first. A host that is down may have had the pods that the others miss. */
@@ -106,7 +84,7 @@ static void find_reports(struct why *w, bool explained)
         if (!*check)
             continue;
         struct affected a = find_affected(w, check);
-        if (explained == (*writer_text(report_of(a.best), "cause") || is_surveyed(w, check))) {
+        if (explained == (*writer_text(report_of(a.best), "cause") || why_first(w->faults, "check", check))) {
             add_affected(w, &a);
             if (a.all && !explained)
                 why_add_absent_members(w);
@@ -131,7 +109,5 @@ void why_find_warning(struct why *w)
     const char *check = writer_text(warning, "check");
 
     if (*check && !why_is_reported(w, check) && json_array_size(w->causes) == 0)
-        json_array_append_new(w->notes, json_pack("{s:s, s:o, s:s, s:s}", "kind", check, "hosts",
-                                                  why_this_host(w), "text", writer_text(warning, "text"),
-                                                  "next", writer_text(warning, "next")));
+        why_note(w, check, w->here, writer_text(warning, "next"), writer_text(warning, "text"));
 }

@@ -9,15 +9,24 @@
 
 #include <stdbool.h>
 
+#include "peer/base/text.h"
 #include "peer/command/why.h"
+#include "peer/report/writer.h"
 
 struct why {
     const json_t *picture;
     const json_t *status;  /* of this host; NULL: no agent tells it */
     const json_t *facts;   /* … what its words are about: see enum matter */
+    const json_t *step;    /* … the step that runs, or failed last */
+    const json_t *listens; /* … where it listens: an array */
+    json_int_t expect;     /* … how many hosts it expects */
+    const json_t *faults;  /* that the survey has found: an array */
     const json_t *members; /* an array; NULL likewise */
+    const json_t *alive;   /* … those that are heard now */
+    const json_t *present; /* … those that have not left */
     const json_t *cluster; /* the record; NULL: none yet */
     const json_t *self;    /* this host among the members; NULL: no agent tells it */
+    const json_t *here;    /* the same; without an agent, only its name */
     const json_t *subject; /* the member that it is about; NULL: this host, of which no agent tells */
     const json_t *master;  /* NULL: none, or not known */
     bool silent;           /* the agent runs and does not answer, or not to all that it is asked */
@@ -37,8 +46,19 @@ struct why {
 /* Whoever comes up while another still has the old cluster gets that from it. */
 #define FORM_ANEW "on each host: `sudo kpeer leave --force`; when all have left, on each host: " UP_AGAIN
 
-/* What the subject says is wrong with it; empty: nothing. */
-const char *why_error(const struct why *w);
+/* ---- objects, and arrays of them; all may be NULL ---- */
+
+bool why_is(const json_t *object, const char *key, const char *word);
+bool why_flag(const json_t *object, const char *key);
+json_int_t why_number(const json_t *object, const char *key);
+
+/* The first object that has this word, which is not empty; NULL: none has. */
+const json_t *why_first(const json_t *list, const char *key, const char *word);
+
+/* A new array of the objects that have this word, or of those that do not. */
+json_t *why_select(const json_t *list, const char *key, const char *word, bool wanted);
+
+/* ---- members ---- */
 
 /* Not heard now, and has not left. */
 bool why_absent(const json_t *member);
@@ -47,7 +67,12 @@ bool why_left(const json_t *member);
 bool why_evicted(const json_t *member);
 /* Heard now. */
 bool why_alive(const json_t *member);
-bool why_is(const json_t *member, const char *key, const char *word);
+
+/* The member or host in a list with the name and the address of `host`: two hosts may have one name. */
+const json_t *why_find_host(const json_t *list, const json_t *host);
+
+/* A new array of the known members that this host's facts are about. */
+json_t *why_concerned(const struct why *w);
 
 /* How a member that is none any more went. */
 const char *why_parting(const json_t *member);
@@ -55,26 +80,30 @@ const char *why_parting(const json_t *member);
 /* "node2 (192.168.56.12)" */
 const char *why_name(const json_t *member, char out[static WHY_HOST_BYTES]);
 
-/* How a member is, as seen from here: "node1 (192.168.56.11), the master, was last heard 40 s ago". */
-void why_member_text(const struct why *w, const json_t *member, char *out, size_t room);
+/* "a (x), b (y) and c (z)" of the objects' `key` and address. */
+const char *why_list(const json_t *list, const char *key, char out[static WHY_TEXT_BYTES]);
 
-/* Fills w->causes. */
-void why_find(struct why *w);
+/* How a member is, as seen from here: "node1 (192.168.56.11), the master, was last heard 40 s ago". */
+const char *why_member_text(const struct why *w, const json_t *member, char out[static WHY_TEXT_BYTES]);
+
+/* What a member says is wrong with it; empty: nothing. */
+const char *why_error(const struct why *w, const json_t *member);
+
+/* What this host sees of others that are no members: a word of discovery_sign_word; empty: nothing. */
+const char *why_sign(const struct why *w, const char *word);
 
 /* ---- for rules ---- */
 
-/* Takes `hosts` over. What an earlier rule found on the same hosts leaves this a consequence. */
-void why_add(struct why *w, const char *kind, json_t *hosts, const char *next, const char *fmt, ...)
+/* Adds a cause. `who`: a member, an array of members or hosts, or NULL. What an earlier rule found on the
+ * same hosts leaves this a consequence. */
+void why_add(struct why *w, const char *kind, const json_t *who, const char *next, const char *fmt, ...)
     __attribute__((format(printf, 5, 6)));
 
-json_t *why_host(const char *name, const char *address);
-json_t *why_hosts(const json_t *member);    /* NULL: nobody */
-json_t *why_this_host(const struct why *w); /* also where no agent tells of it */
-json_t *why_hosts_by_id(const struct why *w, const json_t *ids);
-const json_t *why_find_id(const struct why *w, const char *id); /* NULL: not known */
-/* What this host sees of others that are no members: a word of discovery_sign_word; empty: nothing. */
-const char *why_sign(const struct why *w, const char *word);
-size_t why_count_alive(const struct why *w);
+/* Adds a note. */
+void why_note(struct why *w, const char *kind, const json_t *who, const char *next, const char *text);
+
+/* Fills w->causes and w->notes. */
+void why_find(struct why *w);
 
 /* Rules of why_hearing.c. */
 void why_find_lone(struct why *w);
@@ -83,13 +112,12 @@ void why_find_clash(struct why *w);
 void why_find_address(struct why *w);
 void why_find_one_way(struct why *w);
 void why_find_too_few(struct why *w);
-/* Fills w->notes. */
 void why_find_notes(struct why *w);
 
 /* Rules of why_reports.c. */
 void why_find_explained(struct why *w);
 void why_find_unexplained(struct why *w);
-void why_find_warning(struct why *w); /* adds to w->notes */
+void why_find_warning(struct why *w);
 bool why_has_report(const json_t *member);
 bool why_is_reported(const struct why *w, const char *check);
 

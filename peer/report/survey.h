@@ -1,5 +1,5 @@
 /*
- * How the hosts of a group see each other, as a JSON tree and as a table.
+ * How the hosts of a group see each other, as a JSON tree.
  *
  * The agent makes the tree for the request "survey"; `kpeer preflight` shows it.
  *
@@ -21,8 +21,5 @@
 
 /* A new reference; NULL when out of memory. */
 json_t *report_survey(const struct survey_report *r);
-
-/* Shows the agent's answer: one line about the group, and a table with a row for each fault. */
-int report_survey_show(const struct writer *w, const json_t *survey, struct err *err);
 
 #endif
