@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "peer/executor/host/hosts_file.h"
+#include "peer/executor/host/parse.h"
 #include "peer/executor/host/parse_boot.h"
 #include "peer/executor/host/parse_dns.h"
 #include "peer/executor/host/parse_firewall.h"

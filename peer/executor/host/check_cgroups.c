@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/host/look.h"
@@ -23,13 +24,12 @@ static const char *const controllers[] = {"cpu", "cpuset", "memory", "pids"};
 /* The names of those that are missing: "memory, pids". */
 static void list_missing(const char *unified, const char *legacy, char out[static 48])
 {
-    size_t used = 0;
 
     out[0] = 0;
     for (size_t i = 0; i < COUNT_OF(controllers); i++) {
         if (unified ? !parse_has_word(unified, controllers[i])
                     : !legacy || !parse_cgroup_enabled(legacy, controllers[i]))
-            used += (size_t)snprintf(out + used, 48 - used, "%s%s", used ? ", " : "", controllers[i]);
+            text_append(out, 48, ", ", "%s", controllers[i]);
     }
 }
 
@@ -84,13 +84,11 @@ static const char *find_unusable(const struct exec_ctx *ctx, bool unified, const
     static const char *const v1[] = {
         "/sys/fs/cgroup/cpu",  "/sys/fs/cgroup/cpuacct", "/sys/fs/cgroup/cpuset", "/sys/fs/cgroup/memory",
         "/sys/fs/cgroup/pids", "/sys/fs/cgroup/devices", "/sys/fs/cgroup/freezer"};
-    char procs[64];
 
     for (size_t i = 0; !ctx->cfg->root[0] && i < (unified ? 1 : COUNT_OF(v1)); i++) {
         const char *path = unified ? "/sys/fs/cgroup" : v1[i];
 
-        snprintf(procs, sizeof(procs), "%s/cgroup.procs", path);
-        if (access(procs, W_OK) && (errno == EROFS || errno == ENOENT)) {
+        if (access(TEXTF("%s/cgroup.procs", path), W_OK) && (errno == EROFS || errno == ENOENT)) {
             *problem = errno == EROFS ? "is read-only" : "is not mounted";
             return path;
         }

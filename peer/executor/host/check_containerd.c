@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/context.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/containerd.h"
@@ -74,14 +75,9 @@ static int add_matches(const struct exec_ctx *ctx, const char *pattern, struct c
 static int add_import(const struct exec_ctx *ctx, const char *from, const char *name,
                       struct containerd_config *c, struct err *err)
 {
-    char path[PATH_MAX];
-    int used = name[0] == '/'
-                   ? snprintf(path, sizeof(path), "%s", name)
-                   : snprintf(path, sizeof(path), "%.*s/%s", (int)(strrchr(from, '/') - from), from, name);
+    int directory = (int)(strrchr(from, '/') - from);
 
-    if (used < 0 || (size_t)used >= sizeof(path))
-        return err_set(err, KPEER_ELIMIT, "the path of an import is too long");
-    return add_matches(ctx, path, c, err);
+    return add_matches(ctx, name[0] == '/' ? name : TEXTF("%.*s/%s", directory, from, name), c, err);
 }
 
 static int add_imports(const struct exec_ctx *ctx, size_t file, struct containerd_config *c, struct err *err)
@@ -115,19 +111,18 @@ static int containerd_read(const struct exec_ctx *ctx, const char *path, struct 
 static char *pause_image(struct check_run *s)
 {
     const struct executor_config *cfg = s->ctx->cfg;
-    char wanted[STEP_VERSION_BYTES + 24], repository[sizeof(cfg->image_repository) + 24];
+    const char *wanted = TEXTF("--kubernetes-version=%s", s->facts->kubernetes_version);
+    const char *repository = TEXTF("--image-repository=%s", cfg->image_repository);
     const char *const argv[] = {
         "", "config", "images", "list", wanted, cfg->image_repository[0] ? repository : NULL, NULL};
     cleanup_result struct spawn_result res = {0};
 
     if (!s->facts->kubernetes_version[0] || (cfg->root[0] && !cfg->tools[TOOL_KUBEADM][0]))
         return NULL;
-    snprintf(wanted, sizeof(wanted), "--kubernetes-version=%s", s->facts->kubernetes_version);
-    snprintf(repository, sizeof(repository), "--image-repository=%s", cfg->image_repository);
     return exec_ask(s->ctx, TOOL_KUBEADM, argv, LIST_MS, &res, NULL) == 0 ? parse_pause_line(res.out) : NULL;
 }
 
-static bool containerd_counts(const struct check_run *s)
+bool runtime_is_containerd(const struct check_run *s)
 {
     const char *name = look_runtime(s->ctx);
 
@@ -147,12 +142,9 @@ static const char *cni_bins(const struct exec_ctx *ctx)
 static bool has_other_default_bins(const struct exec_ctx *ctx)
 {
     const char *const argv[] = {"containerd", "config", "default", NULL};
-    const struct spawn_request req = {
-        .program = "containerd", .argv = argv, .constant = true, .timeout_ms = LIST_MS};
-    cleanup_result struct spawn_result res = {0};
+    cleanup_free char *text = exec_output(ctx, argv, LIST_MS, true);
 
-    return !ctx->cfg->root[0] && spawn_check(&req, &res, NULL) == 0 && strstr(res.out, "bin_dir") &&
-           !strstr(res.out, CNI_BINS);
+    return text && strstr(text, "bin_dir") && !strstr(text, CNI_BINS);
 }
 
 /* The file that containerd is started with, whose name its unit may give; the caller frees it. */
@@ -167,8 +159,7 @@ static char *find_file(struct exec_ctx *ctx)
     return option && *option == '/' ? strndup(option, strcspn(option, " ")) : strdup(FILE_NAME);
 }
 
-/* containerd_fini is due in any case. */
-static int read_config(struct check_run *s, struct containerd_config *c, struct err *err)
+int runtime_read_containerd(struct check_run *s, struct containerd_config *c, struct err *err)
 {
     cleanup_free char *file = find_file(s->ctx);
     unsigned major = 0, minor = 0, patch = 0;
@@ -185,7 +176,7 @@ static int read_config(struct check_run *s, struct containerd_config *c, struct 
 static int read_all(struct check_run *s, struct containerd_config *c, char **pause,
                     struct containerd_wish *wish, struct err *err)
 {
-    int code = read_config(s, c, err);
+    int code = runtime_read_containerd(s, c, err);
 
     *pause = pause_image(s);
     *wish = (struct containerd_wish){.systemd = unit_systemd(s->ctx),
@@ -261,25 +252,22 @@ static void tell_faults(struct check_run *s, const struct containerd_faults *f,
 
 static void look_containerd(struct check_run *s)
 {
-    cleanup_free struct containerd_config *c = calloc(1, sizeof(*c));
+    cleanup_containerd struct containerd_config c = {.count = 0};
     cleanup_free char *pause = NULL;
     struct containerd_wish wish;
     struct containerd_faults f;
     struct err e = {0};
 
-    if (!c)
-        return;
-    if (s->member || !containerd_counts(s)) {
+    if (s->member || !runtime_is_containerd(s)) {
         check_tell(s, FINDING_GREEN, "", s->member ? "left as it is: this host is a Node" : "not used here");
         return;
     }
-    if (read_all(s, c, &pause, &wish, &e) == 0 && containerd_mend(c, &wish, &f, &e) == 0)
-        tell_faults(s, &f, &wish, c->count);
+    if (read_all(s, &c, &pause, &wish, &e) == 0 && containerd_mend(&c, &wish, &f, &e) == 0)
+        tell_faults(s, &f, &wish, c.count);
     else
         check_tell(s, FINDING_WARN,
                    e.hint[0] ? e.hint : "see what it means with: `sudo containerd config dump`", "%s: %.120s",
-                   c->count ? c->files[0].path : FILE_NAME, e.text);
-    containerd_fini(c);
+                   c.count ? c.files[0].path : FILE_NAME, e.text);
 }
 
 static int replace_changed(struct check_run *s, const struct containerd_config *c, struct err *err)
@@ -325,25 +313,22 @@ static bool is_restart_useful(struct exec_ctx *ctx, const struct containerd_conf
 
 static int fix_containerd(struct check_run *s, struct err *err)
 {
-    cleanup_free struct containerd_config *c = calloc(1, sizeof(*c));
+    cleanup_containerd struct containerd_config c = {.count = 0};
     cleanup_free char *pause = NULL;
     struct containerd_faults faults;
     struct cri_status status;
     struct containerd_wish wish;
     int code;
 
-    if (!c)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    code = read_all(s, c, &pause, &wish, err);
+    code = read_all(s, &c, &pause, &wish, err);
     if (code == 0)
-        code = containerd_mend(c, &wish, &faults, err);
+        code = containerd_mend(&c, &wish, &faults, err);
     if (code)
-        err_wrap(err, "%s", c->count ? c->files[0].path : FILE_NAME);
-    else if (has_changes(c) || is_restart_useful(s->ctx, c))
-        code = replace_changed(s, c, err);
+        err_wrap(err, "%s", c.count ? c.files[0].path : FILE_NAME);
+    else if (has_changes(&c) || is_restart_useful(s->ctx, &c))
+        code = replace_changed(s, &c, err);
     if (code == 0)
         cri_await(s, &status);
-    containerd_fini(c);
     return code;
 }
 
@@ -360,31 +345,28 @@ const struct check check_containerd = {
 /* The shims of all containers are in containerd's control group. */
 static bool restart_kills_pods(struct exec_ctx *ctx)
 {
-    const char *const argv[] = {"", "show", "-p", "KillMode", "--no-pager", "--", UNIT, NULL};
-    cleanup_result struct spawn_result res = {0};
+    cleanup_free char *mode = unit_show(ctx, UNIT, "KillMode");
 
-    return mend_run(ctx, TOOL_SYSTEMCTL, argv, true, &res, NULL) == 0 &&
-           (strstr(res.out, "KillMode=control-group") || strstr(res.out, "KillMode=mixed"));
+    return mode && (strstr(mode, "KillMode=control-group") || strstr(mode, "KillMode=mixed"));
 }
 
 void host_sandbox_read(struct exec_ctx *ctx, struct host_sandbox *out)
 {
-    cleanup_free struct containerd_config *c = calloc(1, sizeof(*c));
+    cleanup_containerd struct containerd_config c = {.count = 0};
     struct facts facts;
     struct check_run s = check_begin(ctx, STEP_ROLE_WORKER, &facts, NULL);
     size_t file = 0;
 
     *out = (struct host_sandbox){.image = ""};
-    if (!c || host_facts(ctx, &facts, NULL) || !containerd_counts(&s) ||
+    if (host_facts(ctx, &facts, NULL) || !runtime_is_containerd(&s) ||
         check_ignored(ctx->cfg, &check_containerd))
         return;
-    if (read_config(&s, c, NULL) == 0 &&
-        containerd_sandbox(c, out->image, sizeof(out->image), &file, NULL) == 0) {
-        out->written_by_kpeer = journal_owns(ctx->journal, exec_at(ctx, c->files[file].path));
+    if (runtime_read_containerd(&s, &c, NULL) == 0 &&
+        containerd_sandbox(&c, out->image, sizeof(out->image), &file, NULL) == 0) {
+        out->written_by_kpeer = journal_owns(ctx->journal, exec_at(ctx, c.files[file].path));
         out->restart_due = unit_restart_due(ctx, UNIT);
         out->restart_kills_pods = restart_kills_pods(ctx);
     }
-    containerd_fini(c);
 }
 
 /* systemd reports containerd as started before its CRI plugin has loaded the running pods. */
@@ -406,35 +388,22 @@ static int await_cri(struct exec_ctx *ctx, struct err *err)
 
 int host_sandbox_set(struct exec_ctx *ctx, const char *image, struct err *err)
 {
-    cleanup_free struct containerd_config *c = calloc(1, sizeof(*c));
+    cleanup_containerd struct containerd_config c = {.count = 0};
     struct facts facts;
     struct check_run s = check_begin(ctx, STEP_ROLE_WORKER, &facts, NULL);
     int code;
 
-    if (!c)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
     code = host_facts(ctx, &facts, err);
     if (code == 0)
-        code = read_config(&s, c, err);
+        code = runtime_read_containerd(&s, &c, err);
     if (code == 0)
-        code = containerd_set_sandbox(c, image, err);
+        code = containerd_set_sandbox(&c, image, err);
     if (code == 0)
-        code = replace_changed(&s, c, err);
-    containerd_fini(c);
+        code = replace_changed(&s, &c, err);
     return code ? code : await_cri(ctx, err);
 }
 
 /* ---- for other checks ---- */
-
-bool runtime_is_containerd(const struct check_run *s)
-{
-    return containerd_counts(s);
-}
-
-int runtime_read_containerd(struct check_run *s, struct containerd_config *c, struct err *err)
-{
-    return read_config(s, c, err);
-}
 
 int runtime_write_containerd(struct check_run *s, const struct containerd_config *c, struct err *err)
 {

@@ -7,6 +7,7 @@
 #include <sys/statvfs.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
 #include "protocol/base/mem.h"
@@ -63,13 +64,11 @@ static bool is_on_disk(const struct exec_ctx *ctx, const char *path, const struc
 static long long images_to_pull_mb(const struct check_run *s, const char *images)
 {
     long long bytes = (s->role == STEP_ROLE_MASTER ? MASTER_IMAGES_MB : WORKER_IMAGES_MB) * MB;
-    char blobs[PATH_MAX];
     struct stat st;
 
     if (s->facts->runtime[0] && !strstr(s->facts->runtime, "containerd"))
         return 0;
-    snprintf(blobs, sizeof(blobs), "%s" BLOBS, images);
-    cleanup_dir DIR *d = opendir(exec_at(s->ctx, blobs));
+    cleanup_dir DIR *d = opendir(exec_at(s->ctx, TEXTF("%s" BLOBS, images)));
     for (struct dirent *e; d && bytes > 0 && (e = readdir(d)) != NULL;)
         if (fstatat(dirfd(d), e->d_name, &st, 0) == 0 && S_ISREG(st.st_mode))
             bytes -= st.st_size * STORED_PER_BLOB;

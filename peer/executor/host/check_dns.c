@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/dns_query.h"
 #include "peer/executor/host/host.h"
@@ -68,10 +70,8 @@ static bool is_in_network(const struct parse_net *address, const char *cidr)
 static enum server_state classify_server(const struct executor_config *cfg, const char *server)
 {
     struct parse_net address;
-    char cidr[72];
 
-    snprintf(cidr, sizeof(cidr), "%s/32", server);
-    if (!parse_cidr(cidr, &address)) {
+    if (!parse_cidr(TEXTF("%s/32", server), &address)) {
         if (strcmp(server, "::1") == 0)
             return SERVER_LOOPBACK;
         return strchr(cfg->pod_cidr, ':') ? SERVER_ANSWERS : SERVER_NOT_IPV4;
@@ -282,15 +282,13 @@ static void find_servers(const struct exec_ctx *ctx, struct parse_servers *out)
         add_servers(ctx, text, out);
     }
     for (size_t i = 0; i < COUNT_OF(dirs) && !out->count; i++) {
-        struct look_names list;
+        cleanup_list struct file_list list = file_list(exec_at(ctx, dirs[i]), "*");
 
-        look_list(ctx, dirs[i], "", &list);
         for (size_t k = 0; k < list.count && !out->count; k++) {
-            cleanup_free char *text = look_in(ctx, dirs[i], list.names[k]);
+            cleanup_free char *text = look_in(ctx, dirs[i], list.of[k].name);
 
             add_servers(ctx, text, out);
         }
-        look_names_free(&list);
     }
 }
 

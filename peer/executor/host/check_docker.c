@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/parse_daemon.h"
@@ -39,16 +40,11 @@ static int merge_settings(struct exec_ctx *ctx, const char *text, size_t n, bool
 {
     cleanup_free char *command = unit_command(ctx, DAEMON_UNIT);
     cleanup_free char *defaults = look_text(ctx, "/etc/default/docker");
-    cleanup_free char *flags = NULL;
     char options[512] = "";
 
     if (defaults && command && strstr(command, "$DOCKER_OPTS"))
         parse_variable(defaults, "DOCKER_OPTS", options, sizeof(options));
-    if (asprintf(&flags, "%s %s", command ? command : "", options) < 0) {
-        flags = NULL;
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    }
-    return daemon_merge(text, n, flags, same, out, out_bytes, err);
+    return daemon_merge(text, n, TEXTF("%s %s", options, command ? command : ""), same, out, out_bytes, err);
 }
 
 static void look_docker(struct check_run *s)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/probe.h"
@@ -23,11 +24,10 @@
 
 void check_module_hint(const struct check_run *s, const char *module, char next[static ERR_HINT_BYTES])
 {
-    char release[72], directory[96];
+    char release[72];
 
     look_line(s->ctx, "/proc/sys/kernel/osrelease", release, sizeof(release));
-    snprintf(directory, sizeof(directory), "/lib/modules/%s", release);
-    if (look_exists(s->ctx, "/lib/modules") && !look_exists(s->ctx, directory))
+    if (look_exists(s->ctx, "/lib/modules") && !look_exists(s->ctx, TEXTF("/lib/modules/%s", release)))
         snprintf(
             next, ERR_HINT_BYTES,
             "the running kernel's modules are missing, as after a kernel upgrade: restart this host. In a "
@@ -43,16 +43,16 @@ void check_module_hint(const struct check_run *s, const char *module, char next[
 static bool report_namespaces(struct check_run *s)
 {
     static const char *const kinds[] = {"mnt", "net", "pid", "ipc", "uts"};
-    char path[64], limit[24], next[ERR_HINT_BYTES];
+    char limit[24], next[ERR_HINT_BYTES];
 
     for (size_t i = 0; i < COUNT_OF(kinds); i++) {
-        snprintf(path, sizeof(path), "/proc/self/ns/%s", kinds[i]);
-        if (look_exists(s->ctx, "/proc/self/ns") && !look_exists(s->ctx, path)) {
+        if (look_exists(s->ctx, "/proc/self/ns") &&
+            !look_exists(s->ctx, TEXTF("/proc/self/ns/%s", kinds[i]))) {
             check_tell(s, FINDING_RED, "boot a kernel that has them", "this kernel has no %s namespaces",
                        kinds[i]);
             return true;
         }
-        snprintf(path, sizeof(path), "/proc/sys/user/max_%s_namespaces", kinds[i]);
+        const char *path = TEXTF("/proc/sys/user/max_%s_namespaces", kinds[i]);
         if (look_line(s->ctx, path, limit, sizeof(limit)) && strcmp(limit, "0") == 0) {
             snprintf(next, sizeof(next),
                      "`sudo sysctl -w user.max_%s_namespaces=16384`  # the same in /etc/sysctl.d", kinds[i]);
@@ -110,13 +110,13 @@ static bool report_sysctls(struct check_run *s)
     cleanup_free char *flags = look_text(s->ctx, "/etc/default/kubelet");
     bool tolerated = flags && strstr(flags, "KubeletInUserNamespace=true");
     long conntrack = conntrack_max_for(_SC_NPROCESSORS_ONLN);
-    char init[32], path[64], next[ERR_HINT_BYTES];
+    char init[32], next[ERR_HINT_BYTES];
 
     if (!s->ctx->is_root || !look_line(s->ctx, "/proc/1/comm", init, sizeof(init)) ||
         strcmp(init, "systemd") != 0)
         return false;
     for (size_t i = 0; i < COUNT_OF(tunables) && !tolerated && !s->member; i++) {
-        snprintf(path, sizeof(path), "/proc/sys/%s", tunables[i].name);
+        const char *path = TEXTF("/proc/sys/%s", tunables[i].name);
         if (!is_stuck(s->ctx, path, tunables[i].value))
             continue;
         snprintf(next, sizeof(next),
@@ -157,7 +157,7 @@ static void try_links(const struct exec_ctx *ctx, const void *arg, struct probe_
 
 static bool report_links(struct check_run *s, struct probe_result *result)
 {
-    struct flannel_tunnel tunnel;
+    struct cni_tunnel tunnel;
     char next[ERR_HINT_BYTES];
 
     cni_tunnel(s->ctx, &tunnel);
@@ -166,8 +166,7 @@ static bool report_links(struct check_run *s, struct probe_result *result)
         return false;
     check_module_hint(s, link_types[result->item], next);
     if (strcmp(link_types[result->item], tunnel.backend) == 0)
-        snprintf(next + strlen(next), sizeof(next) - strlen(next),
-                 "; or on all hosts set flannel: {backend: host-gw}");
+        text_append(next, sizeof(next), "; ", "or on all hosts set flannel: {backend: host-gw}");
     check_tell(s, FINDING_RED, next, "cannot create a %s interface: %s", link_types[result->item],
                result->reason);
     return true;

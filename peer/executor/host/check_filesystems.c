@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/parse_boot.h"
@@ -82,17 +83,16 @@ static bool report_noexec(struct check_run *s, const char *path, enum finding_le
     return true;
 }
 
-/* Flannel delegates to these. Whether any plugin is installed is the check "packages". */
+/* The pod network delegates to these. Whether any plugin is installed is the check "packages". */
 static bool report_plugins(struct check_run *s)
 {
-    static const char *const plugins[] = {"loopback", "bridge", "host-local", "portmap"};
-    char path[64];
 
-    if (s->ctx->cfg->root[0] || s->ctx->cfg->flannel_manifest[0] || !cni_is_flannel(s->ctx) ||
+    if (s->ctx->cfg->root[0] || s->ctx->cfg->flannel_manifest[0] ||
         !look_exists(s->ctx, CNI_BINS "/loopback"))
         return false;
-    for (size_t i = 0; i < COUNT_OF(plugins); i++) {
-        snprintf(path, sizeof(path), CNI_BINS "/%s", plugins[i]);
+    for (const char *const *plugin = cni_of(s->ctx)->delegates; *plugin; plugin++) {
+        const char *path = TEXTF(CNI_BINS "/%s", *plugin);
+
         if (access(path, X_OK) == 0)
             continue;
         check_tell(s, FINDING_RED, "`sudo apt-get install --reinstall kubernetes-cni`",
@@ -117,16 +117,13 @@ static void try_overlay(const struct exec_ctx *ctx, const void *arg, struct prob
         snprintf(out->reason, sizeof(out->reason), "%s", strerror(errno));
 }
 
-static bool uses_other_snapshotter(void)
+static bool uses_other_snapshotter(const struct exec_ctx *ctx)
 {
     static const char *const argv[] = {"containerd", "config", "dump", NULL};
-    const struct spawn_request req = {.program = "containerd", .argv = argv, .timeout_ms = DUMP_MS};
-    cleanup_result struct spawn_result res = {0};
+    cleanup_free char *text = exec_output(ctx, argv, DUMP_MS, false);
     char name[32];
 
-    if (spawn_check(&req, &res, NULL))
-        return false;
-    for (const char *at = res.out; (at = strstr(at, "snapshotter")) != NULL; at++)
+    for (const char *at = text; at && (at = strstr(at, "snapshotter")) != NULL; at++)
         if (sscanf(at, "snapshotter = %*['\"]%31[a-z-]", name) == 1 && strcmp(name, "overlayfs") != 0)
             return true;
     return false;
@@ -135,11 +132,9 @@ static bool uses_other_snapshotter(void)
 /* Whether containerd's snapshotter is using the directory, or a file system was mounted there for it. */
 static bool is_in_use(const char *root)
 {
-    char snapshots[PATH_MAX];
     struct stat own, top;
 
-    snprintf(snapshots, sizeof(snapshots), "%s/io.containerd.snapshotter.v1.overlayfs", root);
-    return access(snapshots, F_OK) == 0 ||
+    return access(TEXTF("%s/io.containerd.snapshotter.v1.overlayfs", root), F_OK) == 0 ||
            (stat(root, &own) == 0 && stat("/", &top) == 0 && own.st_dev != top.st_dev);
 }
 
@@ -187,7 +182,7 @@ static void look_filesystems(struct check_run *s)
         return;
     if (is_containerd)
         probe_overlay(s, root, &overlay);
-    if (overlay.outcome == PROBE_FAILS && !uses_other_snapshotter()) {
+    if (overlay.outcome == PROBE_FAILS && !uses_other_snapshotter(s->ctx)) {
         snprintf(next, sizeof(next),
                  "mount an ext4 or XFS file system at %.100s, or set another snapshotter in "
                  "/etc/containerd/config.toml",

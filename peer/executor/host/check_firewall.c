@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/firewall_rules.h"
 #include "peer/executor/host/look.h"
@@ -14,8 +15,6 @@
 #define FIREWALLD   "firewalld "
 #define RULE_MAX    64
 #define COMMAND_MAX (RULE_MAX + 56)
-
-static const char *const bridges[] = {"cni0", "flannel.1"};
 
 struct rules {
     char words[24][RULE_MAX]; /* as the firewall's program takes them */
@@ -39,10 +38,10 @@ static void ufw_rules(const struct check_run *s, struct rules *r)
 
     for (size_t i = 0; i < count; i++)
         add_rule(r, "allow ", &all[i], ':');
-    for (size_t i = 0; cni_is_flannel(s->ctx) && i < COUNT_OF(bridges); i++) {
-        snprintf(r->words[r->count++], RULE_MAX, "allow in on %s", bridges[i]);
-        snprintf(r->words[r->count++], RULE_MAX, "route allow in on %s", bridges[i]);
-        snprintf(r->words[r->count++], RULE_MAX, "route allow out on %s", bridges[i]);
+    for (const char *const *link = cni_of(s->ctx)->links; *link; link++) {
+        snprintf(r->words[r->count++], RULE_MAX, "allow in on %s", *link);
+        snprintf(r->words[r->count++], RULE_MAX, "route allow in on %s", *link);
+        snprintf(r->words[r->count++], RULE_MAX, "route allow out on %s", *link);
     }
 }
 
@@ -53,8 +52,8 @@ static void firewalld_rules(const struct check_run *s, struct rules *r)
 
     for (size_t i = 0; i < count; i++)
         add_rule(r, "port=", &all[i], '-');
-    for (size_t i = 0; cni_is_flannel(s->ctx) && i < COUNT_OF(bridges); i++)
-        snprintf(r->words[r->count++], RULE_MAX, "interface=%s", bridges[i]);
+    for (const char *const *link = cni_of(s->ctx)->links; *link; link++)
+        snprintf(r->words[r->count++], RULE_MAX, "interface=%s", *link);
 }
 
 /* The words of a rule as arguments; `copy` holds them. */
@@ -70,10 +69,8 @@ static void split_words(char *copy, const char **argv, size_t max)
 static int ufw_run(struct exec_ctx *ctx, const char *words, struct err *err)
 {
     const char *argv[12] = {""};
-    char copy[JOURNAL_DEED_BYTES + 16];
 
-    snprintf(copy, sizeof(copy), "%s", words);
-    split_words(copy, argv + 1, COUNT_OF(argv) - 2);
+    split_words(TEXTF("%s", words), argv + 1, COUNT_OF(argv) - 2);
     return mend_do(ctx, TOOL_UFW, argv, err);
 }
 
@@ -89,15 +86,13 @@ static int firewalld_run(struct exec_ctx *ctx, const char *verb, const char *rul
                          struct err *err)
 {
     const char *argv[6] = {""};
-    char option[RULE_MAX + 16];
     size_t n = 1;
 
-    snprintf(option, sizeof(option), "--%s-%s", verb, rule);
     if (permanent)
         argv[n++] = "--permanent";
     if (strncmp(rule, "interface=", 10) == 0)
         argv[n++] = "--zone=trusted";
-    argv[n++] = option;
+    argv[n++] = TEXTF("--%s-%s", verb, rule);
     return mend_do(ctx, TOOL_FIREWALL_CMD, argv, err);
 }
 
@@ -229,11 +224,10 @@ static int open_rule(struct exec_ctx *ctx, enum firewall who, const char *rule, 
 static int expect_zones(struct exec_ctx *ctx, struct err *err)
 {
     static const char *const files[] = {"public.xml", "public.xml.old", "trusted.xml", "trusted.xml.old"};
-    char name[64];
     int code = 0;
 
     for (size_t i = 0; i < COUNT_OF(files) && code == 0; i++) {
-        snprintf(name, sizeof(name), "/etc/firewalld/zones/%s", files[i]);
+        const char *name = TEXTF("/etc/firewalld/zones/%s", files[i]);
         code = journal_expect_file(ctx->journal, exec_at(ctx, name), err);
     }
     return code;
@@ -267,11 +261,9 @@ const struct check check_firewall = {
 /* "delete allow 6443/tcp", but "route delete allow in on cni0". */
 static int ufw_delete(struct exec_ctx *ctx, const char *rule, struct err *err)
 {
-    bool route = strncmp(rule, "route ", 6) == 0;
-    char words[JOURNAL_DEED_BYTES + 16];
+    const char *route = text_after(rule, "route ");
 
-    snprintf(words, sizeof(words), "%sdelete %s", route ? "route " : "", rule + (route ? 6 : 0));
-    return ufw_run(ctx, words, err);
+    return ufw_run(ctx, route ? TEXTF("route delete %s", route) : TEXTF("delete %s", rule), err);
 }
 
 static int undo_ufw(struct exec_ctx *ctx, const char *rule, enum journal_undone *how, struct err *err)

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/probe.h"
 #include "protocol/base/kubernetes.h"
@@ -74,16 +75,15 @@ static bool load_rules(const char *restore, size_t from, size_t to, bool has_cou
                        struct probe_result *out)
 {
     static const char *const tables[] = {"filter", "nat"};
-    char text[RULES_BYTES];
-    size_t used = 0;
+    char text[RULES_BYTES] = "";
 
     for (size_t t = 0; t < COUNT_OF(tables); t++) {
-        used += (size_t)snprintf(text + used, sizeof(text) - used, "*%s\n", tables[t]);
+        text_append(text, sizeof(text), "", "*%s\n", tables[t]);
         for (size_t i = from; i < to; i++)
             if (strcmp(features[i].table, tables[t]) == 0 &&
                 (has_counter || !strstr(features[i].rule, COUNTER)))
-                used += (size_t)snprintf(text + used, sizeof(text) - used, "-A %s\n", features[i].rule);
-        used += (size_t)snprintf(text + used, sizeof(text) - used, "COMMIT\n");
+                text_append(text, sizeof(text), "", "-A %s\n", features[i].rule);
+        text_append(text, sizeof(text), "", "COMMIT\n");
     }
     return probe_program((const char *const[]){restore, "--noflush", NULL}, text, out);
 }

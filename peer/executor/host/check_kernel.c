@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/mend.h"
@@ -46,7 +47,7 @@ static bool module_works(const struct exec_ctx *ctx, const char *module)
 static bool lacks_vxlan(struct exec_ctx *ctx)
 {
     static const char *const argv[] = {"", "-n", "--", "vxlan", NULL};
-    struct flannel_tunnel tunnel;
+    struct cni_tunnel tunnel;
     cleanup_result struct spawn_result res = {0};
     bool lacks = false;
 
@@ -62,7 +63,6 @@ static void look_modules(struct check_run *s)
 {
     static const char host_gw[] = "on all hosts set flannel: {backend: host-gw}";
     char missing[48] = "", next[200];
-    size_t used = 0;
 
     if (lacks_vxlan(s->ctx)) {
         snprintf(next, sizeof(next),
@@ -70,16 +70,16 @@ static void look_modules(struct check_run *s)
                      ? "`sudo apt-get install linux-modules-extra-$(uname -r)`; or %s"
                      : "start a kernel that has it; or %s",
                  host_gw);
-        check_tell(s, FINDING_RED, next, "this kernel has no module vxlan, which Flannel's tunnel needs");
+        check_tell(s, FINDING_RED, next, "this kernel has no module vxlan, which %s's tunnel needs",
+                   cni_of(s->ctx)->name);
         return;
     }
 
     for (size_t i = 0; i < COUNT_OF(modules); i++) {
         if (!module_works(s->ctx, modules[i]))
-            used += (size_t)snprintf(missing + used, sizeof(missing) - used, "%s%s", used ? ", " : "",
-                                     modules[i]);
+            text_append(missing, sizeof(missing), ", ", "%s", modules[i]);
     }
-    if (used)
+    if (missing[0])
         check_tell(s, FINDING_RED, "`sudo modprobe -a overlay br_netfilter`", "not loaded: %s", missing);
     else
         check_tell(s, FINDING_GREEN, "", "overlay and br_netfilter are loaded");
@@ -124,20 +124,15 @@ const struct check check_modules = {
 static bool loaded_at_boot(const struct exec_ctx *ctx, const char *module)
 {
     static const char *const dirs[] = {"/etc/modules-load.d", "/run/modules-load.d",
-                                       "/usr/lib/modules-load.d"};
+                                       "/usr/lib/modules-load.d", NULL};
     cleanup_free char *own = look_text(ctx, "/etc/modules");
     bool named = own && parse_names_module(own, module);
+    char path[PATH_MAX] = "";
 
-    for (size_t i = 0; i < COUNT_OF(dirs) && !named; i++) {
-        struct look_names list;
+    while (!named && look_next_drop_in(ctx, dirs, "", path)) {
+        cleanup_free char *text = look_text(ctx, path);
 
-        look_list(ctx, dirs[i], ".conf", &list);
-        for (size_t k = 0; k < list.count && !named; k++) {
-            cleanup_free char *text = look_in(ctx, dirs[i], list.names[k]);
-
-            named = text && parse_names_module(text, module);
-        }
-        look_names_free(&list);
+        named = parse_names_module(text, module);
     }
     return named;
 }
@@ -251,35 +246,12 @@ struct boot_value {
     char file[96];
 };
 
-static void read_settings(const struct exec_ctx *ctx, const char *dir, const char *name, const char *key,
-                          struct boot_value *v)
+static void read_settings(const struct exec_ctx *ctx, const char *path, const char *key, struct boot_value *v)
 {
-    cleanup_free char *text = look_in(ctx, dir, name);
+    cleanup_free char *text = look_text(ctx, path);
 
     if (text && parse_sysctl_value(text, key, v->value, sizeof(v->value)))
-        snprintf(v->file, sizeof(v->file), "%s/%s", dir, name);
-}
-
-/* The first folder that has a file of this name hides the others of that name. */
-static void read_visible(const struct exec_ctx *ctx, const char *name, const char *key, struct boot_value *v)
-{
-    static const char *const dirs[] = {"/etc/sysctl.d", "/run/sysctl.d", "/usr/local/lib/sysctl.d",
-                                       "/usr/lib/sysctl.d"};
-
-    for (size_t i = 0; i < COUNT_OF(dirs); i++) {
-        char path[320];
-
-        snprintf(path, sizeof(path), "%s/%.255s", dirs[i], name);
-        if (look_exists(ctx, path)) {
-            read_settings(ctx, dirs[i], name, key, v);
-            return;
-        }
-    }
-}
-
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
+        mem_clip_text(v->file, sizeof(v->file), path);
 }
 
 /* The value that a key has after the next start, and the file it is from: files in order of their names,
@@ -287,27 +259,15 @@ static int by_name(const void *a, const void *b)
  * Debian 13 no longer has; without systemd it is read last. */
 static void value_at_boot(const struct exec_ctx *ctx, const char *key, struct boot_value *v)
 {
-    struct look_names lists[4];
-    const char *names[COUNT_OF(lists) * LOOK_NAMES_MAX];
-    size_t count = 0;
+    static const char *const dirs[] = {"/etc/sysctl.d", "/run/sysctl.d", "/usr/local/lib/sysctl.d",
+                                       "/usr/lib/sysctl.d", NULL};
+    char path[PATH_MAX] = "";
 
     memset(v, 0, sizeof(*v));
-    look_list(ctx, "/etc/sysctl.d", ".conf", &lists[0]);
-    look_list(ctx, "/run/sysctl.d", ".conf", &lists[1]);
-    look_list(ctx, "/usr/local/lib/sysctl.d", ".conf", &lists[2]);
-    look_list(ctx, "/usr/lib/sysctl.d", ".conf", &lists[3]);
-    for (size_t i = 0; i < COUNT_OF(lists); i++)
-        for (size_t k = 0; k < lists[i].count; k++)
-            names[count++] = lists[i].names[k];
-    qsort(names, count, sizeof(names[0]), by_name);
-    for (size_t i = 0; i < count; i++) {
-        if (i == 0 || strcmp(names[i], names[i - 1]) != 0)
-            read_visible(ctx, names[i], key, v);
-    }
+    while (look_next_drop_in(ctx, dirs, "", path))
+        read_settings(ctx, path, key, v);
     if (!unit_systemd(ctx))
-        read_settings(ctx, "/etc", "sysctl.conf", key, v);
-    for (size_t i = 0; i < COUNT_OF(lists); i++)
-        look_names_free(&lists[i]);
+        read_settings(ctx, "/etc/sysctl.conf", key, v);
 }
 
 static void look_sysctl_boot(struct check_run *s)

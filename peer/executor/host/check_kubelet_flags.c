@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/host/look.h"
@@ -21,11 +22,12 @@
 
 /* Each kubelet knows those of kubeadm's own drop-in; its file of flags it writes anew when this host joins.
  */
-static void drop_known(struct unit_command *c, bool member)
+static void read_flags(const struct exec_ctx *ctx, bool member, struct unit_command *c)
 {
     static const char *const known[] = {"--bootstrap-kubeconfig=", "--kubeconfig=", "--config="};
     size_t kept = 0;
 
+    unit_command_kubelet(ctx, c);
     for (size_t i = 0; i < c->count; i++) {
         bool drop = !member && strcmp(c->words[i].file, UNIT_KUBEADM_FLAGS) == 0;
 
@@ -132,13 +134,13 @@ static bool find_unknown(struct check_run *s, struct unit_command *c)
     if (code == 0)
         return false;
     for (int round = 0; code == KPEER_EIO && round < ROUNDS; round++) {
-        size_t at = find_refused(c, said), used = strlen(names);
+        size_t at = find_refused(c, said);
 
         if (at == c->count || (file[0] && strcmp(file, c->words[at].file) != 0))
             break;
         file = c->words[at].file;
-        snprintf(names + used, sizeof(names) - used, "%s%.*s", used ? " " : "",
-                 (int)strcspn(c->words[at].text, "="), c->words[at].text);
+        text_append(names, sizeof(names), " ", "%.*s", (int)strcspn(c->words[at].text, "="),
+                    c->words[at].text);
         memmove(&c->words[at], &c->words[at + 1], (--c->count - at) * sizeof(c->words[0]));
         code = ask_kubelet(s->ctx, c, said);
     }
@@ -149,45 +151,29 @@ static bool find_unknown(struct check_run *s, struct unit_command *c)
 
 static void look_flags(struct check_run *s)
 {
-    cleanup_free struct unit_command *c = calloc(1, sizeof(*c));
+    struct unit_command c;
 
-    if (!c)
-        return;
-    unit_command_kubelet(s->ctx, c);
-    drop_known(c, s->member);
-    if (c->count && !find_unknown(s, c) && !find_wrong(s, c))
+    read_flags(s->ctx, s->member, &c);
+    if (c.count && !find_unknown(s, &c) && !find_wrong(s, &c))
         check_tell(s, FINDING_GREEN, "", "the kubelet knows its flags");
-}
-
-/* NULL: there are none. The caller frees them. */
-static struct unit_command *read_user_flags(const struct exec_ctx *ctx)
-{
-    struct unit_command *c = calloc(1, sizeof(*c));
-
-    if (!c)
-        return NULL;
-    unit_command_kubelet(ctx, c);
-    drop_known(c, false);
-    if (c->count)
-        return c;
-    free(c);
-    return NULL;
 }
 
 bool host_has_kubelet_flags(const struct exec_ctx *ctx)
 {
-    cleanup_free struct unit_command *c = read_user_flags(ctx);
+    struct unit_command c;
 
-    return c != NULL;
+    read_flags(ctx, false, &c);
+    return c.count > 0;
 }
 
 int host_check_kubelet_flags(struct exec_ctx *ctx, struct err *err)
 {
-    cleanup_free struct unit_command *c = read_user_flags(ctx);
+    struct unit_command c;
     struct finding found = {.level = FINDING_GREEN};
     struct check_run s = {.ctx = ctx, .findings = &found, .check = &check_kubelet_flags};
 
-    if (!c || !find_unknown(&s, c) || found.level != FINDING_RED)
+    read_flags(ctx, false, &c);
+    if (!c.count || !find_unknown(&s, &c) || found.level != FINDING_RED)
         return 0;
     err_set(err, KPEER_EPREFLIGHT, "%s", found.detail);
     return err_hint(err, "%s", found.next);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/parse.h"
@@ -92,24 +93,22 @@ static bool is_needed(const struct check_run *s, const struct kubernetes_program
 
 static void look_programs(struct check_run *s)
 {
-    char missing[64] = "", packages[96] = "", next[ERR_HINT_BYTES];
-    size_t used = 0, length = 0;
+    char missing[64] = "", packages[96] = "";
 
-    for (unsigned i = 0; i < kubernetes_program_count && used < sizeof(missing); i++) {
+    for (unsigned i = 0; i < kubernetes_program_count; i++) {
         const struct kubernetes_program *p = &kubernetes_programs[i];
         const char *name = strcmp(p->name, "ip") == 0 ? exec_tool(s->ctx, TOOL_IP) : p->name;
 
         if (!is_needed(s, p) || exec_has_program(name))
             continue;
-        used += (size_t)snprintf(missing + used, sizeof(missing) - used, "%s%s", used ? ", " : "", p->name);
-        length += (size_t)snprintf(packages + length, sizeof(packages) - length, " %s", p->package);
+        text_append(missing, sizeof(missing), ", ", "%s", p->name);
+        text_append(packages, sizeof(packages), " ", "%s", p->package);
     }
-    snprintf(next, sizeof(next), "`sudo apt-get install%s`", packages);
-    if (!used)
+    if (!missing[0])
         check_tell(s, FINDING_GREEN, "",
                    "the programs that kubeadm, the kubelet and kpeer call are installed");
     else
-        check_tell(s, FINDING_RED, next, "missing: %s", missing);
+        check_tell(s, FINDING_RED, TEXTF("`sudo apt-get install %s`", packages), "missing: %s", missing);
 }
 
 const struct check check_kubeadm = {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/parse.h"
@@ -11,13 +12,8 @@
 #include "peer/executor/kubeadm/leftovers.h"
 #include "protocol/base/mem.h"
 
-#define ADMIN_CONF   "/etc/kubernetes/admin.conf"
-#define FLANNEL_FILE CNI_FOLDER "/" CNI_FLANNEL
-#define ETCD_PORT    2379
-
-/* Interfaces that kubeadm reset leaves. Two tunnels cannot have one port, so Cilium's keeps Flannel's from
- * starting; kube-ipvs0 has the addresses of services. Another pod network may use all but Flannel's. */
-static const char *const links[] = {"cni0", "flannel.1", "cilium_vxlan", "kube-ipvs0"};
+#define ADMIN_CONF "/etc/kubernetes/admin.conf"
+#define ETCD_PORT  2379
 
 /* Appends a command to a hint. One that does not fit is printed by the next check. */
 __attribute__((format(printf, 2, 3))) static void add_step(char next[static ERR_HINT_BYTES], const char *fmt,
@@ -53,18 +49,23 @@ static bool find_kubeadm_file(const struct exec_ctx *ctx, char *out, size_t out_
     return false;
 }
 
+static bool has_link(const struct exec_ctx *ctx, const char *name)
+{
+    return look_exists(ctx, TEXTF("/sys/class/net/%s", name));
+}
+
 /* The interfaces that exist: " cni0 flannel.1". */
 static void find_links(const struct exec_ctx *ctx, char *out, size_t out_bytes)
 {
-    char path[64];
-    size_t used = 0;
+    /* Interfaces that kubeadm reset leaves. Two tunnels cannot have one port, so Cilium's keeps Flannel's
+     * from starting; kube-ipvs0 has the addresses of services. Another pod network may use all but Flannel's.
+     */
+    const char *const links[] = {CNI_BRIDGE, cni_builtin.tunnel_link, "cilium_vxlan", "kube-ipvs0"};
 
     out[0] = '\0';
-    for (size_t i = 0; i < COUNT_OF(links); i++) {
-        snprintf(path, sizeof(path), "/sys/class/net/%s", links[i]);
-        if (look_exists(ctx, path) && (cni_is_flannel(ctx) || strcmp(links[i], "flannel.1") == 0))
-            used += (size_t)snprintf(out + used, out_bytes - used, " %s", links[i]);
-    }
+    for (size_t i = 0; i < COUNT_OF(links); i++)
+        if (has_link(ctx, links[i]) && (cni_of(ctx)->managed || links[i] == cni_builtin.tunnel_link))
+            text_append(out, out_bytes, "", " %s", links[i]);
 }
 
 static bool is_visible(const char *name)
@@ -94,14 +95,16 @@ static void add_reset(const struct exec_ctx *ctx, char next[static ERR_HINT_BYTE
 static bool find_remains(const struct exec_ctx *ctx, char *what, size_t what_bytes,
                          char next[static ERR_HINT_BYTES])
 {
-    bool has_file = find_kubeadm_file(ctx, what, what_bytes), has_cni = look_exists(ctx, FLANNEL_FILE);
+    bool has_file = find_kubeadm_file(ctx, what, what_bytes),
+         has_cni = look_exists(ctx, cni_builtin.config_file);
     char names[64];
 
     find_links(ctx, names, sizeof(names));
     if (!has_file && !has_cni && !names[0])
         return false;
     if (!has_file)
-        snprintf(what, what_bytes, "%s%s", has_cni ? FLANNEL_FILE : "the interface", has_cni ? "" : names);
+        snprintf(what, what_bytes, "%s%s", has_cni ? cni_builtin.config_file : "the interface",
+                 has_cni ? "" : names);
     /* A worker that leaves does its cluster no harm; a control plane may be the only one. */
     snprintf(next, ERR_HINT_BYTES, "%s: ",
              strstr(what, "kubelet.conf") ? "if this host is to leave the cluster that it was a worker of"
@@ -109,7 +112,7 @@ static bool find_remains(const struct exec_ctx *ctx, char *what, size_t what_byt
     if (has_file)
         add_reset(ctx, next);
     if (has_cni)
-        add_step(next, "`sudo rm " FLANNEL_FILE "`");
+        add_step(next, "`sudo rm %s`", cni_builtin.config_file);
     if (names[0])
         add_step(next, "`for i in%s; do sudo ip link delete $i; done`", names);
     if (host_has_pod_routes(ctx))
@@ -131,12 +134,12 @@ static bool report_network_in_use(struct check_run *s)
         check_tell(s, FINDING_RED, next, "%s is running on this host", other);
         return true;
     }
-    if (look_exists(s->ctx, FLANNEL_FILE) || look_exists(s->ctx, "/sys/class/net/flannel.1") ||
+    if (look_exists(s->ctx, cni_builtin.config_file) || has_link(s->ctx, cni_builtin.tunnel_link) ||
         !look_entry(s->ctx, "/sys/class/net/cni0/brif", is_visible, name, sizeof(name)))
         return false;
     check_tell(s, FINDING_RED,
                "stop the containers on that bridge, or move them to a bridge with another name",
-               "the bridge cni0, whose name Flannel needs, is in use by %.20s", name);
+               "the bridge cni0, whose name %s needs, is in use by %.20s", cni_builtin.name, name);
     return true;
 }
 
@@ -144,14 +147,13 @@ static bool report_network_in_use(struct check_run *s)
 static bool report_other_etcd(struct check_run *s)
 {
     static const char worker[] = "make this host a worker: `sudo kpeer up --role worker`";
-    cleanup_free char *tcp = look_text(s->ctx, "/proc/net/tcp");
-    cleanup_free char *tcp6 = look_text(s->ctx, "/proc/net/tcp6");
+    cleanup_free char *tcp = look_tcp(s->ctx);
     char name[64], next[ERR_HINT_BYTES];
 
     if (s->role != STEP_ROLE_MASTER ||
         !look_entry(s->ctx, LEFTOVERS_ETCD, leftovers_is_data, name, sizeof(name)))
         return false;
-    if ((tcp && parse_tcp_listens(tcp, ETCD_PORT)) || (tcp6 && parse_tcp_listens(tcp6, ETCD_PORT)))
+    if (parse_tcp_listens(tcp, ETCD_PORT))
         snprintf(next, sizeof(next), "an etcd is running here; %s", worker);
     else
         snprintf(next, sizeof(next), "`sudo mv --backup=t " LEFTOVERS_ETCD "/* /var/backups/`  # or %s",

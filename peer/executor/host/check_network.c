@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/mend.h"
@@ -20,26 +21,18 @@
 #define PROCESSES_MAX   4096
 #define DESCRIPTORS_MAX 1024
 
-/* What both listings of sockets say of a port. */
-struct sockets {
-    char *tcp, *tcp6;
-};
-
 /* Whether a process has this socket open: a link "socket:[INODE]" in its folder of descriptors. */
 static bool has_socket(const char *dir, const char *wanted)
 {
-    char path[PATH_MAX], link[64];
+    char link[64];
     unsigned seen = 0;
     struct dirent *entry;
     bool found = false;
     cleanup_dir DIR *d = opendir(dir);
 
     while (d && !found && seen++ < DESCRIPTORS_MAX && (entry = readdir(d)) != NULL) {
-        ssize_t n;
+        ssize_t n = readlinkat(dirfd(d), entry->d_name, link, sizeof(link) - 1);
 
-        if (snprintf(path, sizeof(path), "%s/%s", dir, entry->d_name) >= (int)sizeof(path))
-            continue;
-        n = readlink(path, link, sizeof(link) - 1);
         link[n > 0 ? n : 0] = 0;
         found = strcmp(link, wanted) == 0;
     }
@@ -49,40 +42,21 @@ static bool has_socket(const char *dir, const char *wanted)
 /* The name of the process that holds a socket; empty where it cannot be found. */
 static void find_holder(const struct exec_ctx *ctx, uint64_t inode, char *out, size_t out_bytes)
 {
-    const char *proc = exec_at(ctx, "/proc");
-    char wanted[64], dir[PATH_MAX + 300], comm[300];
+    const char *wanted = TEXTF("socket:[%llu]", (unsigned long long)inode);
+    char comm[300];
     struct dirent *entry;
     unsigned seen = 0;
-    cleanup_dir DIR *d = opendir(proc);
+    cleanup_dir DIR *d = opendir(exec_at(ctx, "/proc"));
 
     out[0] = 0;
-    snprintf(wanted, sizeof(wanted), "socket:[%llu]", (unsigned long long)inode);
     while (d && inode && !out[0] && seen < PROCESSES_MAX && (entry = readdir(d)) != NULL) {
         if (entry->d_name[0] < '1' || entry->d_name[0] > '9')
             continue;
         seen++;
-        snprintf(dir, sizeof(dir), "%s/%s/fd", proc, entry->d_name);
-        snprintf(comm, sizeof(comm), "/proc/%s/comm", entry->d_name);
-        if (has_socket(dir, wanted) && look_line(ctx, comm, comm, sizeof(comm)))
+        if (has_socket(exec_at(ctx, TEXTF("/proc/%s/fd", entry->d_name)), wanted) &&
+            look_line(ctx, TEXTF("/proc/%s/comm", entry->d_name), comm, sizeof(comm)))
             spawn_escape(out, out_bytes, comm, strlen(comm));
     }
-}
-
-/* "6443 (haproxy)"; nothing for kpeer itself, which listens there for the seconds in which the hosts of a
- * group look at each other. */
-static size_t tell_port(const struct exec_ctx *ctx, const struct sockets *l, uint16_t port, char *out,
-                        size_t out_bytes)
-{
-    uint64_t inode = l->tcp ? parse_tcp_inode(l->tcp, port) : 0;
-    char holder[24];
-    int used;
-
-    inode = inode || !l->tcp6 ? inode : parse_tcp_inode(l->tcp6, port);
-    find_holder(ctx, inode, holder, sizeof(holder));
-    if (strcmp(holder, "kpeer") == 0)
-        return 0;
-    used = snprintf(out, out_bytes, holder[0] ? "%u (%s)" : "%u", port, holder);
-    return used < 0 || (size_t)used >= out_bytes ? out_bytes - 1 : (size_t)used;
 }
 
 /* Other Kubernetes distributions, and how to stop one so that it keeps its data and stays off at boot. */
@@ -102,10 +76,9 @@ static const struct {
 /* Being installed is not enough: its kubelet must be listening. */
 const char *host_other_kubernetes(const struct exec_ctx *ctx, char *next, size_t next_bytes)
 {
-    cleanup_free char *tcp = look_text(ctx, "/proc/net/tcp");
-    cleanup_free char *tcp6 = look_text(ctx, "/proc/net/tcp6");
+    cleanup_free char *tcp = look_tcp(ctx);
 
-    if (!(tcp && parse_tcp_listens(tcp, KUBELET_PORT)) && !(tcp6 && parse_tcp_listens(tcp6, KUBELET_PORT)))
+    if (!parse_tcp_listens(tcp, KUBELET_PORT))
         return NULL;
     for (size_t i = 0; i < COUNT_OF(others); i++) {
         if (look_exists(ctx, others[i].file)) {
@@ -132,7 +105,7 @@ static void tell_taken(struct check_run *s, const char *taken)
 static bool report_tunnel_port(struct check_run *s)
 {
     cleanup_free char *udp = look_text(s->ctx, "/proc/net/udp");
-    struct flannel_tunnel tunnel;
+    struct cni_tunnel tunnel;
     char holder[24];
 
     cni_tunnel(s->ctx, &tunnel);
@@ -140,7 +113,7 @@ static bool report_tunnel_port(struct check_run *s)
     if (s->member || s->own_half || !holder[0] || strcmp(holder, "kpeer") == 0)
         return false;
     check_tell(s, FINDING_RED, "stop that program, or set another flannel.port on all hosts",
-               "UDP %u (%s), the port of Flannel's tunnel, in use", tunnel.port, holder);
+               "UDP %u (%s), the port of %s's tunnel, in use", tunnel.port, holder, cni_of(s->ctx)->name);
     return true;
 }
 
@@ -148,26 +121,22 @@ static void look_ports(struct check_run *s)
 {
     static const uint16_t ports[] = {KUBELET_PORT, 10248, 6443, 10259, 10257, 2379, 2380, 2381};
     size_t needed = s->role == STEP_ROLE_MASTER ? COUNT_OF(ports) : 2; /* the kubelet's */
-    cleanup_free char *tcp = look_text(s->ctx, "/proc/net/tcp");
-    cleanup_free char *tcp6 = look_text(s->ctx, "/proc/net/tcp6");
-    const struct sockets l = {tcp, tcp6};
-    char taken[72] = "";
-    size_t used = 0;
+    cleanup_free char *tcp = look_tcp(s->ctx);
+    char taken[72] = "", holder[24];
 
-    for (size_t i = 0; i < needed && used + 3 < sizeof(taken); i++) {
-        if (!(tcp && parse_tcp_listens(tcp, ports[i])) && !(tcp6 && parse_tcp_listens(tcp6, ports[i])))
+    for (size_t i = 0; i < needed; i++) {
+        if (!parse_tcp_listens(tcp, ports[i]))
             continue;
-        size_t comma = used ? (size_t)snprintf(taken + used, sizeof(taken) - used, ", ") : 0;
-        size_t told = tell_port(s->ctx, &l, ports[i], taken + used + comma, sizeof(taken) - used - comma);
-        if (!told)
-            taken[used] = 0;
-        used += told ? comma + told : 0;
+        find_holder(s->ctx, parse_tcp_inode(tcp, ports[i]), holder, sizeof(holder));
+        /* kpeer itself listens there for the seconds in which the hosts of a group test each other. */
+        if (strcmp(holder, "kpeer") != 0)
+            text_append(taken, sizeof(taken), ", ", holder[0] ? "%u (%s)" : "%u", ports[i], holder);
     }
-    if (!used && report_tunnel_port(s))
+    if (!taken[0] && report_tunnel_port(s))
         return;
     if (!tcp)
         check_tell(s, FINDING_WARN, "is /proc mounted?", "/proc/net/tcp cannot be read");
-    else if (!used)
+    else if (!taken[0])
         check_tell(s, FINDING_GREEN, "", "the TCP ports that Kubernetes needs are free");
     else if (s->member || s->own_half)
         check_tell(s, FINDING_GREEN, "", "TCP %s: held by this group's own Kubernetes", taken);
@@ -182,8 +151,13 @@ const struct check check_ports = {
     .look = look_ports,
 };
 
-/* What a cluster, or kpeer's own cluster before, has made of these very networks. */
-static const char *const own_links[] = {"cni0", "flannel.1", "kube-ipvs0", NULL};
+/* Skips what a cluster, or kpeer's own cluster before, has made of these very networks. */
+static bool find_clash(const char **routes, const struct parse_net *net, struct parse_route *out)
+{
+    const char *const own_links[] = {CNI_BRIDGE, cni_builtin.tunnel_link, "kube-ipvs0", NULL};
+
+    return parse_next_clash(routes, net, own_links, out);
+}
 
 /* Flannel's host-gw backend routes a /24 through each other host, and kubeadm reset leaves these routes. */
 static bool looks_like_pod_route(const struct parse_net *net, const struct parse_route *route)
@@ -196,16 +170,15 @@ static bool looks_like_pod_route(const struct parse_net *net, const struct parse
 bool host_has_pod_routes(const struct exec_ctx *ctx)
 {
     cleanup_free char *routes = look_text(ctx, "/proc/net/route");
-    cleanup_free char *flannel = look_text(ctx, "/run/flannel/subnet.env");
     struct parse_route route;
     struct parse_net net;
-    char network[64];
+    char network[STEP_CIDR_BYTES];
     bool any = false;
 
-    if (!flannel || !parse_variable(flannel, "FLANNEL_NETWORK", network, sizeof(network)) ||
-        strcmp(network, ctx->cfg->pod_cidr) != 0 || !parse_cidr(network, &net))
+    if (!cni_builtin.read_network(ctx, network) || strcmp(network, ctx->cfg->pod_cidr) != 0 ||
+        !parse_cidr(network, &net))
         return false;
-    for (const char *at = routes; parse_next_clash(&at, &net, own_links, &route);) {
+    for (const char *at = routes; find_clash(&at, &net, &route);) {
         if (route.net.mask >= net.mask && !looks_like_pod_route(&net, &route))
             return false;
         any = any || route.net.mask >= net.mask;
@@ -227,9 +200,9 @@ static bool tell_clash(struct check_run *s, const char *routes, const char *cidr
     struct in_addr address;
     char text[INET_ADDRSTRLEN], next[160];
 
-    if (!parse_cidr(cidr, &net) || !parse_next_clash(&routes, &net, own_links, &route))
+    if (!parse_cidr(cidr, &net) || !find_clash(&routes, &net, &route))
         return false;
-    while (route.has_gateway && parse_next_clash(&routes, &net, own_links, &other))
+    while (route.has_gateway && find_clash(&routes, &net, &other))
         route = is_summary(&net, &other) ? route : other;
     address.s_addr = htonl(route.net.address);
     inet_ntop(AF_INET, &address, text, sizeof(text));
@@ -239,7 +212,7 @@ static bool tell_clash(struct check_run *s, const char *routes, const char *cidr
                    cidr, text, __builtin_popcount(route.net.mask), route.interface);
         return true;
     }
-    if (cidr == s->ctx->cfg->pod_cidr && !cni_is_flannel(s->ctx)) { /* `leave` keeps its routes */
+    if (cidr == s->ctx->cfg->pod_cidr && !cni_of(s->ctx)->managed) { /* `leave` keeps its routes */
         check_tell(s, FINDING_WARN, "unless your pod network added that route, choose another pod_cidr",
                    "the pods' network %.20s holds the route to %s/%d by %s", cidr, text,
                    __builtin_popcount(route.net.mask), route.interface);

@@ -13,13 +13,10 @@
 /* Whether the kubelet goes by this name whatever the host is called. */
 static bool is_told(const struct exec_ctx *ctx, const char *name)
 {
-    cleanup_free struct unit_command *c = calloc(1, sizeof(*c));
-    struct unit_word told = {0};
+    struct unit_command c;
 
-    if (c) {
-        unit_command_kubelet(ctx, c);
-        told = unit_command_value(c, "--hostname-override");
-    }
+    unit_command_kubelet(ctx, &c);
+    struct unit_word told = unit_command_value(&c, "--hostname-override");
     return told.text && strcmp(told.text, name) == 0;
 }
 

@@ -50,21 +50,19 @@ static bool unit_proxy_catches(struct exec_ctx *ctx)
 {
     const char *const argv[] = {
         "", "show", "-p", "Environment", "--", "containerd.service", "kubelet.service", NULL};
-    cleanup_result struct spawn_result res = {0};
-    bool catches = unit_systemd(ctx) && mend_run(ctx, TOOL_SYSTEMCTL, argv, true, &res, NULL) == 0 &&
-                   proxy_catches(ctx, res.out);
+    cleanup_free char *shown = unit_systemd(ctx) ? mend_ask(ctx, TOOL_SYSTEMCTL, argv) : NULL;
 
-    return catches;
+    return shown && proxy_catches(ctx, shown);
 }
 
 /* What systemctl prints, or one of the files that it names, sets a proxy. */
 static bool output_sets_proxy(struct exec_ctx *ctx, const char *const *argv)
 {
     static const char key[] = "EnvironmentFiles=";
-    cleanup_result struct spawn_result res = {0};
-    bool sets = mend_run(ctx, TOOL_SYSTEMCTL, argv, true, &res, NULL) == 0 && sets_proxy(res.out);
+    cleanup_free char *shown = mend_ask(ctx, TOOL_SYSTEMCTL, argv);
+    bool sets = shown && sets_proxy(shown);
 
-    for (char *at = sets ? NULL : res.out; at && !sets && (at = strstr(at, key)) != NULL;) {
+    for (char *at = shown; at && !sets && (at = strstr(at, key)) != NULL;) {
         at += sizeof(key) - 1;
         cleanup_free char *name = strndup(at, strcspn(at, " \n"));
         cleanup_free char *text = name && *name == '/' ? look_text(ctx, name) : NULL;

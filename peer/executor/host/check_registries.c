@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/cluster_registries.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/host/look.h"
@@ -29,17 +30,11 @@ struct pass {
 };
 
 /* This file exists from the first use of the setting until its removal has been carried out. */
-static void name_marker(const struct exec_ctx *ctx, char path[static PATH_MAX])
-{
-    snprintf(path, PATH_MAX, "%s/executor/registries", ctx->cfg->state_dir);
-}
+#define MARKER(ctx) TEXTF("%s/executor/registries", (ctx)->cfg->state_dir)
 
-static bool is_in_use(const struct exec_ctx *ctx)
+bool host_has_registries(const struct exec_ctx *ctx)
 {
-    char marker[PATH_MAX];
-
-    name_marker(ctx, marker);
-    return ctx->cfg->registry_count > 0 || access(marker, F_OK) == 0 || cluster_registries_has_copy(ctx);
+    return ctx->cfg->registry_count > 0 || access(MARKER(ctx), F_OK) == 0 || cluster_registries_has_copy(ctx);
 }
 
 /* ---- hosts.toml ---- */
@@ -75,14 +70,13 @@ static bool is_certificate(const char *name)
 static bool is_users_directory(struct pass *p, const char *name)
 {
     const struct exec_ctx *ctx = p->s->ctx;
-    char directory[sizeof p->kept], path[PATH_MAX], found[NAME_MAX + 1];
+    const char *directory = TEXTF("%s/%s", p->r.directory, name), *path = TEXTF("%s/" HOSTS_FILE, directory);
+    char found[NAME_MAX + 1];
 
-    snprintf(directory, sizeof directory, "%s/%s", p->r.directory, name);
-    snprintf(path, sizeof path, "%s/" HOSTS_FILE, directory);
     if (look_exists(ctx, path) ? is_own_file(ctx, path)
                                : !look_entry(ctx, directory, is_certificate, found, sizeof found))
         return false;
-    memcpy(p->kept, directory, sizeof p->kept);
+    mem_clip_text(p->kept, sizeof p->kept, directory);
     return true;
 }
 
@@ -91,7 +85,6 @@ static int sync_hosts_file(struct pass *p, const struct registry_entry *entry, c
                            struct err *err)
 {
     struct exec_ctx *ctx = p->s->ctx;
-    char path[PATH_MAX];
 
     name_directory(entry, name);
     if (!registries_needs_hosts_file(entry) || is_users_directory(p, name) ||
@@ -99,7 +92,7 @@ static int sync_hosts_file(struct pass *p, const struct registry_entry *entry, c
         name[0] = '\0';
         return 0;
     }
-    snprintf(path, sizeof path, "%s/%s/" HOSTS_FILE, p->r.directory, name);
+    char *path = TEXTF("%s/%s/" HOSTS_FILE, p->r.directory, name);
     cleanup_free char *present = look_text(ctx, path);
     cleanup_free char *text = registries_hosts_file(&p->r, entry);
     if (!text)
@@ -115,9 +108,8 @@ static int sync_hosts_file(struct pass *p, const struct registry_entry *entry, c
 static int remove_hosts_file(struct pass *p, const char *name, struct err *err)
 {
     struct exec_ctx *ctx = p->s->ctx;
-    char path[PATH_MAX];
 
-    snprintf(path, sizeof path, "%s/%s/" HOSTS_FILE, p->r.directory, name);
+    char *path = TEXTF("%s/%s/" HOSTS_FILE, p->r.directory, name);
     if (!is_own_file(ctx, path))
         return 0;
     p->differences++;
@@ -132,21 +124,19 @@ static int remove_hosts_file(struct pass *p, const char *name, struct err *err)
 static int sync_hosts_files(struct pass *p, struct err *err)
 {
     char wanted[REGISTRIES_ALL_MAX][NAME_BYTES] = {""};
-    struct look_names present;
     int code = 0;
 
     for (size_t i = 0; i < p->r.count && code == 0; i++)
         code = sync_hosts_file(p, &p->r.entries[i], wanted[i], err);
-    look_list(p->s->ctx, p->r.directory, "", &present);
+    cleanup_list struct file_list present = file_list(exec_at(p->s->ctx, p->r.directory), "*");
     for (size_t i = 0; i < present.count && code == 0; i++) {
         bool is_wanted = false;
 
         for (size_t k = 0; k < p->r.count; k++)
-            is_wanted |= strcmp(wanted[k], present.names[i]) == 0;
+            is_wanted |= strcmp(wanted[k], present.of[i].name) == 0;
         if (!is_wanted)
-            code = remove_hosts_file(p, present.names[i], err);
+            code = remove_hosts_file(p, present.of[i].name, err);
     }
-    look_names_free(&present);
     return code;
 }
 
@@ -188,10 +178,8 @@ static int sync_config(struct pass *p, struct containerd_config *c, struct err *
 static int run_pass(struct pass *p, struct err *err)
 {
     const struct executor_config *cfg = p->s->ctx->cfg;
-    cleanup_free struct containerd_config *c = calloc(1, sizeof *c);
+    cleanup_containerd struct containerd_config c = {.count = 0};
 
-    if (!c)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
     memcpy(p->entries, cfg->registries, sizeof cfg->registries);
     p->r = (struct registries){.entries = p->entries, .count = cfg->registry_count};
     int code = registry_check_files(p->r.entries, p->r.count, err);
@@ -201,13 +189,12 @@ static int run_pass(struct pass *p, struct err *err)
     if (code == 0)
         code = cluster_registries_append(p->s->ctx, &p->r, p->entries, err);
     if (code == 0)
-        code = sync_config(p, c, err);
+        code = sync_config(p, &c, err);
     if (code == 0)
         code = sync_hosts_files(p, err);
     for (size_t i = 0; i < p->r.count; i++)
         if (p->r.credentials[i])
             mem_free_secret(p->r.credentials[i], strlen(p->r.credentials[i]));
-    containerd_fini(c);
     return code;
 }
 
@@ -218,7 +205,7 @@ static void look_registries(struct check_run *s)
     struct pass p = {.s = s};
     struct err why = {0};
 
-    if (!is_in_use(s->ctx))
+    if (!host_has_registries(s->ctx))
         return;
     if (!runtime_is_containerd(s))
         check_tell(s, FINDING_WARN, "configure the registries in the container runtime's own files",
@@ -242,11 +229,10 @@ static void look_registries(struct check_run *s)
 static int fix_registries(struct check_run *s, struct err *err)
 {
     struct pass p = {.s = s, .writes = true};
-    char marker[PATH_MAX];
+    const char *marker = MARKER(s->ctx);
 
     if (!runtime_is_containerd(s))
         return 0;
-    name_marker(s->ctx, marker);
     int code = journal_replace_file(s->ctx->journal, marker, "", 0, 0600, err);
     if (code == 0)
         code = run_pass(&p, err);
@@ -263,27 +249,19 @@ const struct check check_registries = {
 
 int host_remove_credentials(struct exec_ctx *ctx, struct err *err)
 {
-    cleanup_free struct containerd_config *c = calloc(1, sizeof *c);
+    cleanup_containerd struct containerd_config c = {.count = 0};
     struct facts facts = {.cpus = 0};
     struct check_run s = check_begin(ctx, STEP_ROLE_WORKER, &facts, NULL);
     int code = 0;
 
-    if (!c)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    (void)runtime_read_containerd(&s, c, NULL); /* the files that could be read */
-    for (size_t i = 0; i < c->count && code == 0; i++) {
-        struct containerd_file *f = &c->files[i];
+    (void)runtime_read_containerd(&s, &c, NULL); /* the files that could be read */
+    for (size_t i = 0; i < c.count && code == 0; i++) {
+        struct containerd_file *f = &c.files[i];
 
         if (!registries_cut_credentials(f->text))
             continue;
         exec_say(ctx, "undo", -1, "removing the registry credentials from %s", f->path);
         code = file_put(exec_at(ctx, f->path), f->text, strlen(f->text), 0600, (uid_t)-1, (gid_t)-1, err);
     }
-    containerd_fini(c);
     return code;
-}
-
-bool host_has_registries(const struct exec_ctx *ctx)
-{
-    return is_in_use(ctx);
 }

@@ -12,7 +12,6 @@
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/mend.h"
 #include "peer/executor/host/parse_boot.h"
-#include "peer/executor/host/parse_dns.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/field.h"
 

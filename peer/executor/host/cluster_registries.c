@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/host/runtime.h"
 #include "peer/executor/apps/apps.h"
@@ -23,35 +24,27 @@
 
 /* ---- this host's copy: {entries, published, pending} ---- */
 
-static void name_copy(const struct exec_ctx *ctx, char path[static PATH_MAX])
-{
-    snprintf(path, PATH_MAX, "%s/executor/registries.json", ctx->cfg->state_dir);
-}
+#define COPY_FILE(ctx) TEXTF("%s/executor/registries.json", (ctx)->cfg->state_dir)
 
 static int name_ca(const struct exec_ctx *ctx, size_t index, char out[static REGISTRY_TEXT_BYTES],
                    struct err *err)
 {
-    char path[PATH_MAX];
 
-    snprintf(path, sizeof path, "%s/executor/registry-%zu.pem", ctx->cfg->state_dir, index);
+    const char *path = TEXTF("%s/executor/registry-%zu.pem", ctx->cfg->state_dir, index);
     return mem_copy_text(out, REGISTRY_TEXT_BYTES, path) ? err_set(err, KPEER_ELIMIT, "state_dir is too long")
                                                          : 0;
 }
 
 bool cluster_registries_has_copy(const struct exec_ctx *ctx)
 {
-    char path[PATH_MAX];
 
-    name_copy(ctx, path);
-    return access(path, F_OK) == 0;
+    return access(COPY_FILE(ctx), F_OK) == 0;
 }
 
 static json_t *load_copy(const struct exec_ctx *ctx)
 {
-    char path[PATH_MAX];
 
-    name_copy(ctx, path);
-    json_t *copy = json_load_file(path, 0, NULL);
+    json_t *copy = json_load_file(COPY_FILE(ctx), 0, NULL);
     return copy ? copy : json_pack("{s:{}, s:{}}", "entries", "published");
 }
 
@@ -67,13 +60,11 @@ static int store_copy(struct exec_ctx *ctx, json_t *entries, json_t *published, 
     json_auto_t *copy =
         json_pack("{s:O, s:O, s:b}", "entries", entries, "published", published, "pending", pending);
     cleanup_text char *text = json_dumps(copy, JSON_COMPACT);
-    char path[PATH_MAX];
 
     if (!text)
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    name_copy(ctx, path);
     bool is_needed = pending || json_object_size(entries) || json_object_size(published);
-    return write_private(ctx, path, is_needed ? text : NULL, err);
+    return write_private(ctx, COPY_FILE(ctx), is_needed ? text : NULL, err);
 }
 
 /* The file of a CA is named after the place of its entry. */

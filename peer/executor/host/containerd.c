@@ -191,18 +191,6 @@ static int read_runtime(struct view *v, struct err *err)
 
 /* ---- changes ---- */
 
-static int set_value(struct containerd_file *f, const char *path, const char *value, struct err *err)
-{
-    char *fresh = NULL;
-    int code = toml_set(f->text, path, value, &fresh, err);
-
-    if (code)
-        return code;
-    free(f->text);
-    f->text = fresh;
-    return 0;
-}
-
 /* In the file that decides. */
 static int put_setting(const struct view *v, enum place place, const char *value, struct err *err)
 {
@@ -210,7 +198,7 @@ static int put_setting(const struct view *v, enum place place, const char *value
 
     if (find_setting(v, place, &s, err))
         return KPEER_EINVAL;
-    return in_file(&v->c->files[s.file], v, set_value(&v->c->files[s.file], s.path, value, err), err);
+    return in_file(&v->c->files[s.file], v, containerd_set(&v->c->files[s.file], s.path, value, err), err);
 }
 
 static int put_text(const struct view *v, enum place place, const char *value, struct err *err)
@@ -245,7 +233,7 @@ static int enable_cri(const struct view *v, bool *fault, struct err *err)
                 snprintf(others + used, sizeof(others) - used, "%s'%s'", used ? ", " : "[", word);
         }
         if (has_cri && strlen(others) + 2 < sizeof(others) &&
-            set_value(f, "disabled_plugins", *others ? strcat(others, "]") : "[]", err))
+            containerd_set(f, "disabled_plugins", *others ? strcat(others, "]") : "[]", err))
             return in_file(f, v, KPEER_EINVAL, err);
         *fault = *fault || has_cri;
     }
@@ -326,7 +314,7 @@ int containerd_mend(struct containerd_config *c, const struct containerd_wish *w
         containerd_move_mirrors(c, &f.mirrors, err))
         return KPEER_EINVAL;
     if ((v.version == 1 || !*c->files[0].old) && strcmp(c->files[0].old, c->files[0].text) != 0 &&
-        set_value(&c->files[0], "version", "2", err))
+        containerd_set(&c->files[0], "version", "2", err))
         return KPEER_EINVAL;
     *out = f;
     return 0;

@@ -49,6 +49,13 @@ struct containerd_faults {
 int containerd_add(struct containerd_config *c, const char *path, const char *text, size_t n,
                    struct err *err);
 void containerd_fini(struct containerd_config *c);
+#define cleanup_containerd __attribute__((cleanup(containerd_fini)))
+
+/* toml_set on the text of a file. */
+int containerd_set(struct containerd_file *f, const char *path, const char *value, struct err *err);
+
+/* Whether the registry table at this path has TLS settings, which containerd 1 refuses beside config_path. */
+bool containerd_has_old_tls(const struct containerd_file *f, const char *table);
 
 /* Takes the faults out of the files in which they stand, all else stays as it was. KPEER_EINVAL: not
  * understood, or containerd does not start with it. */

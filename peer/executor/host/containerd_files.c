@@ -1,5 +1,7 @@
 /* The set of files that make up containerd's configuration. */
+#include "peer/base/text.h"
 #include "peer/executor/host/containerd.h"
+#include "peer/executor/host/parse_toml.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,4 +27,26 @@ void containerd_fini(struct containerd_config *c)
         free(c->files[i].text);
     }
     c->count = 0;
+}
+
+int containerd_set(struct containerd_file *f, const char *path, const char *value, struct err *err)
+{
+    char *fresh = NULL;
+    int code = toml_set(f->text, path, value, &fresh, err);
+
+    if (code)
+        return code;
+    free(f->text);
+    f->text = fresh;
+    return 0;
+}
+
+bool containerd_has_old_tls(const struct containerd_file *f, const char *table)
+{
+    struct toml_entry entry;
+
+    for (size_t i = 0; toml_entry_below(f->text, TEXTF("%s.configs", table), i, &entry); i++)
+        if (strstr(entry.key, ".tls"))
+            return true;
+    return false;
 }

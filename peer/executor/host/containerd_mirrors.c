@@ -99,21 +99,11 @@ static int add_hosts_file(struct containerd_config *c, const struct registry *r,
     return code;
 }
 
-static int replace_text(struct containerd_file *f, char *fresh, struct err *err)
-{
-    if (!fresh)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    free(f->text);
-    f->text = fresh;
-    return 0;
-}
-
 static int move_mirrors(struct containerd_config *c, const struct registry *r, char *directory,
                         struct err *err)
 {
     bool has_path = directory[0];
     struct toml_entry entry;
-    char *fresh = NULL;
     int code = 0;
 
     directory[strcspn(directory, ":")] = '\0';
@@ -122,29 +112,24 @@ static int move_mirrors(struct containerd_config *c, const struct registry *r, c
     for (size_t i = 0; code == 0 && toml_entry_below(r->file->text, r->mirrors, i, &entry); i++)
         if (is_endpoint(&entry))
             code = add_hosts_file(c, r, has_path ? directory : CERTS_D, &entry, err);
-    if (code == 0)
-        code = replace_text(r->file, toml_comment_out(r->file->text, r->mirrors), err);
-    if (code || has_path)
+    if (code)
         return code;
+    char *fresh = toml_comment_out(r->file->text, r->mirrors);
+    if (!fresh)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    free(r->file->text);
+    r->file->text = fresh;
     /* One directory: containerd 2.2 ignores the two of its own default. */
-    code = toml_set(r->file->text, r->config_path, "\"" CERTS_D "\"", &fresh, err);
-    return code ? code : replace_text(r->file, fresh, err);
+    return has_path ? 0 : containerd_set(r->file, r->config_path, "\"" CERTS_D "\"", err);
 }
 
 /* containerd 1 refuses these beside config_path too, and they may be for registries without a mirror. */
 static int refuse_old_tls(const struct registry *r, struct err *err)
 {
-    char path[TOML_PATH_BYTES];
-    struct toml_entry entry;
-
-    snprintf(path, sizeof(path), "%.60s.configs", r->table);
-    for (size_t i = 0; toml_entry_below(r->file->text, path, i, &entry); i++) {
-        if (strstr(entry.key, ".tls")) {
-            err_set(err, KPEER_EINVAL, "registry.mirrors and registry.configs.tls conflict with config_path");
-            return err_hint(err, "set config_path = \"\" there, or move them to hosts.toml files");
-        }
-    }
-    return 0;
+    if (!containerd_has_old_tls(r->file, r->table))
+        return 0;
+    err_set(err, KPEER_EINVAL, "registry.mirrors and registry.configs.tls conflict with config_path");
+    return err_hint(err, "set config_path = \"\" there, or move them to hosts.toml files");
 }
 
 int containerd_move_mirrors(struct containerd_config *c, bool *fault, struct err *err)

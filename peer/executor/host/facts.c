@@ -1,3 +1,4 @@
+#include "peer/base/text.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/host/host.h"
 
@@ -60,20 +61,14 @@ static void hash_line(const struct exec_ctx *ctx, const char *path, uint8_t out[
 /* "containerd github.com/containerd/containerd 1.6.20 …": the first word that starts with a digit. */
 static void version_word(const char *text, char *out, size_t out_bytes)
 {
-    out[0] = 0;
-    while (*text) {
-        size_t n = strcspn(text, " \t\n");
+    char word[128];
 
-        if (text[0] == 'v' && n > 1) {
-            text++;
-            n--;
-        }
-        if (isdigit((unsigned char)text[0])) {
-            spawn_escape(out, out_bytes, text, n);
-            return;
-        }
-        text += n;
-        text += strspn(text, " \t\n");
+    out[0] = 0;
+    while (!out[0] && text_next_word(&text, TEXT_BLANKS, word, sizeof(word))) {
+        const char *version = word + (word[0] == 'v');
+
+        if (isdigit((unsigned char)version[0]))
+            spawn_escape(out, out_bytes, version, strlen(version));
     }
 }
 
@@ -81,18 +76,12 @@ static void read_runtime(struct exec_ctx *ctx, char out[static STEP_NAME_BYTES])
 {
     const char *const argv[] = {"containerd", "--version", NULL};
     const char *name = look_runtime(ctx);
-    struct spawn_request req = {.program = "containerd", .argv = argv, .constant = true, .timeout_ms = 5000};
-    cleanup_result struct spawn_result res = {0};
-    char version[24] = "";
+    bool is_containerd = name && strcmp(name, "containerd") == 0;
+    cleanup_free char *text = is_containerd ? exec_output(ctx, argv, 5000, true) : NULL;
+    char version[24];
 
-    out[0] = 0;
-    if (!name)
-        return;
-    if (strcmp(name, "containerd") == 0 && !ctx->cfg->root[0]) {
-        if (spawn_check(&req, &res, NULL) == 0)
-            version_word(res.out, version, sizeof(version));
-    }
-    snprintf(out, STEP_NAME_BYTES, "%s%s%s", name, version[0] ? " " : "", version);
+    version_word(text ? text : "", version, sizeof(version));
+    snprintf(out, STEP_NAME_BYTES, "%s%s%s", name ? name : "", version[0] ? " " : "", version);
 }
 
 int host_facts(struct exec_ctx *ctx, struct facts *facts, struct err *err)

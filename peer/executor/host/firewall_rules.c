@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/mend.h"
 #include "peer/executor/host/parse_firewall.h"
@@ -32,8 +33,7 @@ size_t firewall_needs(const struct check_run *s, struct firewall_need out[static
         {30000, 32767, "tcp", false}, {30000, 32767, "udp", false},
     };
     const struct executor_config *cfg = s->ctx->cfg;
-    uint16_t tried = cfg->flannel_port ? cfg->flannel_port : FLANNEL_VXLAN_PORT;
-    struct flannel_tunnel tunnel;
+    struct cni_tunnel tunnel;
     size_t count = 0;
 
     if (cfg->port) {
@@ -46,23 +46,13 @@ size_t firewall_needs(const struct check_run *s, struct firewall_need out[static
         if (!needs[i].master || s->role == STEP_ROLE_MASTER)
             out[count++] = needs[i];
     }
-    if (!cni_is_flannel(s->ctx))
-        return count;
     /* VXLAN's is open in any case, as the hosts try each other by it. */
-    flannel_tunnel_of(cfg, &tunnel);
-    out[count++] = (struct firewall_need){tried, tried, "udp", false};
-    if (tunnel.port && tunnel.port != tried)
+    cni_tunnel(s->ctx, &tunnel);
+    if (tunnel.survey_port)
+        out[count++] = (struct firewall_need){tunnel.survey_port, tunnel.survey_port, "udp", false};
+    if (tunnel.port && tunnel.port != tunnel.survey_port)
         out[count++] = (struct firewall_need){tunnel.port, tunnel.port, "udp", false};
     return count;
-}
-
-/* What a program prints, the caller's to free; NULL: it is not there, or fails. */
-static char *read_listing(struct exec_ctx *ctx, enum executor_tool tool, const char *const *argv)
-{
-    cleanup_result struct spawn_result res = {0};
-    char *text = mend_run(ctx, tool, argv, true, &res, NULL) == 0 ? strdup(res.out) : NULL;
-
-    return text;
 }
 
 /* The kernel applies the rules of both backends, and iptables-save lists only one. NULL: the other is unused.
@@ -81,13 +71,9 @@ static const char *other_backend(const struct exec_ctx *ctx)
 static char *read_other_backend(const struct exec_ctx *ctx)
 {
     const char *backend = other_backend(ctx);
-    char program[32];
-    const struct spawn_request req = {
-        .program = program, .argv = (const char *const[]){program, NULL}, .timeout_ms = SAVE_MS};
-    cleanup_result struct spawn_result res = {0};
 
-    snprintf(program, sizeof(program), "%s-save", backend ? backend : "");
-    return backend && spawn_check(&req, &res, NULL) == 0 ? strdup(res.out) : NULL;
+    return backend ? exec_output(ctx, (const char *const[]){TEXTF("%s-save", backend), NULL}, SAVE_MS, false)
+                   : NULL;
 }
 
 static void read_rules(struct exec_ctx *ctx, struct rules *r)
@@ -95,8 +81,8 @@ static void read_rules(struct exec_ctx *ctx, struct rules *r)
     static const char *const save[] = {"", NULL}, *const list[] = {"", "list", "ruleset", NULL};
 
     r->count = 0;
-    r->iptables = read_listing(ctx, TOOL_IPTABLES_SAVE, save);
-    r->nft = read_listing(ctx, TOOL_NFT, list);
+    r->iptables = mend_ask(ctx, TOOL_IPTABLES_SAVE, save);
+    r->nft = mend_ask(ctx, TOOL_NFT, list);
     if (r->iptables)
         r->count += parse_iptables_shut(r->iptables, r->chains, CHAINS_MAX);
     r->other = read_other_backend(ctx);
@@ -113,22 +99,18 @@ static void list_ports(const struct check_run *s, const char *text, const struct
                        const char *protocol, char out[static PORTS_BYTES])
 {
     struct firewall_need all[FIREWALL_NEEDS_MAX];
-    size_t count = firewall_needs(s, all), used = 0;
+    size_t count = firewall_needs(s, all);
 
     out[0] = 0;
-    for (size_t i = 0; i < count && used < PORTS_BYTES; i++) {
+    for (size_t i = 0; i < count; i++) {
         const struct firewall_need *n = &all[i];
 
         if (strcmp(n->protocol, protocol) != 0 ||
             parse_accepts(text, c, s->ctx->cfg->pod_cidr, protocol, n->from, n->to))
             continue;
-        used += (size_t)snprintf(out + used, PORTS_BYTES - used, "%s%u",
-                                 !used       ? ""
-                                 : c->is_nft ? ", "
-                                             : ",",
-                                 n->from);
-        if (n->to != n->from && used < PORTS_BYTES)
-            used += (size_t)snprintf(out + used, PORTS_BYTES - used, "%c%u", c->is_nft ? '-' : ':', n->to);
+        text_append(out, PORTS_BYTES, c->is_nft ? ", " : ",", "%u", n->from);
+        if (n->to != n->from)
+            text_append(out, PORTS_BYTES, c->is_nft ? "-" : ":", "%u", n->to);
     }
 }
 
@@ -183,11 +165,8 @@ static void look_pods(struct check_run *s, const struct parse_chain *c, bool to_
 /* Whether the manager's own rules are asked: one before the end leads to them. */
 static bool leads_to(const struct parse_chain *c, const char *manager)
 {
-    char jump[32];
-    const char *at;
+    const char *at = strstr(c->rules, TEXTF("-j %s", manager));
 
-    snprintf(jump, sizeof(jump), "-j %s", manager);
-    at = strstr(c->rules, jump);
     return c->is_nft || (at && at < c->end);
 }
 

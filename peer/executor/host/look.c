@@ -6,8 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/parse.h"
 #include "protocol/base/mem.h"
 
@@ -27,13 +29,7 @@ static const struct {
 
 char *look_text(const struct exec_ctx *ctx, const char *path)
 {
-    char *text = NULL;
-    size_t n;
-
-    if (file_read(exec_at(ctx, path), LOOK_TEXT_MAX, &text, &n, NULL))
-        return NULL;
-    /* What follows a NUL is not text. */
-    return text;
+    return file_text(exec_at(ctx, path), LOOK_TEXT_MAX);
 }
 
 int look_read(const struct exec_ctx *ctx, const char *path, char **text, size_t *n, struct err *err)
@@ -43,57 +39,44 @@ int look_read(const struct exec_ctx *ctx, const char *path, char **text, size_t 
 
 char *look_in(const struct exec_ctx *ctx, const char *dir, const char *name)
 {
-    char path[PATH_MAX];
-    int used = snprintf(path, sizeof(path), "%s/%s", dir, name);
-
-    return used < 0 || (size_t)used >= sizeof(path) ? NULL : look_text(ctx, path);
+    return look_text(ctx, TEXTF("%s/%s", dir, name));
 }
 
-static int by_bytes(const void *a, const void *b)
+bool look_next_drop_in(const struct exec_ctx *ctx, const char *const *dirs, const char *subdir,
+                       char path[static PATH_MAX])
 {
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
+    const char *last = TEXTF("%s", basename(path));
 
-void look_list(const struct exec_ctx *ctx, const char *dir, const char *suffix, struct look_names *out)
-{
-    size_t want = strlen(suffix);
-    struct dirent *entry;
-    cleanup_dir DIR *d = opendir(exec_at(ctx, dir));
+    path[0] = 0;
+    for (; *dirs; dirs++) {
+        const char *dir = TEXTF("%s%s", *dirs, subdir);
+        cleanup_list struct file_list files = file_list(exec_at(ctx, dir), "*.conf");
 
-    out->count = 0;
-    while (d && out->count < LOOK_NAMES_MAX && (entry = readdir(d)) != NULL) {
-        size_t n = strlen(entry->d_name);
-
-        if (entry->d_name[0] == '.' || n < want || strcmp(entry->d_name + n - want, suffix) != 0)
-            continue;
-        out->names[out->count] = strdup(entry->d_name);
-        out->count += out->names[out->count] != NULL;
+        for (const struct file_entry *f = files.of; f && f < files.of + files.count; f++)
+            if (strcmp(f->name, last) > 0 && (!path[0] || strcmp(f->name, basename(path)) < 0) &&
+                access(f->path, F_OK) == 0)
+                snprintf(path, PATH_MAX, "%s/%s", dir, f->name);
     }
-    qsort(out->names, out->count, sizeof(out->names[0]), by_bytes);
+    return path[0];
 }
 
-void look_names_free(struct look_names *names)
+char *look_tcp(const struct exec_ctx *ctx)
 {
-    for (size_t i = 0; i < names->count; i++)
-        free(names->names[i]);
-    names->count = 0;
+    cleanup_free char *four = look_text(ctx, "/proc/net/tcp");
+    cleanup_free char *six = look_text(ctx, "/proc/net/tcp6");
+    char *both;
+
+    return four && asprintf(&both, "%s\n%s", four, six ? six : "") >= 0 ? both : NULL;
 }
 
 bool look_line(const struct exec_ctx *ctx, const char *path, char *out, size_t out_bytes)
 {
     cleanup_free char *text = look_text(ctx, path);
-    char *at;
-    size_t n;
+    struct text_lines l = {.rest = text};
 
     out[0] = 0;
-    if (!text)
-        return false;
-    at = text + strspn(text, " \t");
-    n = strcspn(at, "\n");
-    while (n && strchr(" \t\r", at[n - 1]))
-        n--;
-    at[n] = 0;
-    return mem_copy_text(out, out_bytes, at) == 0;
+    text_next_line(&l);
+    return text && mem_copy_text(out, out_bytes, l.line) == 0;
 }
 
 static bool look_stat(const struct exec_ctx *ctx, const char *path, struct stat *st)

@@ -4,13 +4,13 @@
 #ifndef KPEER_HOST_LOOK_H
 #define KPEER_HOST_LOOK_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 
 #include "peer/executor/context.h"
 
-#define LOOK_NAMES_MAX 512
-#define LOOK_TEXT_MAX  (1024 * 1024) /* /proc/net/tcp of a busy host fits */
+#define LOOK_TEXT_MAX (1024 * 1024) /* /proc/net/tcp of a busy host fits */
 
 /* The text of a file, or NULL where there is none that can be read; the caller frees it. */
 char *look_text(const struct exec_ctx *ctx, const char *path);
@@ -21,14 +21,13 @@ int look_read(const struct exec_ctx *ctx, const char *path, char **text, size_t 
 /* The text of the file `name` in a folder, as look_text. */
 char *look_in(const struct exec_ctx *ctx, const char *dir, const char *name);
 
-/* The names in a folder that end with `suffix`, sorted bytewise, at most LOOK_NAMES_MAX; free with
- * look_names_free. A folder that is not there has none. */
-struct look_names {
-    char *names[LOOK_NAMES_MAX];
-    size_t count;
-};
-void look_list(const struct exec_ctx *ctx, const char *dir, const char *suffix, struct look_names *out);
-void look_names_free(struct look_names *names);
+/* Goes through the files DIR/SUBDIR/NAME.conf as systemd does: by name, whatever the directory, and the first
+ * of `dirs` (NULL-ended) hides the others' files of that name. `path` starts empty and gets the next one. */
+bool look_next_drop_in(const struct exec_ctx *ctx, const char *const *dirs, const char *subdir,
+                       char path[static PATH_MAX]);
+
+/* /proc/net/tcp and tcp6 as one text; NULL: the first cannot be read. The caller frees it. */
+char *look_tcp(const struct exec_ctx *ctx);
 
 /* Its first line without blanks round it; empty where there is none. False: not there or too long. */
 bool look_line(const struct exec_ctx *ctx, const char *path, char *out, size_t out_bytes);

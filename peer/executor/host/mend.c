@@ -33,6 +33,13 @@ int mend_run(struct exec_ctx *ctx, enum executor_tool tool, const char *const *a
     return exec_run(ctx, &run, res, err);
 }
 
+char *mend_ask(struct exec_ctx *ctx, enum executor_tool tool, const char *const *argv)
+{
+    cleanup_result struct spawn_result res = {0};
+
+    return mend_run(ctx, tool, argv, true, &res, NULL) ? NULL : strdup(res.out);
+}
+
 int mend_do(struct exec_ctx *ctx, enum executor_tool tool, const char *const *argv, struct err *err)
 {
     cleanup_result struct spawn_result res = {0};

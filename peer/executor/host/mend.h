@@ -20,7 +20,10 @@ int mend_sysctl(struct exec_ctx *ctx, const char *path, const char *value, struc
 int mend_run(struct exec_ctx *ctx, enum executor_tool tool, const char *const *argv, bool read_only,
              struct spawn_result *res, struct err *err);
 
-/* The same where the output does not matter. */
+/* The output of a query, which the caller frees. NULL: the tool is missing, or has failed. */
+char *mend_ask(struct exec_ctx *ctx, enum executor_tool tool, const char *const *argv);
+
+/* As mend_run, for a change whose output does not matter. */
 int mend_do(struct exec_ctx *ctx, enum executor_tool tool, const char *const *argv, struct err *err);
 
 #endif

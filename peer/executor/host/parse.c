@@ -1,42 +1,35 @@
 #include "peer/executor/host/parse.h"
 
+#include <inttypes.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/spawn.h"
 #include "protocol/base/wanted.h"
 
-/* The start of the line after `at`, or NULL at the end. */
-static const char *next_line(const char *at)
-{
-    at += strcspn(at, "\n");
-    return *at ? at + 1 : NULL;
-}
-
 uint32_t parse_meminfo(const char *text)
 {
-    for (const char *at = text; at; at = next_line(at)) {
-        unsigned long long kb;
+    unsigned long long kb;
 
-        if (strncmp(at, "MemTotal:", 9) != 0)
-            continue;
-        if (sscanf(at + 9, " %18llu kB", &kb) != 1 || kb / 1024 > UINT32_MAX)
-            return 0;
-        return (uint32_t)(kb / 1024);
-    }
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        if (text_after(l.line, "MemTotal:"))
+            return sscanf(l.line, "MemTotal: %18llu", &kb) == 1 && kb / 1024 <= UINT32_MAX
+                       ? (uint32_t)(kb / 1024)
+                       : 0;
     return 0;
 }
 
 void parse_os_release(const char *text, char *out, size_t out_bytes)
 {
     out[0] = 0;
-    for (const char *at = text; at; at = next_line(at)) {
-        size_t n;
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        const char *at = text_after(l.line, "PRETTY_NAME=");
 
-        if (strncmp(at, "PRETTY_NAME=", 12) != 0)
+        if (!at)
             continue;
-        at += 12;
-        n = strcspn(at, "\n");
+        size_t n = strlen(at);
         if (n >= 2 && (*at == '"' || *at == '\'') && at[n - 1] == *at) {
             at++;
             n -= 2;
@@ -51,28 +44,47 @@ size_t parse_swaps(const char *text, char *first, size_t first_bytes)
     size_t count = 0;
 
     first[0] = 0;
-    for (const char *at = next_line(text); at; at = next_line(at)) {
-        size_t n = strcspn(at, " \t\n");
-
-        if (n == 0)
-            continue;
-        if (count++ == 0)
-            spawn_escape(first, first_bytes, at, n);
-    }
+    for (struct text_lines l = {.rest = strchr(text, '\n')}; text_next_line(&l);)
+        if (l.line[0] && count++ == 0)
+            spawn_escape(first, first_bytes, l.line, strcspn(l.line, TEXT_BLANKS));
     return count;
+}
+
+/* A line is: slot, address:port, peer's address:port, state, five more columns, inode. */
+static bool find_socket(const char *text, uint16_t port, unsigned wanted_state, uint64_t *inode)
+{
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        unsigned local, state;
+
+        *inode = 0;
+        if (sscanf(l.line,
+                   "%*[0-9]: %*32[0-9A-Fa-f]:%4x %*32[0-9A-Fa-f]:%*4x %2x %*s %*s %*s %*u %*d %18" SCNu64,
+                   &local, &state, inode) >= 2 &&
+            local == port && state == wanted_state)
+            return true;
+    }
+    return false;
 }
 
 bool parse_tcp_listens(const char *text, uint16_t port)
 {
-    for (const char *at = next_line(text); at; at = next_line(at)) {
-        unsigned local, state;
+    uint64_t inode;
 
-        /* slot, address:port, peer's address:port, state: 0A is listening */
-        if (sscanf(at, " %*[0-9]: %*32[0-9A-Fa-f]:%4x %*32[0-9A-Fa-f]:%*4x %2x", &local, &state) == 2 &&
-            local == port && state == 0x0a)
-            return true;
-    }
-    return false;
+    return find_socket(text, port, TCP_LISTEN, &inode);
+}
+
+uint64_t parse_tcp_inode(const char *text, uint16_t port)
+{
+    uint64_t inode;
+
+    return find_socket(text, port, TCP_LISTEN, &inode) ? inode : 0;
+}
+
+uint64_t parse_udp_inode(const char *text, uint16_t port)
+{
+    uint64_t inode;
+
+    return find_socket(text, port, TCP_CLOSE, &inode) ? inode : 0;
 }
 
 int parse_version(const char *text, char *out, size_t out_bytes, struct err *err)
@@ -98,10 +110,11 @@ int parse_version(const char *text, char *out, size_t out_bytes, struct err *err
 
 static bool cgroup_line(const char *text, const char *controller, unsigned *hierarchy, unsigned *enabled)
 {
-    for (const char *at = text; at; at = next_line(at)) {
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
         char name[32];
 
-        if (sscanf(at, "%31s %9u %*u %1u", name, hierarchy, enabled) == 3 && strcmp(name, controller) == 0)
+        if (sscanf(l.line, "%31s %9u %*u %1u", name, hierarchy, enabled) == 3 &&
+            strcmp(name, controller) == 0)
             return true;
     }
     return false;
@@ -123,24 +136,21 @@ bool parse_cgroup_is_v1(const char *text, const char *controller)
 
 bool parse_has_word(const char *text, const char *word)
 {
-    while (*text) {
-        size_t n = strcspn(text, " \t\n");
+    char one[64];
 
-        if (n == strlen(word) && strncmp(text, word, n) == 0)
+    while (text_next_word(&text, TEXT_BLANKS, one, sizeof(one)))
+        if (strcmp(one, word) == 0)
             return true;
-        text += n + (text[n] != 0);
-    }
     return false;
 }
 
 char *parse_pause_line(const char *text)
 {
-    for (const char *at = text; at; at = next_line(at)) {
-        size_t n = strcspn(at, " \t\r\n");
-        const char *found = strstr(at, "/pause:");
+    char word[200];
 
-        if (found && found < at + n && n < 200)
-            return strndup(at, n);
-    }
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        if (text_next_word(&(const char *){l.line}, TEXT_BLANKS, word, sizeof(word)) &&
+            strstr(word, "/pause:"))
+            return strdup(word);
     return NULL;
 }

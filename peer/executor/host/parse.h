@@ -23,6 +23,12 @@ size_t parse_swaps(const char *text, char *first, size_t first_bytes);
 /* Whether /proc/net/tcp or tcp6 has a socket listening on `port`. */
 bool parse_tcp_listens(const char *text, uint16_t port);
 
+/* The inode of that socket; 0: none. */
+uint64_t parse_tcp_inode(const char *text, uint16_t port);
+
+/* The inode of the unconnected socket that /proc/net/udp has on `port`; 0: none, or the kernel's own. */
+uint64_t parse_udp_inode(const char *text, uint16_t port);
+
 /* "Kubernetes v1.20.2", "v1.20.2\n": the first version vMAJOR.MINOR.PATCH[...] in it. KPEER_EINVAL: none. */
 int parse_version(const char *text, char *out, size_t out_bytes, struct err *err);
 

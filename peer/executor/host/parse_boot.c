@@ -1,127 +1,54 @@
 #include "peer/executor/host/parse_boot.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/text.h"
+#include "peer/executor/host/parse.h"
 #include "peer/executor/spawn.h"
 
-#define BLANKS " \t\r"
-
-/* A part of a text, without a NUL of its own. */
-struct span {
-    const char *at;
-    size_t n;
-};
-
-/* The next line of *at, without its newline; false at the end. */
-static bool take_line(const char **at, struct span *line)
-{
-    if (!**at)
-        return false;
-    line->at = *at;
-    line->n = strcspn(*at, "\n");
-    *at += line->n + ((*at)[line->n] == '\n');
-    return true;
-}
-
-/* The next blank-separated word of a line, cut off its start; n is 0 where there is none. */
-static struct span take_word(struct span *line)
-{
-    struct span word;
-
-    while (line->n && strchr(BLANKS, line->at[0])) {
-        line->at++;
-        line->n--;
-    }
-    word = (struct span){line->at, 0};
-    while (word.n < line->n && !strchr(BLANKS, word.at[word.n]))
-        word.n++;
-    line->at += word.n;
-    line->n -= word.n;
-    return word;
-}
-
-static bool is_word(struct span word, const char *text)
-{
-    return word.n == strlen(text) && memcmp(word.at, text, word.n) == 0;
-}
-
-static bool has_option(struct span options, const char *option)
-{
-    size_t want = strlen(option);
-
-    for (size_t at = 0; at < options.n;) {
-        const char *comma = memchr(options.at + at, ',', options.n - at);
-        size_t n = comma ? (size_t)(comma - options.at) - at : options.n - at;
-
-        if (n == want && memcmp(options.at + at, option, n) == 0)
-            return true;
-        at += n + 1;
-    }
-    return false;
-}
+#define WORD_BYTES 256
 
 size_t parse_fstab_swaps(const char *text, char *first, size_t first_bytes)
 {
-    struct span line;
     size_t count = 0;
 
     first[0] = 0;
-    while (take_line(&text, &line)) {
-        struct span device = take_word(&line);
-        take_word(&line); /* where it is mounted */
-        struct span type = take_word(&line);
-        struct span options = take_word(&line);
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        char type[8], options[TEXT_LINE_BYTES] = "";
 
-        if (device.n == 0 || device.at[0] == '#' || !is_word(type, "swap") || has_option(options, "noauto"))
+        /* device, mount point, type, options */
+        if (l.line[0] == '#' || sscanf(l.line, "%*s %*s %7s %4000s", type, options) < 1 ||
+            strcmp(type, "swap") != 0 || strstr(TEXTF(",%s,", options), ",noauto,"))
             continue;
         if (count++ == 0)
-            spawn_escape(first, first_bytes, device.at, device.n);
+            spawn_escape(first, first_bytes, l.line, strcspn(l.line, TEXT_BLANKS));
     }
     return count;
 }
 
-/* Whether a word is `text`, where `one` counts as `other`. */
-static bool is_same(struct span a, const char *text, char one, char other)
+/* Whether two names are the same, where `one` counts as `other`. */
+static bool is_same(const char *a, const char *b, char one, char other)
 {
-    if (a.n != strlen(text))
-        return false;
-    for (size_t i = 0; i < a.n; i++) {
-        if ((a.at[i] == one ? other : a.at[i]) != (text[i] == one ? other : text[i]))
-            return false;
+    while (*a && (*a == one ? other : *a) == (*b == one ? other : *b)) {
+        a++;
+        b++;
     }
-    return true;
-}
-
-static struct span trim_span(struct span s)
-{
-    while (s.n && strchr(BLANKS, s.at[0])) {
-        s.at++;
-        s.n--;
-    }
-    while (s.n && strchr(BLANKS, s.at[s.n - 1]))
-        s.n--;
-    return s;
+    return !*a && !*b;
 }
 
 bool parse_sysctl_value(const char *text, const char *key, char *out, size_t out_bytes)
 {
-    struct span line, name, value;
     bool found = false;
 
-    while (take_line(&text, &line)) {
-        const char *equals = memchr(line.at, '=', line.n);
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        const char *value = text_split(l.line, '=');
+        const char *name = l.line + (l.line[0] == '-'); /* a failure does not matter; the value counts */
 
-        if (!equals)
+        if (!value || !is_same(name, key, '/', '.')) /* sysctl takes net/ipv4/x for net.ipv4.x */
             continue;
-        name = trim_span((struct span){line.at, (size_t)(equals - line.at)});
-        value = trim_span((struct span){equals + 1, line.n - (size_t)(equals + 1 - line.at)});
-        if (name.n && name.at[0] == '-') /* a failure does not matter; the value counts */
-            name = (struct span){name.at + 1, name.n - 1};
-        if (!is_same(name, key, '/', '.')) /* sysctl takes net/ipv4/x for net.ipv4.x */
-            continue;
-        spawn_escape(out, out_bytes, value.at, value.n);
+        spawn_escape(out, out_bytes, value, strlen(value));
         found = true;
     }
     return found;
@@ -129,10 +56,9 @@ bool parse_sysctl_value(const char *text, const char *key, char *out, size_t out
 
 bool parse_names_module(const char *text, const char *module)
 {
-    struct span line;
-
-    while (take_line(&text, &line)) {
-        if (is_same(take_word(&line), module, '-', '_'))
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        l.line[strcspn(l.line, TEXT_BLANKS)] = 0;
+        if (is_same(l.line, module, '-', '_'))
             return true;
     }
     return false;
@@ -140,72 +66,64 @@ bool parse_names_module(const char *text, const char *module)
 
 bool parse_filesystem_known(const char *text, const char *name)
 {
-    struct span line;
+    return strcmp(name, "nodev") != 0 && parse_has_word(text, name);
+}
 
-    while (take_line(&text, &line)) {
-        struct span word = take_word(&line);
+/* `address` NULL: any. */
+static bool has_host(const char *text, const char *address, const char *name)
+{
+    char word[WORD_BYTES];
 
-        if (is_word(word, "nodev"))
-            word = take_word(&line);
-        if (is_word(word, name))
-            return true;
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        const char *at = l.line;
+
+        text_split(l.line, '#');
+        text_next_word(&at, TEXT_BLANKS, word, sizeof(word));
+        if (address && strcmp(word, address) != 0)
+            continue;
+        while (text_next_word(&at, TEXT_BLANKS, word, sizeof(word)))
+            if (strcasecmp(word, name) == 0)
+                return true;
     }
     return false;
 }
 
 bool parse_hosts_has(const char *text, const char *name)
 {
-    struct span line, word;
-
-    while (take_line(&text, &line)) {
-        const char *hash = memchr(line.at, '#', line.n);
-
-        if (hash)
-            line.n = (size_t)(hash - line.at);
-        if (take_word(&line).n == 0)
-            continue;
-        while ((word = take_word(&line)).n) {
-            if (word.n == strlen(name) && strncasecmp(word.at, name, word.n) == 0)
-                return true;
-        }
-    }
-    return false;
+    return has_host(text, NULL, name);
 }
 
-static void set_field(char *field, size_t bytes, struct span value)
+bool parse_hosts_localhost(const char *text)
 {
-    field[0] = 0;
-    if (value.n < bytes)
-        spawn_escape(field, bytes, value.at, value.n);
+    return has_host(text, "127.0.0.1", "localhost");
+}
+
+static void set_field(char *field, size_t bytes, const char *value)
+{
+    spawn_escape(field, bytes, value, strlen(value) < bytes ? strlen(value) : 0);
 }
 
 const char *parse_unit_next(const char *at, struct parse_unit *unit, bool *found)
 {
-    struct span line;
-
     memset(unit, 0, sizeof(*unit));
     *found = false;
-    while (take_line(&at, &line)) {
-        const char *equals = memchr(line.at, '=', line.n);
-        struct span key, value;
-
-        if (line.n == 0 && *found)
-            return at;
-        if (!equals)
+    for (struct text_lines l = {.rest = at}; text_next_line(&l);) {
+        if (!l.line[0] && *found)
+            return l.rest;
+        const char *value = text_split(l.line, '=');
+        if (!value)
             continue;
         *found = true;
-        key = (struct span){line.at, (size_t)(equals - line.at)};
-        value = (struct span){equals + 1, line.n - key.n - 1};
-        if (is_word(key, "Id"))
+        if (strcmp(l.line, "Id") == 0)
             set_field(unit->id, sizeof(unit->id), value);
-        else if (is_word(key, "LoadState"))
+        else if (strcmp(l.line, "LoadState") == 0)
             set_field(unit->load, sizeof(unit->load), value);
-        else if (is_word(key, "UnitFileState"))
+        else if (strcmp(l.line, "UnitFileState") == 0)
             set_field(unit->file, sizeof(unit->file), value);
-        else if (is_word(key, "ActiveState"))
+        else if (strcmp(l.line, "ActiveState") == 0)
             set_field(unit->active, sizeof(unit->active), value);
-        else if (is_word(key, "NeedDaemonReload"))
-            unit->changed = is_word(value, "yes");
+        else if (strcmp(l.line, "NeedDaemonReload") == 0)
+            unit->changed = strcmp(value, "yes") == 0;
     }
     return NULL;
 }
@@ -229,23 +147,18 @@ static void unescape_octal(char *text)
 
 const char *parse_swap_next(const char *at, char *area, size_t area_bytes, int *priority, bool *found)
 {
-    struct span line, name, last = {0};
-    char number[12];
-
     *found = false;
-    while (take_line(&at, &line)) {
-        name = take_word(&line);
-        if (name.n == 0 || name.at[0] != '/' || name.n >= area_bytes)
+    for (struct text_lines l = {.rest = at}; text_next_line(&l);) {
+        const char *rest = l.line;
+
+        text_next_word(&rest, TEXT_BLANKS, area, area_bytes);
+        if (area[0] != '/')
             continue; /* the heading, or nothing that could be given to swapoff */
-        for (struct span word; (word = take_word(&line)).n;)
-            last = word;
-        memcpy(area, name.at, name.n);
-        area[name.n] = 0;
         unescape_octal(area);
-        set_field(number, sizeof(number), last);
-        *priority = (int)strtol(number, NULL, 10);
+        if (sscanf(rest, "%*s %*s %*s %9d", priority) != 1)
+            *priority = 0;
         *found = true;
-        return at;
+        return l.rest;
     }
     return NULL;
 }

@@ -27,6 +27,9 @@ bool parse_filesystem_known(const char *text, const char *name);
 /* Whether /etc/hosts has a line for `name`, in any case of letters. */
 bool parse_hosts_has(const char *text, const char *name);
 
+/* Whether it has localhost at 127.0.0.1, where the kubelet's health endpoint listens. */
+bool parse_hosts_localhost(const char *text);
+
 /* What `systemctl show` tells of a unit; fields that are too long are empty. */
 struct parse_unit {
     char id[128];

@@ -37,13 +37,6 @@ static int merge_options(json_t *root, struct err *err)
     return there || json_array_append_new(options, json_string(DRIVER "systemd")) == 0 ? 0 : no_memory(err);
 }
 
-static int set_default(json_t *object, const char *key, const char *value, struct err *err)
-{
-    if (json_object_get(object, key))
-        return 0;
-    return json_object_set_new(object, key, json_string(value)) ? no_memory(err) : 0;
-}
-
 static int merge_logs(json_t *root, struct err *err)
 {
     json_t *driver = json_object_get(root, "log-driver"), *options = json_object_get(root, "log-opts");
@@ -53,14 +46,12 @@ static int merge_logs(json_t *root, struct err *err)
         return err_set(err, KPEER_EINVAL, "its log-driver or log-opts is not of the right type");
     if (strcmp(name, "json-file") != 0)
         return 0;
-    if (set_default(root, "log-driver", "json-file", err))
-        return KPEER_ENOMEM;
-    if (!options) {
-        options = json_object();
-        if (json_object_set_new(root, "log-opts", options))
-            return no_memory(err);
-    }
-    return set_default(options, "max-size", "100m", err);
+    json_auto_t *defaults = json_pack("{s:s, s:{}}", "log-driver", "json-file", "log-opts");
+    json_auto_t *rotation = json_pack("{s:s}", "max-size", "100m");
+    if (json_object_update_missing(root, defaults) ||
+        json_object_update_missing(json_object_get(root, "log-opts"), rotation))
+        return no_memory(err);
+    return 0;
 }
 
 /* Where containerd keeps Docker's images there is no driver of these names, and no image can be pulled. */
@@ -105,13 +96,11 @@ static json_t *read_json(const char *text, size_t n, struct err *err)
     root = json_loadb(text, n, JSON_REJECT_DUPLICATES, &fault);
     if (!root)
         err_set(err, KPEER_EINVAL, "line %d, column %d: %.100s", fault.line, fault.column, fault.text);
-    else if (!json_is_object(root))
-        err_set(err, KPEER_EINVAL, "it is not a JSON object");
-    if (root && !json_is_object(root)) {
-        json_decref(root);
-        root = NULL;
-    }
-    return root;
+    if (!root || json_is_object(root))
+        return root;
+    json_decref(root);
+    err_set(err, KPEER_EINVAL, "it is not a JSON object");
+    return NULL;
 }
 
 /* With a newline at the end, indented as it was. */
@@ -135,21 +124,14 @@ static int write_json(const json_t *root, const char *like, char **out, size_t *
 int daemon_merge(const char *text, size_t n, const char *flags, bool *same, char **out, size_t *out_bytes,
                  struct err *err)
 {
-    struct err e = {0};
-    json_t *root = read_json(text, n, &e), *before = root ? json_deep_copy(root) : NULL;
-    int code = root ? 0 : e.code;
+    json_auto_t *root = read_json(text, n, err);
+    json_auto_t *before = json_deep_copy(root);
 
-    if (!root && err)
-        *err = e;
-    if (code == 0 && !before)
-        code = no_memory(err);
-    if (code == 0)
-        code = merge_root(root, flags, err);
-    if (code == 0) {
-        *same = json_equal(before, root);
-        code = *same ? 0 : write_json(root, text, out, out_bytes, err);
-    }
-    json_decref(before);
-    json_decref(root);
-    return code;
+    if (!root)
+        return KPEER_EINVAL;
+    int code = before ? merge_root(root, flags, err) : no_memory(err);
+    if (code)
+        return code;
+    *same = json_equal(before, root);
+    return *same ? 0 : write_json(root, text, out, out_bytes, err);
 }

@@ -3,11 +3,11 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
-#define BLANKS " \t\r,;"
+#define BLANKS " \t\r\v\f"
 
 static void add_server(struct parse_servers *out, const char *word)
 {
@@ -36,7 +36,6 @@ static const char *after_key(const char *line)
     static const char *const keys[] = {"nameserver", "option domain-name-servers", "DNS=", "dns-nameservers",
                                        "server="};
 
-    line += strspn(line, " \t");
     for (size_t i = 0; i < COUNT_OF(keys); i++) {
         size_t n = strlen(keys[i]);
 
@@ -48,42 +47,19 @@ static const char *after_key(const char *line)
 
 void parse_servers(const char *text, struct parse_servers *out)
 {
-    size_t n;
+    char word[sizeof(out->address[0])];
 
     memset(out, 0, sizeof(*out));
-    for (; *text; text += n + (text[n] != 0)) {
-        const char *at = after_key(text);
-
-        n = strcspn(text, "\n");
-        while (at && (at += strspn(at, BLANKS)) < text + n) {
-            size_t length = strcspn(at, BLANKS "\n");
-            char word[sizeof(out->address[0])] = "";
-
-            if (length < sizeof(word))
-                memcpy(word, at, length);
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        for (const char *at = after_key(l.line); at && text_next_word(&at, BLANKS ",;", word, sizeof(word));)
             add_server(out, word);
-            at += length;
-        }
-    }
-}
-
-/* Copies the next word of this line and advances *at; a word that does not fit is returned empty. */
-static bool take_word(const char **at, char *word, size_t word_bytes)
-{
-    size_t n;
-
-    *at += strspn(*at, " \t\r\v\f");
-    n = strcspn(*at, " \t\r\v\f\n");
-    snprintf(word, word_bytes, "%.*s", (int)(n < word_bytes ? n : 0), *at);
-    *at += n;
-    return n > 0;
 }
 
 static void take_server(const char *at, struct parse_resolv *out)
 {
     char word[sizeof(out->server[0])];
 
-    if (!take_word(&at, word, sizeof(word)))
+    if (!text_next_word(&at, BLANKS, word, sizeof(word)))
         out->invalid = true;
     for (size_t i = 0; i < out->server_count; i++)
         if (strcmp(out->server[i], word) == 0)
@@ -96,7 +72,7 @@ static void take_search(const char *at, struct parse_resolv *out)
 {
     out->search_count = 0;
     while (out->search_count < RESOLV_SEARCH_MAX &&
-           take_word(&at, out->search[out->search_count], sizeof(out->search[0]))) {
+           text_next_word(&at, BLANKS, out->search[out->search_count], sizeof(out->search[0]))) {
         char *domain = out->search[out->search_count];
         size_t n = strlen(domain);
 
@@ -111,37 +87,17 @@ void parse_resolv_conf(const char *text, struct parse_resolv *out)
     char word[64];
 
     memset(out, 0, sizeof(*out));
-    for (; *text; text += strcspn(text, "\n"), text += *text == '\n') {
-        take_word(&text, word, sizeof(word));
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        const char *at = l.line;
+
+        text_next_word(&at, BLANKS, word, sizeof(word));
         if (strcmp(word, "nameserver") == 0)
-            take_server(text, out);
+            take_server(at, out);
         else if (strcmp(word, "search") == 0)
-            take_search(text, out);
+            take_search(at, out);
         else if (strcmp(word, "options") == 0)
-            for (size_t used = strlen(out->options);
-                 take_word(&text, word, sizeof(word)) && used + strlen(word) + 1 < sizeof(out->options);)
-                used += (size_t)snprintf(out->options + used, sizeof(out->options) - used, " %s", word);
+            while (text_next_word(&at, BLANKS, word, sizeof(word)) &&
+                   strlen(out->options) + strlen(word) + 1 < sizeof(out->options))
+                text_append(out->options, sizeof(out->options), "", " %s", word);
     }
-}
-
-bool parse_hosts_localhost(const char *text)
-{
-    size_t n;
-
-    for (; *text; text += n + (text[n] != 0)) {
-        const char *at = text + strspn(text, " \t");
-
-        n = strcspn(text, "\n");
-        if (strncmp(at, "127.0.0.1", 9) != 0 || (at[9] != ' ' && at[9] != '\t'))
-            continue;
-        at += strcspn(at, " \t\n#");
-        while ((at += strspn(at, " \t\r")) < text + n && *at != '#') {
-            size_t length = strcspn(at, " \t\r\n#");
-
-            if (length == 9 && strncasecmp(at, "localhost", 9) == 0)
-                return true;
-            at += length;
-        }
-    }
-    return false;
 }

@@ -1,5 +1,5 @@
 /*
- * Name servers, and localhost, in the files that tell of them. Pure: text in, values out. Used by this folder
+ * Name servers in the files that tell of them. Pure: text in, values out. Used by this folder
  * and its tests.
  */
 #ifndef KPEER_HOST_PARSE_DNS_H
@@ -32,8 +32,5 @@ struct parse_resolv {
     bool invalid;      /* a nameserver line without an address: the kubelet starts no pod then */
 };
 void parse_resolv_conf(const char *text, struct parse_resolv *out);
-
-/* Whether /etc/hosts has localhost at 127.0.0.1, where the kubelet's health endpoint listens. */
-bool parse_hosts_localhost(const char *text);
 
 #endif

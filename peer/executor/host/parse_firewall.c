@@ -6,35 +6,25 @@
 #include <string.h>
 #include <strings.h>
 
-#include "peer/executor/host/parse_net.h"
+#include "peer/base/text.h"
+#include "peer/executor/network/cni.h"
 #include "protocol/base/mem.h"
 
 #define JUMPS_MAX 32 /* followed from one chain to another */
 
-static bool starts_with(const char *line, const char *with)
-{
-    return strncmp(line, with, strlen(with)) == 0;
-}
-
 bool parse_ufw_active(const char *text)
 {
-    char line[PARSE_LINE_BYTES];
-
-    while ((text = parse_take_line(text, line)) != NULL) {
-        if (strcasecmp(line, "Status: active") == 0)
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        if (strcasecmp(l.line, "Status: active") == 0)
             return true;
-    }
     return false;
 }
 
 bool parse_ufw_has(const char *text, const char *rule)
 {
-    char line[PARSE_LINE_BYTES];
-
-    while ((text = parse_take_line(text, line)) != NULL) {
-        if (starts_with(line, "ufw ") && strcmp(line + 4, rule) == 0)
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        if (text_after(l.line, "ufw ") && strcmp(l.line + 4, rule) == 0)
             return true;
-    }
     return false;
 }
 
@@ -45,33 +35,33 @@ static const char *rule_of(const char *line, const char *chain)
 {
     size_t n = strlen(chain);
 
-    return starts_with(line, "-A ") && strncmp(line + 3, chain, n) == 0 && line[3 + n] == ' ' ? line + 4 + n
-                                                                                              : NULL;
+    return text_after(line, "-A ") && strncmp(line + 3, chain, n) == 0 && line[3 + n] == ' ' ? line + 4 + n
+                                                                                             : NULL;
 }
 
 /* The target of a rule that asks nothing; NULL: it asks something. */
 static const char *target_of_all(const char *rule)
 {
-    if (starts_with(rule, "-m comment --comment ")) {
+    if (text_after(rule, "-m comment --comment ")) {
         rule += strlen("-m comment --comment ");
         rule += *rule == '"' ? strcspn(rule + 1, "\"") + 2 : strcspn(rule, " ");
         rule += *rule == ' ';
     }
-    return starts_with(rule, "-j ") || starts_with(rule, "-g ") ? rule + 3 : NULL;
+    return text_after(rule, "-j ") || text_after(rule, "-g ") ? rule + 3 : NULL;
 }
 
 /* Whether a target drops all that comes to it: DROP, REJECT, or a chain of the user's own that does. */
 static bool target_drops(const char *text, const char *target, unsigned *jumps)
 {
-    char name[32], line[PARSE_LINE_BYTES];
+    char name[32];
     const char *rule, *next;
 
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(target, " "), target);
     if (strcmp(name, "DROP") == 0 || strcmp(name, "REJECT") == 0)
         return true;
-    for (const char *at = text;
-         *jumps && (at = parse_take_line(at, line)) != NULL && strcmp(line, "COMMIT") != 0;) {
-        rule = rule_of(line, name);
+    for (struct text_lines l = {.rest = text};
+         *jumps && text_next_line(&l) && strcmp(l.line, "COMMIT") != 0;) {
+        rule = rule_of(l.line, name);
         next = rule ? target_of_all(rule) : NULL;
         if (next && (*jumps)-- && target_drops(text, next, jumps))
             return true;
@@ -80,19 +70,19 @@ static bool target_drops(const char *text, const char *target, unsigned *jumps)
 }
 
 /* Reads one chain of the table "filter". */
-static bool read_chain(const char *text, const char *name, bool has_flannel, struct parse_chain *c)
+static bool read_chain(const char *text, const char *name, bool has_pod_rules, struct parse_chain *c)
 {
-    const char *from = strstr(text, "*filter\n"), *at = from, *next;
-    char line[PARSE_LINE_BYTES], policy[40];
+    const char *from = strstr(text, "*filter\n"), *at = from;
+    const char *policy = TEXTF(":%s DROP", name);
     const char *rule, *target;
     unsigned jumps = JUMPS_MAX;
 
     *c = (struct parse_chain){.family = "ip", .table = "filter", .forwards = strcmp(name, "FORWARD") == 0};
     snprintf(c->chain, sizeof(c->chain), "%s", name);
-    snprintf(policy, sizeof(policy), ":%s DROP", name);
-    while ((next = parse_take_line(at, line)) != NULL && strcmp(line, "COMMIT") != 0) {
-        rule = rule_of(line, name);
-        if (starts_with(line, policy) && !(c->forwards && has_flannel))
+    for (struct text_lines l = {.rest = from}; text_next_line(&l) && strcmp(l.line, "COMMIT") != 0;
+         at = l.rest) {
+        rule = rule_of(l.line, name);
+        if (text_after(l.line, policy) && !(c->forwards && has_pod_rules))
             c->why = "policy drop";
         if (rule && !c->rules)
             c->rules = at;
@@ -102,8 +92,7 @@ static bool read_chain(const char *text, const char *name, bool has_flannel, str
             c->end = at;
         }
         if (rule)
-            c->behind = next;
-        at = next;
+            c->behind = l.rest;
     }
     c->rules = c->rules ? c->rules : text;
     c->behind = c->behind ? c->behind : c->rules;
@@ -111,13 +100,13 @@ static bool read_chain(const char *text, const char *name, bool has_flannel, str
     return c->why != NULL;
 }
 
-static size_t read_chains(const char *text, bool has_flannel, struct parse_chain *out, size_t max)
+static size_t read_chains(const char *text, bool has_pod_rules, struct parse_chain *out, size_t max)
 {
     static const char *const names[] = {"INPUT", "FORWARD"};
     size_t count = 0;
 
     for (size_t i = 0; i < COUNT_OF(names) && count < max; i++)
-        count += read_chain(text, names[i], has_flannel, &out[count]);
+        count += read_chain(text, names[i], has_pod_rules, &out[count]);
     return count;
 }
 
@@ -139,22 +128,22 @@ static bool drops_all(const char *line)
     unsigned long long packets, bytes;
     int used = 0;
 
-    if (starts_with(line, "counter")) {
+    if (text_after(line, "counter")) {
         if (sscanf(line, "counter packets %18llu bytes %18llu %n", &packets, &bytes, &used) < 2 || !used)
             used = (int)strspn(line, "counter ");
         line += used;
     }
-    return starts_with(line, "drop") || starts_with(line, "reject");
+    return text_after(line, "drop") || text_after(line, "reject");
 }
 
 /* The heading of a table or chain. One with a name too long to be kept is none that could be named in a rule.
  */
 static bool read_heading(struct parse_chain *c, const char *line, const char *next)
 {
-    bool table = starts_with(line, "table ");
+    bool table = text_after(line, "table ");
     int used = 0;
 
-    if (!table && !starts_with(line, "chain "))
+    if (!table && !text_after(line, "chain "))
         return false;
     c->chain[0] = 0;
     if (table && (sscanf(line, "table %7s %31s {%n", c->family, c->table, &used) != 2 || !used))
@@ -182,12 +171,12 @@ static bool read_nft_line(struct parse_chain *c, bool *hooked, const char *line,
 {
     if (read_heading(c, line, next)) {
         *hooked = false;
-    } else if (starts_with(line, "type filter hook ")) {
+    } else if (text_after(line, "type filter hook ")) {
         const char *hook = line + strlen("type filter hook ");
 
-        c->forwards = starts_with(hook, "forward ");
+        c->forwards = text_after(hook, "forward ");
         *hooked =
-            (c->forwards || starts_with(hook, "input ")) && c->table[0] && c->chain[0] && !is_left_out(c);
+            (c->forwards || text_after(hook, "input ")) && c->table[0] && c->chain[0] && !is_left_out(c);
         c->why = strstr(line, "policy drop") ? "policy drop" : NULL;
         c->rules = next;
         c->end = NULL;
@@ -206,12 +195,11 @@ static bool read_nft_line(struct parse_chain *c, bool *hooked, const char *line,
 size_t parse_nft_shut(const char *text, struct parse_chain *out, size_t max)
 {
     struct parse_chain c = {.is_nft = true};
-    char line[PARSE_LINE_BYTES];
     bool hooked = false;
     size_t count = 0;
 
-    for (const char *next; count < max && (next = parse_take_line(text, line)) != NULL; text = next) {
-        if (read_nft_line(&c, &hooked, line, text, next))
+    for (struct text_lines l = {.rest = text}; count < max && text_next_line(&l); text = l.rest) {
+        if (read_nft_line(&c, &hooked, l.line, text, l.rest))
             out[count++] = c;
     }
     return count;
@@ -274,10 +262,9 @@ static bool accepts_network(const char *line, const char *pods)
 bool parse_accepts(const char *text, const struct parse_chain *c, const char *pods, const char *protocol,
                    uint16_t from, uint16_t to)
 {
-    char line[PARSE_LINE_BYTES];
 
-    for (const char *next; (next = parse_take_line(text, line)) != NULL; text = next) {
-        const char *ports = strstr(line, "dport");
+    for (struct text_lines l = {.rest = text}; text_next_line(&l); text = l.rest) {
+        const char *line = l.line, *ports = strstr(line, "dport");
 
         if ((text >= c->end && text < c->behind) || !is_accepting(line))
             continue;
@@ -305,15 +292,14 @@ bool parse_accepts_pods(const struct parse_chain *c, const char *pods, bool to_t
 {
     static const char *const networks[2][2] = {{"-s ", "saddr "}, {"-d ", "daddr "}},
                              *const interfaces[2][2] = {{"-i ", "iif"}, {"-o ", "oif"}};
-    char line[PARSE_LINE_BYTES];
 
-    for (const char *at = c->rules; at < c->end && (at = parse_take_line(at, line)) != NULL;) {
-        const char *interface = strstr(line, interfaces[to_them][c->is_nft]);
+    for (struct text_lines l = {.rest = c->rules}; l.rest < c->end && text_next_line(&l);) {
+        const char *line = l.line, *interface = strstr(line, interfaces[to_them][c->is_nft]);
 
-        if (has_value(line, "-j ", "FLANNEL-FWD"))
+        if (has_value(line, "-j ", TEXTF("%sFWD", cni_builtin.chain_prefix)))
             return true;
-        if (is_accepting(line) &&
-            (has_value(line, networks[to_them][c->is_nft], pods) || (interface && strstr(interface, "cni0"))))
+        if (is_accepting(line) && (has_value(line, networks[to_them][c->is_nft], pods) ||
+                                   (interface && strstr(interface, CNI_BRIDGE))))
             return true;
     }
     return false;

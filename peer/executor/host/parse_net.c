@@ -1,30 +1,13 @@
 #include "peer/executor/host/parse_net.h"
 
 #include <arpa/inet.h>
-#include <ctype.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/spawn.h"
 #include "protocol/base/address.h"
-
-const char *parse_take_line(const char *at, char line[static PARSE_LINE_BYTES])
-{
-    size_t n, blanks;
-
-    if (!at || !*at)
-        return NULL;
-    n = strcspn(at, "\n");
-    blanks = strspn(at, " \t");
-    blanks = blanks < n ? blanks : n;
-    snprintf(line, PARSE_LINE_BYTES, "%.*s",
-             (int)(n - blanks < PARSE_LINE_BYTES ? n - blanks : PARSE_LINE_BYTES - 1), at + blanks);
-    for (size_t end = strlen(line); end && isspace((unsigned char)line[end - 1]);)
-        line[--end] = 0;
-    return at + n + (at[n] == '\n');
-}
 
 static uint32_t mask_of(unsigned bits)
 {
@@ -61,13 +44,14 @@ static bool is_one_of(const char *name, const char *const *names)
 bool parse_next_clash(const char **text, const struct parse_net *net, const char *const *own,
                       struct parse_route *out)
 {
-    char line[PARSE_LINE_BYTES], name[16];
+    char name[16];
     unsigned destination, gateway, mask;
 
-    while ((*text = parse_take_line(*text, line)) != NULL) {
+    for (struct text_lines l = {.rest = *text}; text_next_line(&l);) {
         struct parse_net r;
 
-        if (sscanf(line, "%15s %8x %8x %*x %*d %*d %*d %8x", name, &destination, &gateway, &mask) != 4)
+        *text = l.rest;
+        if (sscanf(l.line, "%15s %8x %8x %*x %*d %*d %*d %8x", name, &destination, &gateway, &mask) != 4)
             continue;
         r.mask = ntohl(mask); /* the kernel prints the bytes as they lie in memory */
         r.address = ntohl(destination) & r.mask;
@@ -78,32 +62,6 @@ bool parse_next_clash(const char **text, const struct parse_net *net, const char
         return true;
     }
     return false;
-}
-
-static uint64_t find_inode(const char *text, uint16_t port, unsigned wanted_state)
-{
-    char line[PARSE_LINE_BYTES];
-
-    while ((text = parse_take_line(text, line)) != NULL) {
-        unsigned local, state;
-        unsigned long long inode;
-
-        if (sscanf(line, "%*[0-9]: %*32[0-9A-Fa-f]:%4x %*32[0-9A-Fa-f]:%*4x %2x %*s %*s %*s %*u %*d %18llu",
-                   &local, &state, &inode) == 3 &&
-            local == port && state == wanted_state)
-            return inode;
-    }
-    return 0;
-}
-
-uint64_t parse_tcp_inode(const char *text, uint16_t port)
-{
-    return find_inode(text, port, TCP_LISTEN);
-}
-
-uint64_t parse_udp_inode(const char *text, uint16_t port)
-{
-    return find_inode(text, port, TCP_CLOSE);
 }
 
 static size_t skip_quote(const char *at, const char **from)
@@ -146,20 +104,14 @@ bool parse_list_covers(const char *list, const char *cidr)
 {
     struct parse_net wanted, one;
     bool is_net = parse_cidr(cidr, &wanted);
+    char word[64];
 
-    while (*list) {
-        char word[64];
-        size_t n;
-
-        list += strspn(list, ", ");
-        n = strcspn(list, ", ");
-        snprintf(word, sizeof(word), "%.*s", (int)(n < sizeof(word) ? n : 0), list);
+    while (text_next_word(&list, ", ", word, sizeof(word))) {
         if (strcmp(word, "*") == 0 || (word[0] && strcmp(word, cidr) == 0))
             return true;
         if (is_net && parse_cidr(word, &one) && one.mask <= wanted.mask &&
             (wanted.address & one.mask) == one.address)
             return true;
-        list += n;
     }
     return false;
 }

@@ -1,5 +1,5 @@
 /*
- * Routes, sockets and proxies, as the kernel and programs list them. Pure: text in, values out.
+ * Routes and proxies, as the kernel and programs list them. Pure: text in, values out.
  * Used by this folder and its tests.
  */
 #ifndef KPEER_HOST_PARSE_NET_H
@@ -8,11 +8,6 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#define PARSE_LINE_BYTES 1024
-
-/* Copies the next line, cut to fit, without blanks at its ends; NULL at the end of the text. */
-const char *parse_take_line(const char *at, char line[static PARSE_LINE_BYTES]);
 
 struct parse_net {
     uint32_t address; /* host byte order, without host bits */
@@ -33,12 +28,6 @@ struct parse_route {
  * in `own` (NULL-ended) and default routes, including the halves into which VPNs split one. False: none. */
 bool parse_next_clash(const char **text, const struct parse_net *net, const char *const *own,
                       struct parse_route *out);
-
-/* The inode of the unconnected socket that /proc/net/udp has on `port`; 0: none, or the kernel's own. */
-uint64_t parse_udp_inode(const char *text, uint16_t port);
-
-/* The inode of the socket that /proc/net/tcp has listening on `port`; 0: none. */
-uint64_t parse_tcp_inode(const char *text, uint16_t port);
 
 /* The value of a variable in /etc/environment or in Environment= of a unit, quotes taken off; the name in
  * any case of letters. False: not set, or empty. */

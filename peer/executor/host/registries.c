@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/parse_toml.h"
 #include "protocol/base/mem.h"
 
@@ -91,34 +92,10 @@ bool registries_cut_credentials(char *text)
     return end != NULL;
 }
 
-static int set_value(struct containerd_file *f, const char *path, const char *value, struct err *err)
-{
-    char *fresh = NULL;
-
-    if (toml_set(f->text, path, value, &fresh, err))
-        return KPEER_EINVAL;
-    free(f->text);
-    f->text = fresh;
-    return 0;
-}
-
-static bool has_old_tls(const char *text, const char *table)
-{
-    char path[TOML_PATH_BYTES];
-    struct toml_entry entry;
-
-    snprintf(path, sizeof path, "%.60s.configs", table);
-    for (size_t i = 0; toml_entry_below(text, path, i, &entry); i++)
-        if (strstr(entry.key, ".tls"))
-            return true;
-    return false;
-}
-
 static int set_directory(struct registries *r, struct containerd_config *c,
                          const struct containerd_registry *at, struct err *err)
 {
     struct containerd_file *f = &c->files[at->file];
-    char path[TOML_PATH_BYTES];
     bool is_needed = false, moved = false;
 
     for (size_t i = 0; i < r->count; i++)
@@ -129,12 +106,11 @@ static int set_directory(struct registries *r, struct containerd_config *c,
         return err_set(err, KPEER_EINVAL, "registry.config_path is not an absolute path");
     if (!is_needed || (at->config_path[0] && (c->replaces || strcmp(at->config_path, TWO_DEFAULTS) != 0)))
         return 0;
-    if (c->replaces && has_old_tls(f->text, at->table)) {
+    if (c->replaces && containerd_has_old_tls(f, at->table)) {
         err_set(err, KPEER_EINVAL, "containerd cannot use hosts.toml files beside registry.configs.tls");
         return err_hint(err, "move those TLS settings to registries in kpeer.yaml");
     }
-    snprintf(path, sizeof path, "%.60s.config_path", at->table);
-    if (set_value(f, path, "\"" CERTS_D "\"", err))
+    if (containerd_set(f, TEXTF("%s.config_path", at->table), "\"" CERTS_D "\"", err))
         return KPEER_EINVAL;
     return containerd_move_mirrors(c, &moved, err);
 }
@@ -143,10 +119,9 @@ static int set_directory(struct registries *r, struct containerd_config *c,
 static int has_own_credentials(const struct containerd_config *c, const char *table, const char *server,
                                struct err *err)
 {
-    char path[TOML_PATH_BYTES];
     struct toml_found found;
 
-    snprintf(path, sizeof path, "%.60s.configs.\"%.128s\".auth", table, server);
+    const char *path = TEXTF("%s.configs.\"%s\".auth", table, server);
     for (size_t i = 0; i < c->count; i++) {
         if (toml_find(c->files[i].text, path, &found, err))
             return KPEER_EINVAL;
@@ -233,5 +208,5 @@ int registries_configure(struct registries *r, struct containerd_config *c, stru
     if (strcmp(first->old, first->text) == 0 ||
         (toml_get(first->text, "version", version, sizeof version) && strcmp(version, "1") != 0))
         return 0;
-    return set_value(first, "version", "2", err);
+    return containerd_set(first, "version", "2", err);
 }

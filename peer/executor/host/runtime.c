@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/look.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
@@ -9,13 +10,10 @@
 bool runtime_has_program(const struct exec_ctx *ctx, const char *name)
 {
     static const char *const dirs[] = {"/usr/bin", "/usr/local/bin", "/usr/sbin", "/bin"};
-    char path[64];
 
-    for (size_t i = 0; i < COUNT_OF(dirs); i++) {
-        snprintf(path, sizeof(path), "%s/%s", dirs[i], name);
-        if (look_exists(ctx, path))
+    for (size_t i = 0; i < COUNT_OF(dirs); i++)
+        if (look_exists(ctx, TEXTF("%s/%s", dirs[i], name)))
             return true;
-    }
     return false;
 }
 

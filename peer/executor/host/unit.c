@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/mend.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -40,37 +41,34 @@ int unit_read(struct exec_ctx *ctx, const char *name, struct parse_unit *unit, s
 size_t unit_find(struct exec_ctx *ctx, const char *const *names, size_t count, struct parse_unit *unit)
 {
     const char *argv[ASKED_MAX + 7] = {"", "show", "-p", PROPERTIES, "--no-pager", "--"};
-    cleanup_result struct spawn_result res = {0};
-    size_t place = count;
     bool found;
 
     for (size_t i = 0; i < count && i < ASKED_MAX; i++)
         argv[6 + i] = names[i];
-    if (unit_systemd(ctx) && mend_run(ctx, TOOL_SYSTEMCTL, argv, true, &res, NULL) == 0) {
-        const char *at = res.out;
-
-        for (size_t i = 0; at && i < count && place == count; i++) {
-            at = parse_unit_next(at, unit, &found);
-            if (found && strcmp(unit->load, "not-found") != 0)
-                place = i;
-        }
+    cleanup_free char *shown = unit_systemd(ctx) ? mend_ask(ctx, TOOL_SYSTEMCTL, argv) : NULL;
+    const char *at = shown;
+    for (size_t i = 0; at && i < count; i++) {
+        at = parse_unit_next(at, unit, &found);
+        if (found && strcmp(unit->load, "not-found") != 0)
+            return i;
     }
-    return place;
+    return count;
+}
+
+char *unit_show(struct exec_ctx *ctx, const char *name, const char *properties)
+{
+    const char *const argv[] = {"", "show", "-p", properties, "--no-pager", "--", name, NULL};
+
+    return mend_ask(ctx, TOOL_SYSTEMCTL, argv);
 }
 
 char *unit_command(struct exec_ctx *ctx, const char *name)
 {
-    const char *const argv[] = {"", "show", "-p", "ExecStart", "--no-pager", "--", name, NULL};
-    cleanup_result struct spawn_result res = {0};
-    char *command = NULL;
+    cleanup_free char *shown = unit_systemd(ctx) ? unit_show(ctx, name, "ExecStart") : NULL;
+    const char *words = shown ? strstr(shown, "argv[]=") : NULL;
+    const char *end = words ? strstr(words, " ;") : NULL;
 
-    if (unit_systemd(ctx) && mend_run(ctx, TOOL_SYSTEMCTL, argv, true, &res, NULL) == 0) {
-        const char *words = strstr(res.out, "argv[]=");
-        const char *end = words ? strstr(words, " ;") : NULL;
-
-        command = end ? strndup(words + 7, (size_t)(end - words - 7)) : NULL;
-    }
-    return command;
+    return end ? strndup(words + 7, (size_t)(end - words - 7)) : NULL;
 }
 
 bool unit_runs(const struct parse_unit *unit)
@@ -171,27 +169,20 @@ int unit_note_restart(struct exec_ctx *ctx, const char *name, struct err *err)
 
 int unit_note_refused(struct exec_ctx *ctx, const char *name, const char *attempt, struct err *err)
 {
-    char after[JOURNAL_DEED_BYTES];
-
-    snprintf(after, sizeof(after), REFUSED "%s", attempt);
-    return note_restart(ctx, name, after, err);
+    return note_restart(ctx, name, TEXTF(REFUSED "%s", attempt), err);
 }
 
 static bool find_restart(const struct exec_ctx *ctx, const char *name, const char *after)
 {
-    char deed[JOURNAL_DEED_BYTES];
     struct journal_deed d;
 
-    snprintf(deed, sizeof(deed), RESTART "%s", name);
-    return journal_find_deed(ctx->journal, DEED_UNIT, deed, &d) && strcmp(d.after, after) == 0;
+    return journal_find_deed(ctx->journal, DEED_UNIT, TEXTF(RESTART "%s", name), &d) &&
+           strcmp(d.after, after) == 0;
 }
 
 bool unit_was_refused(const struct exec_ctx *ctx, const char *name, const char *attempt)
 {
-    char after[JOURNAL_DEED_BYTES];
-
-    snprintf(after, sizeof(after), REFUSED "%s", attempt);
-    return find_restart(ctx, name, after);
+    return find_restart(ctx, name, TEXTF(REFUSED "%s", attempt));
 }
 
 bool unit_restart_due(const struct exec_ctx *ctx, const char *name)

@@ -42,6 +42,9 @@ bool unit_restart_due(const struct exec_ctx *ctx, const char *name);
 int unit_note_refused(struct exec_ctx *ctx, const char *name, const char *attempt, struct err *err);
 bool unit_was_refused(const struct exec_ctx *ctx, const char *name, const char *attempt);
 
+/* Properties ("A,B") of a unit, as `systemctl show` prints them; the caller frees them. NULL: not known. */
+char *unit_show(struct exec_ctx *ctx, const char *name, const char *properties);
+
 /* The command line that starts a service, drop-ins included, variables as they stand there; the caller frees
  * it. NULL: not known. */
 char *unit_command(struct exec_ctx *ctx, const char *name);

@@ -3,18 +3,18 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/look.h"
 #include "protocol/base/mem.h"
 
 #define BLANKS        " \t\r\n"
 #define VARIABLES_MAX 48
 #define FILES_MAX     12
-#define PATH_BYTES    256
 
 /* Where units are looked for: whoever comes first wins over files of the same name. */
-static const char *const folders[] = {"/etc/systemd/system", "/run/systemd/system",
+static const char *const folders[] = {"/etc/systemd/system",           "/run/systemd/system",
                                       "/usr/local/lib/systemd/system", "/usr/lib/systemd/system",
-                                      "/lib/systemd/system"};
+                                      "/lib/systemd/system",           NULL};
 
 struct variable {
     const char *name, *value, *file;
@@ -31,15 +31,13 @@ struct reader {
 };
 
 /* A copy that lives as long as the command; "" where there is no room. */
-static const char *keep_word(struct unit_command *c, const char *text, size_t n)
+static const char *keep_word(struct unit_command *c, const char *text)
 {
     char *to = c->text + c->used;
 
-    if (n + 1 > sizeof(c->text) - c->used)
+    if (mem_copy_text(to, sizeof(c->text) - c->used, text))
         return "";
-    memcpy(to, text, n);
-    to[n] = '\0';
-    c->used += n + 1;
+    c->used += strlen(text) + 1;
     return to;
 }
 
@@ -66,19 +64,17 @@ static bool next_word(const char **text, char *word, size_t room)
     return true;
 }
 
-static void set_variable(struct reader *r, const char *name, size_t name_n, const char *value, size_t value_n,
-                         const char *file)
+static void set_variable(struct reader *r, const char *name, const char *value, const char *file)
 {
     size_t i = 0;
 
-    while (i < r->variable_count &&
-           (strncmp(r->variables[i].name, name, name_n) != 0 || r->variables[i].name[name_n] != '\0'))
+    while (i < r->variable_count && strcmp(r->variables[i].name, name) != 0)
         i++;
     if (i == VARIABLES_MAX)
         return;
     if (i == r->variable_count)
-        r->variables[r->variable_count++].name = keep_word(r->out, name, name_n);
-    r->variables[i].value = keep_word(r->out, value, value_n);
+        r->variables[r->variable_count++].name = keep_word(r->out, name);
+    r->variables[i].value = keep_word(r->out, value);
     r->variables[i].file = file;
 }
 
@@ -113,23 +109,15 @@ static bool next_line(const char **text, char *line, size_t room)
 }
 
 /* One line of a file of variables: NAME=VALUE, the value in quotes or up to the end of the line. */
-static void read_assignment(struct reader *r, const char *line, const char *file)
+static void read_assignment(struct reader *r, char *line, const char *file)
 {
-    char value[4096];
-    const char *name = line + strspn(line, BLANKS), *from = strchr(name, '=');
-    size_t n;
+    char unquoted[4096];
+    const char *name = line + strspn(line, BLANKS), *value = text_split(line, '=');
 
-    if (!from || *name == '#' || *name == ';')
+    if (!value || *name == '#' || *name == ';')
         return;
-    for (n = (size_t)(from - name); n && strchr(BLANKS, name[n - 1]);)
-        n--;
-    from += 1 + strspn(from + 1, BLANKS);
-    if (*from == '"' || *from == '\'') {
-        next_word(&from, value, sizeof(value));
-        set_variable(r, name, n, value, strlen(value), file);
-    } else {
-        set_variable(r, name, n, from, strlen(from), file);
-    }
+    bool is_quoted = (*value == '"' || *value == '\'') && next_word(&value, unquoted, sizeof(unquoted));
+    set_variable(r, name, is_quoted ? unquoted : value, file);
 }
 
 static void read_variables(struct reader *r, const char *file)
@@ -149,31 +137,30 @@ static void set_environment(struct reader *r, const char *value, const char *fil
     if (!*value)
         r->variable_count = 0;
     while (next_word(&value, word, sizeof(word))) {
-        const char *is = strchr(word, '=');
+        char *rest = word;
+        const char *name = strsep(&rest, "=");
 
-        if (is)
-            set_variable(r, word, (size_t)(is - word), is + 1, strlen(is + 1), file);
+        if (rest)
+            set_variable(r, name, rest, file);
     }
 }
 
 /* An empty value takes back what was said before. */
-static void read_setting(struct reader *r, const char *line, const char *file)
+static void read_setting(struct reader *r, char *key, const char *file)
 {
-    const char *key = line + strspn(line, BLANKS), *is = strchr(key, '=');
-    const char *value = is ? is + 1 + strspn(is + 1, BLANKS) : "";
-    size_t n = is ? (size_t)(is - key) : 0;
+    char *value = text_split(key, '=');
 
-    while (n && strchr(BLANKS, key[n - 1]))
-        n--;
-    if (n == 11 && memcmp(key, "Environment", n) == 0) {
+    if (!value)
+        return;
+    if (strcmp(key, "Environment") == 0) {
         set_environment(r, value, file);
-    } else if (n == 15 && memcmp(key, "EnvironmentFile", n) == 0) {
+    } else if (strcmp(key, "EnvironmentFile") == 0) {
         r->file_count = *value ? r->file_count : 0;
         value += *value == '-';
         if (*value && r->file_count < FILES_MAX)
-            r->files[r->file_count++] = keep_word(r->out, value, strcspn(value, BLANKS));
-    } else if (n == 9 && memcmp(key, "ExecStart", n) == 0) {
-        r->command = keep_word(r->out, value, strlen(value));
+            r->files[r->file_count++] = keep_word(r->out, strsep(&value, BLANKS));
+    } else if (strcmp(key, "ExecStart") == 0) {
+        r->command = keep_word(r->out, value);
         r->command_file = file;
     }
 }
@@ -184,49 +171,23 @@ static void read_unit(struct reader *r, const char *text, const char *file)
 
     while (next_line(&text, line, sizeof(line)))
         if (!strchr("#;[", line[strspn(line, BLANKS)]))
-            read_setting(r, line, file);
+            read_setting(r, line + strspn(line, BLANKS), file);
 }
 
-/* The first of this name in all folders; false: there is none. */
-static bool read_first(struct reader *r, const char *name)
+/* False: there is no such file. */
+static bool read_file(struct reader *r, const char *path)
 {
-    char path[PATH_BYTES];
+    cleanup_free char *text = look_text(r->ctx, path);
 
-    for (size_t i = 0; i < COUNT_OF(folders); i++) {
-        snprintf(path, sizeof(path), "%s/%s", folders[i], name);
-        cleanup_free char *text = look_text(r->ctx, path);
-
-        if (text)
-            read_unit(r, text, keep_word(r->out, path, strlen(path)));
-        if (text || look_exists(r->ctx, path)) /* a link to /dev/null hides what others have */
-            return true;
-    }
-    return false;
-}
-
-/* The smallest name of a drop-in after `last`, in any of the folders. */
-static bool next_drop_in(const struct exec_ctx *ctx, const char *unit, char last[static PATH_BYTES])
-{
-    char folder[PATH_BYTES], best[PATH_BYTES] = "";
-
-    for (size_t i = 0; i < COUNT_OF(folders); i++) {
-        struct look_names found;
-
-        snprintf(folder, sizeof(folder), "%s/%s.d", folders[i], unit);
-        look_list(ctx, folder, ".conf", &found);
-        for (size_t k = 0; k < found.count; k++)
-            if (strcmp(found.names[k], last) > 0 && (!best[0] || strcmp(found.names[k], best) < 0))
-                snprintf(best, sizeof(best), "%s", found.names[k]);
-        look_names_free(&found);
-    }
-    memcpy(last, best, PATH_BYTES);
-    return best[0] != '\0';
+    if (text)
+        read_unit(r, text, keep_word(r->out, path));
+    return text || look_exists(r->ctx, path); /* a link to /dev/null hides what others have */
 }
 
 static void add_word(struct unit_command *c, const char *word, const char *file)
 {
     if (c->count < UNIT_WORDS_MAX) {
-        c->words[c->count].text = keep_word(c, word, strlen(word));
+        c->words[c->count].text = keep_word(c, word);
         c->words[c->count++].file = file;
     }
 }
@@ -257,16 +218,16 @@ void unit_command_read(const struct exec_ctx *ctx, const char *unit, const char 
                        struct unit_command *out)
 {
     struct reader r = {.ctx = ctx, .out = out, .command = ""};
-    char name[PATH_BYTES] = "", path[PATH_BYTES * 2], word[4096];
-    const char *at;
+    char path[PATH_MAX] = "", word[4096];
+    const char *const *folder = folders, *at;
 
     out->count = out->used = 0;
-    if (!read_first(&r, unit))
+    while (*folder && !read_file(&r, TEXTF("%s/%s", *folder, unit)))
+        folder++;
+    if (!*folder)
         read_unit(&r, packaged, "");
-    while (next_drop_in(ctx, unit, name)) {
-        snprintf(path, sizeof(path), "%s.d/%s", unit, name);
-        read_first(&r, path);
-    }
+    while (look_next_drop_in(ctx, folders, TEXTF("/%s.d", unit), path))
+        read_file(&r, path);
     for (size_t i = 0; i < r.file_count; i++)
         read_variables(&r, r.files[i]);
     at = r.command;

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/host/look.h"
 #include "protocol/base/mem.h"
@@ -39,10 +40,7 @@ struct sync {
 /* ---- the disk ---- */
 
 /* Exists once the directory has been seen to be a mount point. */
-static void disk_marker(const struct exec_ctx *ctx, char out[static PATH_MAX])
-{
-    snprintf(out, PATH_MAX, "%.*s/executor/volumes-disk", PATH_MAX / 2, ctx->cfg->state_dir);
-}
+#define DISK_MARKER(ctx) TEXTF("%s/executor/volumes-disk", (ctx)->cfg->state_dir)
 
 static bool is_in_fstab(const struct exec_ctx *ctx, const char *path)
 {
@@ -68,11 +66,10 @@ static bool is_mount_point(const char *mounts, const char *path)
 /* Without its disk, new volumes would land on the root disk and existing ones would seem lost. */
 static int check_disk(const struct exec_ctx *ctx, const char *mounts, struct err *err)
 {
-    char marker[PATH_MAX];
+    const char *marker = DISK_MARKER(ctx);
     char target[PATH_MAX];
     const char *path = VOLUMES_DIR;
     struct stat st;
-    disk_marker(ctx, marker);
     if (lstat(exec_at(ctx, VOLUMES_DIR), &st) == 0 && S_ISLNK(st.st_mode)) {
         size_t root = strlen(ctx->cfg->root);
         if (!realpath(exec_at(ctx, VOLUMES_DIR), target))
@@ -464,12 +461,10 @@ void host_volumes_find(struct exec_ctx *ctx, struct volume_note *found)
 void host_tidy_volumes(struct exec_ctx *ctx)
 {
     cleanup_volume_store struct volume_store store = {.fd = -1};
-    char marker[PATH_MAX];
     size_t kept = 0;
     if (ctx->dry_run)
         return;
-    disk_marker(ctx, marker);
-    (void)unlink(marker);
+    (void)unlink(DISK_MARKER(ctx));
     if (volumes_open(&store, exec_at(ctx, VOLUMES_DIR), NULL) != 0)
         return;
     drop_stale_records(&store, &(struct volume_list){0});

@@ -48,16 +48,13 @@ static int add_kubernetes(struct exec_ctx *ctx, enum step_role role, struct need
     return 0;
 }
 
-static int add_flannel(struct exec_ctx *ctx, enum step_role role, struct need *need, struct err *err)
+static int add_network(struct exec_ctx *ctx, enum step_role role, struct need *need, struct err *err)
 {
-    char names[8][FLANNEL_IMAGE_BYTES];
-    cleanup_text char *text = NULL;
-    size_t n = 0, count = 0;
-    int rc = flannel_manifest(ctx->cfg, &text, &n, err);
-    if (rc == 0)
-        rc = flannel_images(text, n, names, COUNT_OF(names), &count, err);
-    for (size_t i = 0; i < count; i++)
-        add_image(need, role, names[i], "flannel", true);
+    struct parse_images images = {0};
+    int rc = cni_images(ctx, &images, err);
+
+    for (size_t i = 0; i < images.count; i++)
+        add_image(need, role, images.names[i], cni_of(ctx)->id, true);
     return rc;
 }
 
@@ -96,8 +93,8 @@ int need_list(struct exec_ctx *ctx, enum step_role role, struct need *need, stru
 {
     memset(need, 0, sizeof *need);
     int rc = add_kubernetes(ctx, role, need, err);
-    if (rc == 0 && cni_is_flannel(ctx))
-        rc = add_flannel(ctx, role, need, err);
+    if (rc == 0)
+        rc = add_network(ctx, role, need, err);
     if (rc != 0)
         return rc;
     if (ctx->cfg->probe_image[0])
