@@ -296,6 +296,26 @@ static void test_init_fails(void **state)
     assert_int_equal(files_in(FILES_PRIVATE_DIR), 0); /* on failure too */
 }
 
+/* The text is that of app/discovery/token/token.go in kubeadm. */
+static void test_a_long_cause_is_kept_whole(void **state)
+{
+#define CAUSE                                                                                                \
+    "couldn't validate the identity of the API Server: could not find a JWS signature in the cluster-info "  \
+    "ConfigMap for token ID \"abcdef\""
+    make_ca();
+    put_file("/fail", "error execution phase preflight: " CAUSE "\n", 0644);
+    assert_int_equal(kube_init(&ctx, &step, &result, &err), KPEER_EAUTH);
+    assert_non_null(strstr(err.text, CAUSE ": kubeadm init exited with status 1"));
+    put_file("/fail",
+             "error execution phase preflight: couldn't validate the identity of the API Server: failed to "
+             "request the "
+             "cluster-info ConfigMap: Get \"https://192.0.2.1:6443/api\": dial tcp 192.0.2.1:6443: connect: "
+             "no route to host\n",
+             0644);
+    assert_int_equal(kube_init(&ctx, &step, &result, &err), KPEER_EIO);
+    assert_non_null(strstr(err.hint, "let TCP 6443 pass"));
+}
+
 /* kubeadm is done when the disk has what it wrote; what is stopped does not wait for that. */
 static void test_init_is_on_disk(void **state)
 {
@@ -535,6 +555,7 @@ int main(void)
         STEP_TEST(test_init_with_other_ca),
         STEP_TEST(test_init_with_etcd_on_its_own_disk),
         STEP_TEST(test_init_fails),
+        STEP_TEST(test_a_long_cause_is_kept_whole),
         STEP_TEST(test_init_is_on_disk),
         STEP_TEST(test_token),
         STEP_TEST(test_tokens_differ),

@@ -97,20 +97,20 @@ static int explain_failure(const struct phases *p, const struct spawn_result *re
                            struct err *err)
 {
     char raw[400];
-    char cause[ERR_TEXT_BYTES - LAST_WORDS_BYTES - PLACE_BYTES - 16];
+    char cause[ERR_TEXT_BYTES - PLACE_BYTES - 48];
     char words[LAST_WORDS_BYTES];
     ask_why(p, words);
     parse_cause(res->errout, res->out, raw, sizeof raw);
-    spawn_escape(cause, sizeof cause, raw, strlen(raw));
+    spawn_escape(cause, sizeof cause - strlen(words), raw, strlen(raw));
     if (words[0]) {
         err_set(err, KPEER_EIO, "%s; kubeadm: %s", words, cause);
         return err_hint(err, LAST_WORDS_HINT);
     }
     /* The token is gone, in kubeadm's own words: it has no codes. */
-    bool gone = strstr(cause, "could not find a JWS signature") || strstr(cause, "Unauthorized");
+    bool gone = strstr(raw, "could not find a JWS signature") || strstr(raw, "Unauthorized");
     err_set(err, gone ? KPEER_EAUTH : KPEER_EIO, "%s%skubeadm %s exited with status %d", cause,
             cause[0] ? ": " : "", what, res->exit_status);
-    return err_hint(err, "%s", parse_hint(cause));
+    return err_hint(err, "%s", parse_hint(raw));
 }
 
 /* Nothing has moved for long: in which phase, and what those say who should have moved. */

@@ -123,7 +123,7 @@ def test_a_host_that_cannot_join(trial):
     reaper = master.start("sh", "-c", "while sleep 3; do for token in $seen; do kubeadm token delete $token; done; "
                                       "seen=$(kubeadm token list | awk -F. 'NR > 1 { print $1 }'); done")
     late.up()
-    finds(master, "ticket", late, "Unauthorized")
+    finds(master, "ticket", late, "could not find a JWS signature in the cluster-info ConfigMap")
     stop(late)
     reaper.end()
     late.orders()
