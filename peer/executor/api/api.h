@@ -63,6 +63,7 @@ struct api_call {
     const char *const *argv; /* kubectl's arguments, NULL-terminated, at most 24. Must be safe to repeat; a
                                 repeated `create` may find its object, a repeated `delete` need not */
     const char *input;       /* its stdin; may be NULL */
+    const json_t *object;    /* or this, as JSON; may be NULL */
     uint32_t timeout_ms;     /* of one attempt, as in struct exec_run */
     bool once;               /* as in struct api_retry */
     uint32_t limit_ms;       /* as in struct api_retry */

@@ -1,7 +1,7 @@
 /* Requests through kubectl. */
-#include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 
@@ -64,8 +64,13 @@ static int run_kubectl(struct exec_ctx *ctx, const void *arg, struct spawn_resul
 
 int api_call(struct exec_ctx *ctx, const struct api_call *call, struct spawn_result *res, struct err *err)
 {
+    cleanup_text char *text = call->object ? json_dumps(call->object, JSON_COMPACT) : NULL;
+    struct api_call with_text = *call;
     struct api_retry how = {
-        .attempt = run_kubectl, .arg = call, .once = call->once, .limit_ms = call->limit_ms};
+        .attempt = run_kubectl, .arg = &with_text, .once = call->once, .limit_ms = call->limit_ms};
+    if (call->object && !text)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    with_text.input = text ? text : call->input;
     if (strcmp(call->argv[0], "create") == 0)
         how.done = API_EXISTS;
     if (strcmp(call->argv[0], "delete") == 0)
@@ -87,8 +92,7 @@ int api_request_once(struct exec_ctx *ctx, const char *const *argv, uint32_t tim
 
 int api_check_ready(struct exec_ctx *ctx, const char *own_address, uint32_t timeout_ms, struct err *err)
 {
-    char name[STEP_ADDRESS_BYTES + 32];
-    snprintf(name, sizeof name, "--tls-server-name=%s", own_address ? own_address : "");
+    const char *name = TEXTF("--tls-server-name=%s", own_address ? own_address : "");
     const char *const argv[] = {"get", "--raw", "/readyz", own_address ? OWN_SERVER : NULL, name, NULL};
     return api_request_once(ctx, argv, timeout_ms, NULL, err);
 }

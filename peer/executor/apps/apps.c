@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/kube.h"
@@ -35,12 +36,40 @@ bool apps_is_kind(const json_t *item, const char *kind)
     return strcmp(apps_text(item, "kind", NULL), kind) == 0;
 }
 
+const char *apps_name(const json_t *object)
+{
+    return apps_text(object, "metadata", "name", NULL);
+}
+
+const char *apps_annotation(const json_t *object, const char *key)
+{
+    return apps_text(object, "metadata", "annotations", key, NULL);
+}
+
+struct apps_node *apps_find_host(const struct apps_look *l, const char *name)
+{
+    for (size_t i = 0; i < l->nodes; i++)
+        if (strcmp(l->node[i].host.name, name) == 0)
+            return &l->node[i];
+    return NULL;
+}
+
+json_t *apps_event(const char *kind, const char *space, const char *name, const char *uid, const char *reason,
+                   const char *message)
+{
+    char now[32];
+    struct tm tm;
+    strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&(time_t){time(NULL)}, &tm));
+    return json_pack("{s:s,s:s,s:{s:s,s:s},s:{s:s,s:s,s:s,s:s,s:s},s:s,s:s,s:s,s:{s:s},s:s,s:s,s:i}", //
+                     "apiVersion", "v1", "kind", "Event", "metadata", "generateName", "kpeer-", "namespace",
+                     space, "involvedObject", "apiVersion", "v1", "kind", kind, "name", name, "namespace",
+                     space, "uid", uid, "type", "Warning", "reason", reason, "message", message, //
+                     "source", "component", "kpeer", "firstTimestamp", now, "lastTimestamp", now, "count", 1);
+}
+
 int apps_write(struct exec_ctx *ctx, const char *const *argv, const json_t *input, struct err *err)
 {
-    cleanup_free char *text = input ? json_dumps(input, JSON_COMPACT) : NULL;
-    const struct api_call call = {.argv = argv, .input = text, .timeout_ms = WRITE_MS, .once = true};
-    if (input && !text)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
+    const struct api_call call = {.argv = argv, .object = input, .timeout_ms = WRITE_MS, .once = true};
     return api_call(ctx, &call, NULL, err);
 }
 

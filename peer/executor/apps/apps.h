@@ -36,7 +36,16 @@ struct apps_look {
 /* Text in an object, by a path of names ("metadata", "name", NULL); "" where there is none. */
 const char *apps_text(const json_t *from, ...) __attribute__((sentinel));
 
+const char *apps_name(const json_t *object);
+const char *apps_annotation(const json_t *object, const char *key);
 bool apps_is_kind(const json_t *item, const char *kind);
+
+/* NULL: no host of this name is heard. */
+struct apps_node *apps_find_host(const struct apps_look *l, const char *name);
+
+/* A Warning about an object of API version v1, which `kubectl describe` shows. */
+json_t *apps_event(const char *kind, const char *space, const char *name, const char *uid, const char *reason,
+                   const char *message);
 
 /* One attempt at a request, with a JSON object as its input, which may be NULL. The agent repeats a step that
  * fails. */

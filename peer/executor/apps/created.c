@@ -1,7 +1,6 @@
 #include "peer/executor/apps/created.h"
 
-#include <stdio.h>
-
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
 
@@ -10,8 +9,7 @@
 
 int created_before(struct exec_ctx *ctx, const char *name, const char *what, bool *found, struct err *err)
 {
-    char path[160];
-    snprintf(path, sizeof path, "/api/v1/namespaces/kube-system/configmaps/" PREFIX "%s", name);
+    const char *path = TEXTF("/api/v1/namespaces/kube-system/configmaps/" PREFIX "%s", name);
     int rc = api_request_once(ctx, (const char *const[]){"get", "--raw", path, NULL}, READ_MS, NULL, err);
     if (rc != 0 && api_classify(err->text, NULL) != API_NOT_FOUND)
         return rc;

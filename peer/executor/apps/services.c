@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/apps/services_pool.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
@@ -30,12 +31,6 @@ const char *services_addresses_in(const char *note)
 const char *services_protocol_of(uint32_t port)
 {
     return port >> 16 == APPS_UDP ? "UDP" : port >> 16 == APPS_SCTP ? "SCTP" : "TCP";
-}
-
-static void add_word(char list[static SERVICES_NOTE_BYTES], const char *word)
-{
-    size_t n = strlen(list);
-    snprintf(list + n, SERVICES_NOTE_BYTES - n, "%s%s", n ? "," : "", word);
 }
 
 static bool has_word(const char *list, const char *word)
@@ -110,14 +105,14 @@ static void read_service(const struct apps_look *l, struct service *s, json_t *i
     size_t addresses = json_array_size(ingress);
     bool on_host = false;
     *s = (struct service){.item = item,
-                          .name = apps_text(item, "metadata", "name", NULL),
+                          .name = apps_name(item),
                           .space = apps_text(item, "metadata", "namespace", NULL),
-                          .note = apps_text(item, "metadata", "annotations", SERVICES_NOTE, NULL),
-                          .check = apps_text(item, "metadata", "annotations", SERVICES_CHECK, NULL)};
+                          .note = apps_annotation(item, SERVICES_NOTE),
+                          .check = apps_annotation(item, SERVICES_CHECK)};
     for (size_t i = 0; i < addresses; i++) {
         const json_t *one = json_array_get(ingress, i);
         const char *ip = apps_text(one, "ip", NULL);
-        add_word(s->has, ip[0] ? ip : apps_text(one, "hostname", NULL));
+        text_append(s->has, sizeof s->has, ",", "%s", ip[0] ? ip : apps_text(one, "hostname", NULL));
         on_host |= is_hosts_address(l, ip);
     }
     bool served = l->ctx->cfg->services &&
@@ -162,7 +157,7 @@ static void describe_use(char out[static REASON_BYTES], uint32_t port, const cha
 static bool name_service(char reason[static REASON_BYTES], uint32_t port, const json_t *item)
 {
     char name[80];
-    snprintf(name, sizeof name, "/%s", apps_text(item, "metadata", "name", NULL));
+    snprintf(name, sizeof name, "/%s", apps_name(item));
     describe_use(reason, port, "Service ", apps_text(item, "metadata", "namespace", NULL), name);
     return true;
 }
@@ -271,7 +266,7 @@ static void choose_addresses(const struct apps_look *l, struct service *s, bool 
         bool keeps = listed && answer != ANSWER_USED &&
                      (awaited || s->standing == SERVICE_CHECKED || (running && answer == ANSWER_TOO_MANY));
         if (adds || keeps)
-            add_word(s->wanted, node->host.address);
+            text_append(s->wanted, sizeof s->wanted, ",", "%s", node->host.address);
         else if (!left_out[0] || answer == ANSWER_USED)
             memcpy(left_out, reason, sizeof left_out);
         s->gains |= adds && !listed;

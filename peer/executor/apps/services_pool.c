@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/floating/floating.h"
 #include "peer/executor/floating/link.h"
 #include "peer/executor/api/api.h"
@@ -21,11 +22,6 @@ struct planner {
     json_t *plan;
 };
 
-static const char *annotation_of(const json_t *item, const char *key)
-{
-    return apps_text(item, "metadata", "annotations", key, NULL);
-}
-
 static json_t *ingress_of(const json_t *item)
 {
     return json_object_get(json_object_get(json_object_get(item, "status"), "loadBalancer"), "ingress");
@@ -38,7 +34,7 @@ static const char *address_of(const json_t *item)
 
 static const char *request_of(const json_t *item)
 {
-    const char *requested = annotation_of(item, SERVICES_REQUESTED);
+    const char *requested = apps_annotation(item, SERVICES_REQUESTED);
 
     return requested[0] ? requested : apps_text(item, "spec", "loadBalancerIP", NULL);
 }
@@ -57,7 +53,7 @@ static bool wants_address(const struct planner *p, const json_t *item)
 static bool is_ours(const struct planner *p, json_t *item)
 {
     const char *has = address_of(item);
-    const char *given = annotation_of(item, SERVICES_ADDRESS);
+    const char *given = apps_annotation(item, SERVICES_ADDRESS);
 
     if (!json_array_size(ingress_of(item)))
         return given[0] || wants_address(p, item);
@@ -70,14 +66,13 @@ static void note_owner(struct planner *p, const char *address, const json_t *ite
 {
     json_object_set_new(p->owners, address,
                         json_sprintf("%s belongs to the Service %s/%s", address,
-                                     apps_text(item, "metadata", "namespace", NULL),
-                                     apps_text(item, "metadata", "name", NULL)));
+                                     apps_text(item, "metadata", "namespace", NULL), apps_name(item)));
 }
 
 static void note_others(struct planner *p, json_t *item)
 {
     const json_t *external = json_object_get(json_object_get(item, "spec"), "externalIPs");
-    const char *virtual_ip = annotation_of(item, FLOATING_VIRTUAL_IP);
+    const char *virtual_ip = apps_annotation(item, FLOATING_VIRTUAL_IP);
 
     for (size_t i = 0; i < json_array_size(external); i++)
         note_owner(p, apps_text(json_array_get(external, i), NULL), item);
@@ -240,10 +235,9 @@ static int write_service(const struct apps_look *l, json_t *item, const char *no
 {
     const char *address = services_addresses_in(note);
     const char *space = apps_text(item, "metadata", "namespace", NULL);
-    const char *name = apps_text(item, "metadata", "name", NULL);
-    char path[256];
+    const char *name = apps_name(item);
 
-    if (strcmp(note, annotation_of(item, SERVICES_ADDRESS)) == 0 && strcmp(address, address_of(item)) == 0)
+    if (strcmp(note, apps_annotation(item, SERVICES_ADDRESS)) == 0 && strcmp(address, address_of(item)) == 0)
         return 0;
     exec_say(l->ctx, "services", -1, "%s/%s: %s", space, name, note[0] ? note : "no address");
     if (address != note)
@@ -253,7 +247,7 @@ static int write_service(const struct apps_look *l, json_t *item, const char *no
                   apps_text(item, "metadata", "uid", NULL), "annotations", SERVICES_ADDRESS,
                   note[0] ? note : NULL, SERVICES_NOTE, SERVICES_CHECK, "status", "loadBalancer", "ingress",
                   address[0] ? json_pack("[{s:s}]", "ip", address) : NULL);
-    snprintf(path, sizeof path, "/api/v1/namespaces/%s/services/%s/status", space, name);
+    const char *path = TEXTF("/api/v1/namespaces/%s/services/%s/status", space, name);
     return api_patch_as_admin(l->ctx, path, patch, err);
 }
 
@@ -267,7 +261,7 @@ int services_pool_serve(struct apps_look *l, bool *has_pool, struct err *err)
         return err_wrap(err, "the annotation " FLOATING_POOL " of the Service " FLOATING_NAME);
     json_auto_t *object =
         table ? api_read_as_admin(l->ctx, FLOATING_PATH) : NULL; /* a list drops long annotations */
-    json_auto_t *announced = json_loads(annotation_of(object, FLOATING_ASSIGNED), 0, NULL);
+    json_auto_t *announced = json_loads(apps_annotation(object, FLOATING_ASSIGNED), 0, NULL);
     json_auto_t *plan = services_pool_plan(l, &pool, is_unused, announced);
     *has_pool = pool.count > 0;
     rc = table ? announce_plan(l, plan, announced, err) : 0;

@@ -2,9 +2,9 @@
  * Ports that no Service may have. kube-proxy acts on an edited port before kpeer can withdraw the addresses,
  * so the API server is told to reject such an edit.
  */
-#include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/created.h"
 #include "peer/executor/apps/services.h"
@@ -60,15 +60,15 @@ static const char published_by_kpeer[] =
 static json_t *policy_spec(const struct executor_config *cfg)
 {
     const struct reserved reserved = list_reserved(cfg);
-    char ports[CEL_BYTES / 2] = "", expression[CEL_BYTES], message[CEL_BYTES];
-    for (size_t i = 0, n = 0; reserved.row[i].user && n < sizeof ports; i++)
-        n += (size_t)snprintf(ports + n, sizeof ports - n, "%s'%u/%s'", i ? ", " : "",
-                              reserved.row[i].port & UINT16_MAX, services_protocol_of(reserved.row[i].port));
-    snprintf(expression, sizeof expression,
-             "object.spec.ports.all(p, !((string(p.port) + '/' + string(p.protocol)) in [%s]))", ports);
-    snprintf(message, sizeof message,
-             "this Service has the hosts' addresses, and the hosts use these ports: %s. Choose another port.",
-             ports);
+    char ports[CEL_BYTES] = "";
+    for (size_t i = 0; reserved.row[i].user; i++)
+        text_append(ports, sizeof ports, ", ", "'%u/%s'", reserved.row[i].port & UINT16_MAX,
+                    services_protocol_of(reserved.row[i].port));
+    const char *expression =
+        TEXTF("object.spec.ports.all(p, !((string(p.port) + '/' + string(p.protocol)) in [%s]))", ports);
+    const char *message = TEXTF(
+        "this Service has the hosts' addresses, and the hosts use these ports: %s. Choose another port.",
+        ports);
     return json_pack("{s:s,s:{s:[{s:[s],s:[s],s:[s],s:[s,s]}]},s:[{s:s,s:s}],s:[{s:s,s:s}]}", //
                      "failurePolicy", "Ignore",                                               //
                      "matchConstraints", "resourceRules", "apiGroups", "", "apiVersions", "v1", "operations",
@@ -93,7 +93,7 @@ int services_guard_reserved(struct exec_ctx *ctx, struct err *err)
     if (rc != 0)
         return api_classify(err->text, NULL) == API_NOT_FOUND ? 0 : rc;
     for (size_t i = 0; i < json_array_size(items); i++)
-        if (strcmp(apps_text(json_array_get(items, i), "metadata", "name", NULL), POLICY_NAME) == 0)
+        if (strcmp(apps_name(json_array_get(items, i)), POLICY_NAME) == 0)
             return 0;
     rc = created_before(ctx, "port-policy", "the ValidatingAdmissionPolicy " POLICY_NAME, &deleted, err);
     if (rc != 0 || deleted)

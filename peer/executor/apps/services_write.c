@@ -1,11 +1,11 @@
 /* Publishes the addresses that services.c has decided on, and an event for each refusal. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/services.h"
+#include "peer/executor/custom/yamljson.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 
@@ -16,10 +16,9 @@
 static int request_locally(struct exec_ctx *ctx, const char *const *argv, const json_t *input,
                            struct spawn_result *res, struct err *err)
 {
-    cleanup_free char *text = input ? json_dumps(input, JSON_COMPACT) : NULL;
     const struct api_call call = {
-        .argv = argv, .input = text, .timeout_ms = REQUEST_MS, .once = true, .loopback = true};
-    return input && !text ? err_set(err, KPEER_ENOMEM, "out of memory") : api_call(ctx, &call, res, err);
+        .argv = argv, .object = input, .timeout_ms = REQUEST_MS, .once = true, .loopback = true};
+    return api_call(ctx, &call, res, err);
 }
 
 static json_t *ingress_of(const char *note)
@@ -65,9 +64,8 @@ static void set_annotation(json_t *annotations, const char *key, const char *val
 /* kubectl before 1.24 cannot patch a status. The listed item is trimmed, so the Service is read again. */
 static int replace_status(struct exec_ctx *ctx, const struct service *s, struct err *err)
 {
-    char path[sizeof STATUS_PATH + 2 * 256];
     cleanup_result struct spawn_result res = {0};
-    snprintf(path, sizeof path, STATUS_PATH, s->space, s->name);
+    const char *path = TEXTF(STATUS_PATH, s->space, s->name);
     int rc = request_locally(ctx, (const char *const[]){"get", "--raw", path, NULL}, NULL, &res, err);
     if (rc != 0)
         return rc;
@@ -76,10 +74,8 @@ static int replace_status(struct exec_ctx *ctx, const struct service *s, struct 
     if (!json_is_object(metadata))
         return err_set(err, KPEER_EINVAL, "the response for %s is not a Service", path);
     json_object_set(metadata, "resourceVersion", version_of(s));
-    if (!json_object_get(metadata, "annotations"))
-        json_object_set_new(metadata, "annotations", json_object());
-    set_annotation(json_object_get(metadata, "annotations"), SERVICES_NOTE, s->wanted);
-    set_annotation(json_object_get(metadata, "annotations"), SERVICES_CHECK, s->wanted_check);
+    set_annotation(yamljson_object(metadata, "annotations"), SERVICES_NOTE, s->wanted);
+    set_annotation(yamljson_object(metadata, "annotations"), SERVICES_CHECK, s->wanted_check);
     json_object_set_new(whole, "status",
                         json_pack("{s:{s:o}}", "loadBalancer", "ingress", ingress_of(s->wanted)));
     return request_locally(ctx, (const char *const[]){"replace", "--raw", path, "-f", "-", NULL}, whole, NULL,
@@ -127,21 +123,10 @@ static int write_group(struct exec_ctx *ctx, struct service *first, const struct
     return rc;
 }
 
-/* `kubectl describe service` shows it. */
 static json_t *make_event(const json_t *item, const char *reason, const char *what, const char *why)
 {
-    const char *space = apps_text(item, "metadata", "namespace", NULL);
-    char now[32];
-    struct tm tm;
-    strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&(time_t){time(NULL)}, &tm));
-    return json_pack("{s:s,s:s,s:{s:s,s:s},s:{s:s,s:s,s:s,s:s,s:s},s:s,s:s,s:s+,s:{s:s},s:s,s:s,s:i}", //
-                     "apiVersion", "v1", "kind", "Event",                                              //
-                     "metadata", "generateName", "kpeer-", "namespace", space,                         //
-                     "involvedObject", "apiVersion", "v1", "kind", "Service", "name",
-                     apps_text(item, "metadata", "name", NULL), "namespace", space, "uid",
-                     apps_text(item, "metadata", "uid", NULL),                  //
-                     "type", "Warning", "reason", reason, "message", what, why, //
-                     "source", "component", "kpeer", "firstTimestamp", now, "lastTimestamp", now, "count", 1);
+    return apps_event("Service", apps_text(item, "metadata", "namespace", NULL), apps_name(item),
+                      apps_text(item, "metadata", "uid", NULL), reason, TEXTF("%s%s", what, why));
 }
 
 void services_warn(struct exec_ctx *ctx, const json_t *item, const char *reason, const char *why)

@@ -114,7 +114,7 @@ int serving_approve(struct apps_look *l, struct err *err)
             continue;
         exec_say(l->ctx, "certificates", -1, "the kubelet of %s gets a serving certificate",
                  asker->host.name);
-        argv[n++] = apps_text(item, "metadata", "name", NULL);
+        argv[n++] = apps_name(item);
     }
     return n > 2 ? apps_write(l->ctx, argv, NULL, err) : 0;
 }

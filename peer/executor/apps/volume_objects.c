@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
+#include "peer/base/text.h"
 #include "peer/base/volumes.h"
 #include "peer/executor/apps/created.h"
 #include "protocol/base/mem.h"
@@ -15,11 +15,6 @@
 #define DEFAULT_CLASS "storageclass.kubernetes.io/is-default-class"
 #define MANAGED_BY    "app.kubernetes.io/managed-by"
 #define LAST_APPLIED  "kubectl.kubernetes.io/last-applied-configuration"
-
-static const char *annotation(const json_t *object, const char *name)
-{
-    return apps_text(object, "metadata", "annotations", name, NULL);
-}
 
 /* ---- volumes ---- */
 
@@ -40,17 +35,18 @@ static void read_claim(const json_t *ref, struct volume *out)
 
 bool volume_read(const json_t *object, struct volume *out)
 {
-    const char *name = apps_text(object, "metadata", "name", NULL);
+    const char *name = apps_name(object);
     const char *phase = apps_text(object, "status", "phase", NULL);
     const json_t *spec = json_object_get(object, "spec");
     const json_t *ref = json_object_get(spec, "claimRef");
-    if (!apps_is_kind(object, "PersistentVolume") || strcmp(annotation(object, PROVISIONED), "kpeer") != 0 ||
+    if (!apps_is_kind(object, "PersistentVolume") ||
+        strcmp(apps_annotation(object, PROVISIONED), "kpeer") != 0 ||
         strncmp(name, VOLUME_PREFIX, strlen(VOLUME_PREFIX)) != 0 ||
         !apps_is_volume(name + strlen(VOLUME_PREFIX)))
         return false;
     *out = (struct volume){0};
     mem_clip_text(out->id, sizeof out->id, name + strlen(VOLUME_PREFIX));
-    mem_clip_text(out->stamp, sizeof out->stamp, annotation(object, VOLUME_STAMP));
+    mem_clip_text(out->stamp, sizeof out->stamp, apps_annotation(object, VOLUME_STAMP));
     if (json_is_object(ref))
         read_claim(ref, out);
     if (out->claim[0] && strcmp(phase, "Released") == 0)
@@ -74,12 +70,8 @@ json_t *volume_claim_ref(const char *claim)
 /* PROVISIONED makes Kubernetes leave the deletion of a released volume to kpeer. */
 json_t *volume_object(const struct apps_node *node, const struct volume *v)
 {
-    char name[sizeof VOLUME_PREFIX + APPS_VOLUME_BYTES];
-    char path[sizeof VOLUMES_DIR + 1 + APPS_VOLUME_BYTES];
-    char size[sizeof "4294967295Mi"];
-    snprintf(name, sizeof name, VOLUME_PREFIX "%s", v->id);
-    snprintf(path, sizeof path, VOLUMES_DIR "/%s", v->id);
-    snprintf(size, sizeof size, "%uMi", node->report.disk_mb);
+    const char *name = TEXTF(VOLUME_PREFIX "%s", v->id), *path = TEXTF(VOLUMES_DIR "/%s", v->id);
+    const char *size = TEXTF("%uMi", node->report.disk_mb);
     json_t *affinity =
         json_pack("{s:{s:[{s:[{s:s,s:s,s:[s]}]}]}}", "required", "nodeSelectorTerms", "matchExpressions",
                   "key", "kubernetes.io/hostname", "operator", "In", "values", node->host.name);
@@ -96,18 +88,9 @@ json_t *volume_object(const struct apps_node *node, const struct volume *v)
 
 json_t *volume_event(const struct volume *v, const char *reason, const char *message)
 {
-    char now[sizeof "2026-01-01T00:00:00Z"] = "";
-    time_t seconds = time(NULL);
-    struct tm tm;
-    json_auto_t *claim = volume_claim_ref(v->claim);
-    if (gmtime_r(&seconds, &tm))
-        strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", &tm);
-    json_object_set_new(claim, "uid", json_string(v->uid));
-    return json_pack("{s:s,s:s,s:{s:s,s:s},s:O,s:s,s:s,s:s,s:{s:s},s:s,s:s,s:i}", "apiVersion", "v1", "kind",
-                     "Event", "metadata", "generateName", "kpeer-", "namespace",
-                     apps_text(claim, "namespace", NULL), "involvedObject", claim, "type", "Warning",
-                     "reason", reason, "message", message, "source", "component", "kpeer", "firstTimestamp",
-                     now, "lastTimestamp", now, "count", 1);
+    json_auto_t *ref = volume_claim_ref(v->claim);
+    return apps_event("PersistentVolumeClaim", apps_text(ref, "namespace", NULL),
+                      apps_text(ref, "name", NULL), v->uid, reason, message);
 }
 
 /* ---- the class ---- */
@@ -116,8 +99,7 @@ const json_t *volume_class(const struct apps_look *l)
 {
     for (size_t i = 0; i < json_array_size(l->items); i++) {
         const json_t *item = json_array_get(l->items, i);
-        if (apps_is_kind(item, "StorageClass") &&
-            strcmp(apps_text(item, "metadata", "name", NULL), CLASS) == 0)
+        if (apps_is_kind(item, "StorageClass") && strcmp(apps_name(item), CLASS) == 0)
             return item;
     }
     return NULL;
@@ -136,13 +118,13 @@ bool volume_class_is_ours(const json_t *object)
         return false;
     if (manager_of(object)[0])
         return strcmp(manager_of(object), "kpeer") == 0;
-    return annotation(object, DEFAULT_CLASS)[0] && !annotation(object, LAST_APPLIED)[0] &&
+    return apps_annotation(object, DEFAULT_CLASS)[0] && !apps_annotation(object, LAST_APPLIED)[0] &&
            strcmp(apps_text(object, "volumeBindingMode", NULL), "Immediate") != 0;
 }
 
 static bool is_default(const json_t *object)
 {
-    return strcmp(annotation(object, DEFAULT_CLASS), "true") == 0;
+    return strcmp(apps_annotation(object, DEFAULT_CLASS), "true") == 0;
 }
 
 static int patch_class(struct apps_look *l, const char *patch, struct err *err)

@@ -28,11 +28,6 @@ struct plan {
     struct err failed; /* the first patch that failed */
 };
 
-static const char *name_of(const json_t *object)
-{
-    return apps_text(object, "metadata", "name", NULL);
-}
-
 static const char *host_of(const json_t *object)
 {
     return apps_text(object, "metadata", "labels", VOLUME_HOST_LABEL, NULL);
@@ -41,14 +36,6 @@ static const char *host_of(const json_t *object)
 static bool is_deleted(const json_t *object)
 {
     return apps_text(object, "metadata", "deletionTimestamp", NULL)[0] != '\0';
-}
-
-static struct apps_node *node_of(const struct apps_look *l, const json_t *object)
-{
-    for (size_t i = 0; i < l->nodes; i++)
-        if (strcmp(l->node[i].host.name, host_of(object)) == 0)
-            return &l->node[i];
-    return NULL;
 }
 
 /* Whether the host has just reported on its volumes. An older kpeer sends no note about them. */
@@ -79,9 +66,9 @@ static void doom(struct plan *p, const json_t *object, const char *reason)
     if (is_deleted(object))
         return;
     if (reason[0])
-        exec_say(p->look->ctx, "volumes", -1, "deleting %s of %s: %s", name_of(object), host_of(object),
+        exec_say(p->look->ctx, "volumes", -1, "deleting %s of %s: %s", apps_name(object), host_of(object),
                  reason);
-    json_array_append_new(p->doomed, json_string(name_of(object)));
+    json_array_append_new(p->doomed, json_string(apps_name(object)));
 }
 
 /* Stamps the host's record on a volume. `reserve` fails if a claim was bound since the list was read. */
@@ -92,7 +79,7 @@ static void patch_volume(struct plan *p, const json_t *object, const struct volu
     struct err why = {0};
     volume_stamp(record, stamp);
     json_auto_t *target = json_pack("{s:s,s:s,s:{s:s}}", "apiVersion", "v1", "kind", "PersistentVolume",
-                                    "metadata", "name", name_of(object));
+                                    "metadata", "name", apps_name(object));
     json_auto_t *patch =
         json_pack("{s:{s:{s:s},s:{s:s},s:s*},s:{s:s*,s:o*}}", "metadata", "labels", VOLUME_USED_LABEL, "true",
                   "annotations", VOLUME_STAMP, stamp, "resourceVersion",
@@ -226,7 +213,7 @@ static int plan_volume(struct plan *p, const json_t *object, struct err *err)
     struct volume api;
     if (!volume_read(object, &api))
         return 0;
-    struct apps_node *node = node_of(p->look, object);
+    struct apps_node *node = apps_find_host(p->look, host_of(object));
     size_t doomed = json_array_size(p->doomed);
     if (!api.claim[0] && host_of(object)[0] && (!node || p->foreign || node->volume_report.problem[0]))
         doom(p, object, node ? node->volume_report.problem : "");
@@ -272,7 +259,7 @@ static bool is_in_api(const struct apps_look *l, const char *id)
 {
     for (size_t i = 0; i < json_array_size(l->items); i++) {
         const json_t *object = json_array_get(l->items, i);
-        if (strstr(name_of(object), id) || strstr(apps_text(object, "spec", "local", "path", NULL), id) ||
+        if (strstr(apps_name(object), id) || strstr(apps_text(object, "spec", "local", "path", NULL), id) ||
             strstr(apps_text(object, "spec", "hostPath", "path", NULL), id))
             return true;
     }
@@ -356,10 +343,10 @@ static int delete_unused(struct exec_ctx *ctx, const char *node, struct err *err
         if (!volume_read(object, &v) || (node && strcmp(host_of(object), node) != 0))
             continue;
         if (!v.claim[0])
-            json_array_append_new(names, json_string(name_of(object)));
+            json_array_append_new(names, json_string(apps_name(object)));
         else if (node)
             exec_say(ctx, "volumes", -1, "the data of claim %s stays on %s, and %s waits for that host",
-                     v.claim, node, name_of(object));
+                     v.claim, node, apps_name(object));
     }
     return rc ? rc : delete_volumes(ctx, names, false, err);
 }

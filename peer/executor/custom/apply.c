@@ -1,9 +1,9 @@
 /* The patch directory, from which kubeadm takes the user's patches, the hand edits and kpeer's own. */
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/custom/capture.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/custom/edits.h"
@@ -17,12 +17,11 @@
 
 static int save_manifest(struct exec_ctx *ctx, const char *component, const char *text, struct err *err)
 {
-    char path[PATH_MAX], digest[CAPTURE_DIGEST_BYTES] = "backup";
+    char digest[CAPTURE_DIGEST_BYTES] = "backup";
     (void)capture_digest(ctx, component, digest);
-    snprintf(path, sizeof path, "%s/edited-manifests", ctx->cfg->state_dir);
-    int rc = file_make_dirs(path, 0700, err);
-    size_t n = strlen(path);
-    snprintf(path + n, sizeof path - n, "/%s-%.8s.yaml", component, digest);
+    const char *folder = TEXTF("%s/edited-manifests", ctx->cfg->state_dir);
+    const char *path = TEXTF("%s/%s-%.8s.yaml", folder, component, digest);
+    int rc = file_make_dirs(folder, 0700, err);
     if (rc == 0)
         rc = file_put(path, text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
     if (rc == 0)
@@ -40,7 +39,6 @@ static int add_edits(struct exec_ctx *ctx, const json_t *custom, const char *doc
         const char *component = edits_components[i];
         const json_t *edits = json_object_get(json_object_get(custom, "edits"), component);
         const char *manifest = yamljson_text(edits, "manifest");
-        char name[64];
         int rc = manifest[0] ? save_manifest(ctx, component, manifest, err) : 0;
         if (rc == 0 && edits_exist(edits) && !generated)
             rc = render_pods(ctx, document, json_object_get(custom, "patches"), false, &generated, err);
@@ -52,8 +50,7 @@ static int add_edits(struct exec_ctx *ctx, const json_t *custom, const char *doc
         json_auto_t *patch = edits_patch(edits, json_object_get(generated, component),
                                          edits_flag_value(flags, "advertise-address"));
         cleanup_text char *text = json_dumps(patch, JSON_COMPACT);
-        snprintf(name, sizeof name, EDITS_NAME, component);
-        if (!text || json_object_set_new(patches, name, json_string(text)) != 0)
+        if (!text || json_object_set_new(patches, TEXTF(EDITS_NAME, component), json_string(text)) != 0)
             return err_set(err, KPEER_ENOMEM, "out of memory");
         exec_say(ctx, NULL, -1, "keeping the hand edits of %s.yaml", component);
     }
@@ -105,8 +102,7 @@ int custom_install(struct exec_ctx *ctx, json_t *custom, char **document, struct
 
 int custom_add_patch(struct exec_ctx *ctx, const char *name, const char *text, struct err *err)
 {
-    char path[FILES_PATH_BYTES];
-    snprintf(path, sizeof path, PATCHES "/%s", name);
+    const char *path = TEXTF(PATCHES "/%s", name);
     if (!text)
         return file_remove(exec_at(ctx, path), err);
     json_auto_t *patches = json_pack("{s:s}", name, text);
@@ -115,15 +111,11 @@ int custom_add_patch(struct exec_ctx *ctx, const char *name, const char *text, s
     return files_exists(ctx, path) ? 0 : render_write_patches(exec_at(ctx, PATCHES), patches, err);
 }
 
-static bool is_file_name(const char *name)
-{
-    return name[0] != '.';
-}
-
 void custom_patch_option(struct exec_ctx *ctx, char out[static KUBEADM_ARG_MAX])
 {
+    cleanup_list struct file_list patches = file_list(exec_at(ctx, PATCHES), "*");
     out[0] = '\0';
-    if (!ctx->dry_run && files_has_entry(ctx, PATCHES, is_file_name))
+    if (!ctx->dry_run && patches.count)
         snprintf(out, KUBEADM_ARG_MAX, "--%spatches=%s" PATCHES,
                  kubeadm_rules(ctx)->old_patches ? "experimental-" : "", ctx->cfg->root);
 }

@@ -1,11 +1,12 @@
 #include "peer/executor/custom/capture.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
+#include "peer/executor/controlplane/component.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/custom/edits.h"
 #include "peer/executor/custom/mounted.h"
@@ -26,18 +27,11 @@ struct capture {
     struct err failure; /* why it does not */
 };
 
-static const char *manifest_path(const struct exec_ctx *ctx, const char *component, char out[static PATH_MAX])
-{
-    snprintf(out, PATH_MAX, "%s" RENDER_MANIFESTS "/%s.yaml", ctx->cfg->root, component);
-    return out;
-}
-
 bool capture_digest(const struct exec_ctx *ctx, const char *component, char out[static CAPTURE_DIGEST_BYTES])
 {
-    char path[PATH_MAX];
     uint8_t digest[32];
     uint64_t bytes = 0;
-    if (file_measure(manifest_path(ctx, component, path), digest, &bytes, NULL) != 0)
+    if (file_measure(exec_at(ctx, COMPONENT_MANIFEST(component)), digest, &bytes, NULL) != 0)
         return false;
     mem_hex(out, digest, sizeof digest);
     return true;
@@ -51,11 +45,10 @@ static void add_warning(json_t *custom, json_t *text)
 static void read_manifests(struct capture *c)
 {
     for (size_t i = 0; i < EDITS_COMPONENTS; i++) {
-        char path[PATH_MAX];
         cleanup_text char *text = NULL;
         json_t *pod = NULL;
         struct err why = {0};
-        int rc = render_read_pod(manifest_path(c->ctx, edits_components[i], path), &text, &pod, &why);
+        int rc = render_read_pod(exec_at(c->ctx, COMPONENT_MANIFEST(edits_components[i])), &text, &pod, &why);
         if (rc == 0)
             json_object_set_new(c->pods, edits_components[i], pod);
         else if (rc != KPEER_ENOTFOUND)
@@ -189,13 +182,6 @@ bool custom_has_edits(const json_t *custom)
     return false;
 }
 
-static void append_item(char *out, size_t room, const char *separator, const char *text)
-{
-    if (out[0])
-        mem_append_text(out, room, separator, strlen(separator));
-    mem_append_text(out, room, text, strlen(text));
-}
-
 void custom_warnings(const json_t *custom, char *out, size_t room)
 {
     const json_t *warnings = json_object_get(custom, "warnings");
@@ -203,17 +189,16 @@ void custom_warnings(const json_t *custom, char *out, size_t room)
     for (size_t i = 0; i < EDITS_COMPONENTS; i++) {
         const json_t *edits = json_object_get(json_object_get(custom, "edits"), edits_components[i]);
         const json_t *lost = json_object_get(edits, "lost");
-        char names[160] = "", sentence[256];
+        char names[160] = "";
         for (size_t k = 0; k < json_array_size(lost); k++)
-            append_item(names, sizeof names, ", ", json_string_value(json_array_get(lost, k)));
-        snprintf(sentence, sizeof sentence,
-                 "hand edits of %s.yaml that an upgrade or a restore will not keep: %s", edits_components[i],
-                 names);
+            text_append(names, sizeof names, ", ", "%s", json_string_value(json_array_get(lost, k)));
         if (names[0])
-            append_item(out, room, "; ", sentence);
+            text_append(out, room, "; ",
+                        "hand edits of %s.yaml that an upgrade or a restore will not keep: %s",
+                        edits_components[i], names);
     }
     for (size_t i = 0; i < json_array_size(warnings); i++)
-        append_item(out, room, "; ", json_string_value(json_array_get(warnings, i)));
+        text_append(out, room, "; ", "%s", json_string_value(json_array_get(warnings, i)));
 }
 
 void custom_status(const struct exec_ctx *ctx, char *out, size_t room)
@@ -225,11 +210,10 @@ void custom_status(const struct exec_ctx *ctx, char *out, size_t room)
     for (size_t i = 0; i < EDITS_COMPONENTS; i++) {
         const json_t *edits = json_object_get(json_object_get(custom, "edits"), edits_components[i]);
         const char *known = yamljson_text(edits, "digest");
-        char digest[CAPTURE_DIGEST_BYTES], name[40];
+        char digest[CAPTURE_DIGEST_BYTES];
         bool changed = known[0] && !json_object_get(custom, CAPTURE_BUSY) &&
                        capture_digest(ctx, edits_components[i], digest) && strcmp(digest, known) != 0;
-        snprintf(name, sizeof name, "%s.yaml", edits_components[i]);
         if (changed || edits_exist(edits) || json_object_get(edits, "lost"))
-            append_item(out, room, ", ", name);
+            text_append(out, room, ", ", "%s.yaml", edits_components[i]);
     }
 }

@@ -1,6 +1,5 @@
 #include "peer/executor/custom/mounted.h"
 
-#include <dirent.h>
 #include <fnmatch.h>
 #include <limits.h>
 #include <sodium.h>
@@ -10,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/custom/edits.h"
 #include "peer/executor/custom/yamljson.h"
@@ -169,13 +169,9 @@ static bool add_tree(struct collection *c, const char *path, int depth)
     if (!S_ISDIR(st.st_mode) || matches_any(path, shared))
         return true;
     bool fits = depth < DEPTH_MAX;
-    cleanup_dir DIR *d = opendir(exec_at(c->ctx, path));
-    for (const struct dirent *e; fits && d && (e = readdir(d)) != NULL;) {
-        char child[PATH_MAX];
-        if (e->d_name[0] != '.' &&
-            snprintf(child, sizeof child, "%s/%s", path, e->d_name) < (int)sizeof child)
-            fits = add_tree(c, child, depth + 1);
-    }
+    cleanup_list struct file_list children = file_list(exec_at(c->ctx, path), "*");
+    for (size_t i = 0; fits && i < children.count; i++)
+        fits = add_tree(c, TEXTF("%s/%s", path, children.of[i].name), depth + 1);
     return fits;
 }
 

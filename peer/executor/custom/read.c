@@ -1,14 +1,13 @@
 /* The user's files: read, reduced to what they set, and tried with the installed kubeadm. */
-#include <dirent.h>
-#include <limits.h>
+#include <fnmatch.h>
 #include <regex.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/custom/edits.h"
 #include "peer/executor/custom/encrypt.h"
@@ -115,12 +114,11 @@ static int check_patch_name(const char *file, const char *name, struct err *err)
 
 static int read_patch(struct reading *r, const char *name, struct err *err)
 {
-    char file[sizeof CUSTOM_PATCHES + NAME_MAX + 1];
+    const char *file = TEXTF(CUSTOM_PATCHES "/%s", name);
     json_auto_t *documents = NULL, *lines = NULL;
     cleanup_text char *text = NULL, *dumped = NULL;
     bool for_kubelet = strncmp(name, KUBELET_PATCH, strlen(KUBELET_PATCH)) == 0;
     size_t n = 0;
-    snprintf(file, sizeof file, CUSTOM_PATCHES "/%s", name);
     int rc = check_patch_name(file, name, err);
     if (rc == 0)
         rc = files_read(r->ctx, file, CUSTOM_TEXT_MAX, &text, &n, err);
@@ -146,24 +144,20 @@ static int read_patch(struct reading *r, const char *name, struct err *err)
 }
 
 /* Not a README, or an editor's backup. */
-static int is_patch_file(const struct dirent *e)
+static bool is_patch_file(const char *name)
 {
-    const char *dot = strrchr(e->d_name, '.');
-    return e->d_name[0] != '.' && dot &&
-           (strcasecmp(dot, ".yaml") == 0 || strcasecmp(dot, ".yml") == 0 || strcasecmp(dot, ".json") == 0);
+    return fnmatch("*.@(yaml|yml|json)", name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
 static int read_patches(struct reading *r, struct err *err)
 {
-    struct dirent **entries = NULL;
-    int count = scandir(exec_at(r->ctx, CUSTOM_PATCHES), &entries, is_patch_file, alphasort), rc = 0;
-    if (count < 0 && files_exists(r->ctx, CUSTOM_PATCHES))
+    cleanup_list struct file_list patches = file_list(exec_at(r->ctx, CUSTOM_PATCHES), "*");
+    int rc = 0;
+    if (patches.error && files_exists(r->ctx, CUSTOM_PATCHES))
         return err_set(err, KPEER_EINVAL, CUSTOM_PATCHES " is not a readable directory");
-    for (int i = 0; i < count; i++) {
-        rc = rc ? rc : read_patch(r, entries[i]->d_name, err);
-        free(entries[i]);
-    }
-    free(entries);
+    for (size_t i = 0; rc == 0 && i < patches.count; i++)
+        if (is_patch_file(patches.of[i].name))
+            rc = read_patch(r, patches.of[i].name, err);
     return rc;
 }
 

@@ -1,12 +1,11 @@
 #include "peer/executor/custom/render.h"
 
 #include <errno.h>
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/custom/edits.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -17,10 +16,9 @@
 
 static int write_into(const char *directory, const char *name, const char *text, struct err *err)
 {
-    char path[PATH_MAX];
-    if (strchr(name, '/') || snprintf(path, sizeof path, "%s/%s", directory, name) >= (int)sizeof path)
+    if (strchr(name, '/'))
         return err_set(err, KPEER_EINVAL, "invalid file name %.100s", name);
-    return file_put(path, text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
+    return file_put(TEXTF("%s/%s", directory, name), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
 }
 
 int render_write_patches(const char *directory, json_t *patches, struct err *err)
@@ -96,10 +94,8 @@ static int fill_root(const char *root, const char *document, json_t *patches, bo
                      struct err *err)
 {
     cleanup_text char *patched = NULL;
-    char path[PATH_MAX];
     size_t n = 0;
-    snprintf(path, sizeof path, "%s/patches", root);
-    int rc = render_write_patches(path, patches, err);
+    int rc = render_write_patches(TEXTF("%s/patches", root), patches, err);
     if (rc == 0 && json_object_size(patches) && !patch_option)
         rc = documents_patched(document, strlen(document), "/patches", &patched, &n, err);
     return rc ? rc : write_into(root, "config.yaml", patched ? patched : document, err);
@@ -109,9 +105,8 @@ static int read_pods(const char *root, json_t **out, struct err *err)
 {
     json_auto_t *pods = json_object();
     for (size_t i = 0; i < EDITS_COMPONENTS; i++) {
-        char path[PATH_MAX];
         json_t *pod = NULL;
-        snprintf(path, sizeof path, "%s" RENDER_MANIFESTS "/%s.yaml", root, edits_components[i]);
+        const char *path = TEXTF("%s" RENDER_MANIFESTS "/%s.yaml", root, edits_components[i]);
         int rc = render_read_pod(path, NULL, &pod, err);
         if (rc)
             return rc;

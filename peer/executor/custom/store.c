@@ -1,7 +1,5 @@
 /* Where a customization is kept: on each master, in backups, and in a Secret. */
-#include <limits.h>
 #include <sodium.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,16 +8,12 @@
 #include "peer/executor/custom/mounted.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/kube/files.h"
 #include "protocol/base/mem.h"
 
 #define CUSTOM_NAME  "custom.json"
 #define CLUSTER_NAME "cluster.yaml"
 #define QUERY_MS     30000
-
-static void state_path(const struct exec_ctx *ctx, const char *name, char out[static PATH_MAX])
-{
-    snprintf(out, PATH_MAX, "%s/executor/%s", ctx->cfg->state_dir, name);
-}
 
 static int decode_custom(const char *name, const char *text, size_t n, json_t **out, struct err *err)
 {
@@ -43,17 +37,13 @@ int custom_load_file(const char *path, json_t **out, struct err *err)
 
 int custom_load(const struct exec_ctx *ctx, json_t **out, struct err *err)
 {
-    char path[PATH_MAX];
-    state_path(ctx, CUSTOM_NAME, path);
-    return custom_load_file(path, out, err);
+    return custom_load_file(FILES_STATE(ctx, CUSTOM_NAME), out, err);
 }
 
 static int write_state(const struct exec_ctx *ctx, const char *name, const char *text, size_t n,
                        struct err *err)
 {
-    char path[PATH_MAX];
-    state_path(ctx, name, path);
-    return ctx->dry_run ? 0 : file_put(path, text, n, 0600, (uid_t)-1, (gid_t)-1, err);
+    return ctx->dry_run ? 0 : file_put(FILES_STATE(ctx, name), text, n, 0600, (uid_t)-1, (gid_t)-1, err);
 }
 
 int custom_store(const struct exec_ctx *ctx, const json_t *custom, struct err *err)
@@ -65,12 +55,10 @@ int custom_store(const struct exec_ctx *ctx, const json_t *custom, struct err *e
 
 void custom_forget(const struct exec_ctx *ctx)
 {
-    static const char *const names[] = {CUSTOM_NAME, CLUSTER_NAME};
-    char path[PATH_MAX];
-    for (size_t i = 0; !ctx->dry_run && i < COUNT_OF(names); i++) {
-        state_path(ctx, names[i], path);
-        (void)file_remove(path, NULL);
-    }
+    if (ctx->dry_run)
+        return;
+    (void)file_remove(FILES_STATE(ctx, CUSTOM_NAME), NULL);
+    (void)file_remove(FILES_STATE(ctx, CLUSTER_NAME), NULL);
 }
 
 int custom_publish(struct exec_ctx *ctx, const char *name, const json_t *custom, struct err *err)
@@ -83,10 +71,10 @@ int custom_publish(struct exec_ctx *ctx, const char *name, const json_t *custom,
     json_auto_t *secret =
         json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:O}}", "apiVersion", "v1", "kind", "Secret", "metadata",
                   "name", name, "namespace", "kube-system", "data", "config", json_object_get(entry, "data"));
-    cleanup_text char *input = json_dumps(secret, JSON_COMPACT);
-    if (!input)
+    if (!secret)
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    return api_call(ctx, &(struct api_call){.argv = argv, .input = input, .timeout_ms = QUERY_MS}, NULL, err);
+    return api_call(ctx, &(struct api_call){.argv = argv, .object = secret, .timeout_ms = QUERY_MS}, NULL,
+                    err);
 }
 
 int custom_withdraw(struct exec_ctx *ctx, struct err *err)
@@ -148,13 +136,11 @@ int custom_cluster_document(struct exec_ctx *ctx, const char *name, const char *
                             struct err *err)
 {
     struct kubeadm k;
-    char path[PATH_MAX];
     cleanup_free char *cluster = NULL;
     size_t n = 0;
-    state_path(ctx, CLUSTER_NAME, path);
     int rc = kubeadm_at_hand(ctx, &k, err);
     if (rc == 0)
-        rc = file_read(path, YAMLTREE_MAX_BYTES, &cluster, &n, err);
+        rc = file_read(FILES_STATE(ctx, CLUSTER_NAME), YAMLTREE_MAX_BYTES, &cluster, &n, err);
     if (rc)
         return rc;
     const struct document_node node = {

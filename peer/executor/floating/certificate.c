@@ -6,6 +6,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <sodium.h>
+#include <string.h>
 
 #include "peer/base/file.h"
 #include "peer/executor/floating/floating.h"
@@ -16,22 +17,6 @@
 
 #define CERTIFICATE KUBE_PKI "/apiserver.crt"
 #define TURN_MS     1000 /* another step may be replacing certificates; the caller tries again */
-
-static X509 *load_certificate(const struct exec_ctx *ctx)
-{
-    cleanup_text char *text = NULL;
-    size_t n = 0;
-
-    return files_read(ctx, CERTIFICATE, X509_TEXT_MAX, &text, &n, NULL) == 0 ? x509_read(text, n) : NULL;
-}
-
-static EVP_PKEY *load_ca_key(const struct exec_ctx *ctx)
-{
-    cleanup_text char *text = NULL;
-    size_t n = 0;
-
-    return files_read(ctx, KUBE_CA_KEY, X509_TEXT_MAX, &text, &n, NULL) == 0 ? x509_read_key(text, n) : NULL;
-}
 
 static bool lacks_address(X509 *cert, const char *address)
 {
@@ -53,7 +38,8 @@ static bool add_address(X509 *cert, const char *address)
 
 static int reissue_certificate(const struct exec_ctx *ctx, X509 *cert, const char *address, struct err *err)
 {
-    cleanup_key EVP_PKEY *key = load_ca_key(ctx);
+    cleanup_text char *secret = files_text(ctx, KUBE_CA_KEY, X509_TEXT_MAX);
+    cleanup_key EVP_PKEY *key = secret ? x509_read_key(secret, strlen(secret)) : NULL;
     cleanup_bio BIO *pem = BIO_new(BIO_s_mem());
     uint64_t serial = 0;
     char *text = NULL;
@@ -72,7 +58,7 @@ static int reissue_certificate(const struct exec_ctx *ctx, X509 *cert, const cha
 
 int floating_certify(struct exec_ctx *ctx, const char *address, struct err *err)
 {
-    cleanup_x509 X509 *seen = load_certificate(ctx);
+    cleanup_x509 X509 *seen = x509_load(exec_at(ctx, CERTIFICATE));
     struct exec_ctx quiet = *ctx;
     int taken = -1;
 
@@ -80,7 +66,7 @@ int floating_certify(struct exec_ctx *ctx, const char *address, struct err *err)
     patience_begin(&quiet, TURN_MS);
     if (!lacks_address(seen, address) || turn_take(&quiet, &taken, NULL) != 0)
         return 0;
-    cleanup_x509 X509 *cert = load_certificate(ctx);
+    cleanup_x509 X509 *cert = x509_load(exec_at(ctx, CERTIFICATE));
     int rc = lacks_address(cert, address) ? reissue_certificate(ctx, cert, address, err) : 0;
     file_close(&taken);
     return rc;

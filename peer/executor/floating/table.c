@@ -113,7 +113,7 @@ static int write_copy(const struct exec_ctx *ctx, const json_t *annotations)
     cleanup_free char *text = json_dumps(annotations, JSON_COMPACT);
     int rc = text ? file_make_dirs(exec_at(ctx, FLOATING_DIR), 0700, NULL) : KPEER_ENOMEM;
 
-    return rc ? rc : file_put(exec_at(ctx, COPY), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, NULL);
+    return rc ? rc : files_put(ctx, COPY, text, 0600, NULL);
 }
 
 static bool refresh_copy(void *arg, bool changed)

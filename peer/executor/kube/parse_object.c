@@ -1,12 +1,13 @@
 #include "peer/executor/kube/parse.h"
 
-#include <ctype.h>
 #include <jansson.h>
+#include <sodium.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/network/policy.h"
 #include "protocol/wire/field.h"
@@ -36,17 +37,6 @@ static void take_text(char *dst, size_t room, const json_t *value)
         dst[0] = '\0';
 }
 
-static void take_cut(char *dst, size_t room, const char *text)
-{
-    snprintf(dst, room, "%s", text ? text : "");
-}
-
-static const json_t *get_member(const json_t *from, const char *a, const char *b)
-{
-    const json_t *first = json_object_get(from, a);
-    return b ? json_object_get(first, b) : first;
-}
-
 int parse_kubeadm_version(const char *text, size_t n, char version[static STEP_VERSION_BYTES],
                           struct err *err)
 {
@@ -54,67 +44,54 @@ int parse_kubeadm_version(const char *text, size_t n, char version[static STEP_V
     int rc = load_object(text, n, "the answer of kubeadm version", &root, err);
     if (rc != 0)
         return rc;
-    const char *found = json_string_value(get_member(root, "clientVersion", "gitVersion"));
     char cut[STEP_VERSION_BYTES];
-    take_cut(cut, sizeof cut, found);
+    snprintf(cut, sizeof cut, "%s", yamljson_text(root, "clientVersion.gitVersion"));
     if (!field_version(cut))
         return err_set(err, KPEER_EINVAL, "kubeadm version names no version");
     memcpy(version, cut, sizeof cut);
     return 0;
 }
 
-static void read_addresses(const json_t *addresses, struct parse_node *node)
-{
-    size_t i = 0;
-    json_t *one = NULL;
-    json_array_foreach((json_t *)(uintptr_t)addresses, i, one)
-    {
-        const char *type = json_string_value(json_object_get(one, "type"));
-        if (!type || strcmp(type, "InternalIP") != 0)
-            continue;
-        if (node->internal_ips++ == 0)
-            take_text(node->internal_ip, sizeof node->internal_ip, json_object_get(one, "address"));
-    }
-}
-
 const json_t *parse_find_condition(const json_t *object, const char *wanted)
 {
-    const json_t *conditions = get_member(object, "status", "conditions");
-    for (size_t i = 0; i < json_array_size(conditions); i++) {
-        const json_t *one = json_array_get(conditions, i);
-        const char *type = json_string_value(json_object_get(one, "type"));
-        if (type && strcmp(type, wanted) == 0)
-            return one;
-    }
-    return NULL;
+    return yamljson_find(yamljson_at(object, "status.conditions"), "type", wanted);
+}
+
+static bool has_text(const json_t *object, const char *path, const char *wanted)
+{
+    return strcmp(yamljson_text(object, path), wanted) == 0;
 }
 
 static bool is_true(const json_t *condition)
 {
-    const char *status = json_string_value(json_object_get(condition, "status"));
-    return status && strcmp(status, "True") == 0;
+    return has_text(condition, "status", "True");
+}
+
+static void read_addresses(const json_t *addresses, struct parse_node *node)
+{
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        const json_t *one = json_array_get(addresses, i);
+        if (has_text(one, "type", "InternalIP") && node->internal_ips++ == 0)
+            take_text(node->internal_ip, sizeof node->internal_ip, json_object_get(one, "address"));
+    }
 }
 
 static void read_taints(const json_t *taints, struct parse_node *node)
 {
-    const json_t *taint;
-    size_t i;
-    json_array_foreach(taints, i, taint)
-    {
-        const char *key = json_string_value(json_object_get(taint, "key"));
-        if (key && strncmp(key, "node-role.kubernetes.io/", 24) == 0)
+    for (size_t i = 0; i < json_array_size(taints); i++) {
+        const json_t *taint = json_array_get(taints, i);
+        if (text_after(yamljson_text(taint, "key"), "node-role.kubernetes.io/"))
             take_text(node->role_taint, sizeof node->role_taint, json_object_get(taint, "key"));
-        if (key && (strcmp(key, "node.cilium.io/agent-not-ready") == 0 ||
-                    strcmp(key, "node.kubernetes.io/network-unavailable") == 0))
+        if (has_text(taint, "key", "node.cilium.io/agent-not-ready") ||
+            has_text(taint, "key", "node.kubernetes.io/network-unavailable"))
             take_text(node->network_taint, sizeof node->network_taint, json_object_get(taint, "key"));
     }
 }
 
 static const json_t *network_annotation(const json_t *node, const char *name)
 {
-    char key[64];
-    snprintf(key, sizeof key, "%s%s", cni_builtin.annotation_prefix, name);
-    return json_object_get(get_member(node, "metadata", "annotations"), key);
+    return json_object_get(yamljson_at(node, "metadata.annotations"),
+                           TEXTF("%s%s", cni_builtin.annotation_prefix, name));
 }
 
 int parse_node(const char *text, size_t n, struct parse_node *node, struct err *err)
@@ -125,13 +102,13 @@ int parse_node(const char *text, size_t n, struct parse_node *node, struct err *
         return rc;
     memset(node, 0, sizeof *node);
     const json_t *status = json_object_get(root, "status");
-    take_text(node->name, sizeof node->name, get_member(root, "metadata", "name"));
-    take_text(node->system_uuid, sizeof node->system_uuid, get_member(status, "nodeInfo", "systemUUID"));
-    take_text(node->machine_id, sizeof node->machine_id, get_member(status, "nodeInfo", "machineID"));
-    take_text(node->pod_cidr, sizeof node->pod_cidr, get_member(root, "spec", "podCIDR"));
-    read_taints(get_member(root, "spec", "taints"), node);
+    take_text(node->name, sizeof node->name, yamljson_at(root, "metadata.name"));
+    take_text(node->system_uuid, sizeof node->system_uuid, yamljson_at(status, "nodeInfo.systemUUID"));
+    take_text(node->machine_id, sizeof node->machine_id, yamljson_at(status, "nodeInfo.machineID"));
+    take_text(node->pod_cidr, sizeof node->pod_cidr, yamljson_at(root, "spec.podCIDR"));
+    read_taints(yamljson_at(root, "spec.taints"), node);
     take_text(node->policy_label, sizeof node->policy_label,
-              json_object_get(get_member(root, "metadata", "labels"), POLICY_LABEL));
+              json_object_get(yamljson_at(root, "metadata.labels"), POLICY_LABEL));
     take_text(node->network_ip, sizeof node->network_ip, network_annotation(root, "public-ip"));
     if (!node->network_ip[0])
         take_text(node->network_ip, sizeof node->network_ip, network_annotation(root, "public-ipv6"));
@@ -140,8 +117,7 @@ int parse_node(const char *text, size_t n, struct parse_node *node, struct err *
     const json_t *ready = parse_find_condition(root, "Ready");
     node->ready = is_true(ready);
     if (!node->ready)
-        take_cut(node->ready_reason, sizeof node->ready_reason,
-                 json_string_value(json_object_get(ready, "message")));
+        snprintf(node->ready_reason, sizeof node->ready_reason, "%s", yamljson_text(ready, "message"));
     return 0;
 }
 
@@ -157,10 +133,10 @@ static void read_pod_state(const json_t *item, struct parse_pod *pod)
 {
     const json_t *status = json_object_get(item, "status");
     const json_t *first = json_object_get(status, "initContainerStatuses");
-    bool initializes = get_member(json_array_get(first, 0), "state", "waiting") != NULL;
+    bool initializes = yamljson_at(json_array_get(first, 0), "state.waiting") != NULL;
     const json_t *containers = initializes ? first : json_object_get(status, "containerStatuses");
     for (size_t i = 0; i < json_array_size(containers); i++) {
-        const json_t *waiting = get_member(json_array_get(containers, i), "state", "waiting");
+        const json_t *waiting = yamljson_at(json_array_get(containers, i), "state.waiting");
         const char *reason = json_string_value(json_object_get(waiting, "reason"));
         const char *message = json_string_value(json_object_get(waiting, "message"));
         if (!reason)
@@ -171,25 +147,24 @@ static void read_pod_state(const json_t *item, struct parse_pod *pod)
     }
     const json_t *placed = parse_find_condition(item, "PodScheduled");
     const char *why = is_true(placed) ? NULL : json_string_value(json_object_get(placed, "message"));
-    take_cut(pod->state, sizeof pod->state, why ? why : json_string_value(json_object_get(status, "phase")));
+    snprintf(pod->state, sizeof pod->state, "%s", why ? why : yamljson_text(status, "phase"));
 }
 
 /* A pod that is being deleted proves nothing about the Node as it is now. */
 static bool is_leaving(const json_t *item)
 {
-    return json_is_string(get_member(item, "metadata", "deletionTimestamp"));
+    return json_is_string(yamljson_at(item, "metadata.deletionTimestamp"));
 }
 
 static void read_pod(const json_t *item, struct parse_pod *pod)
 {
     const json_t *status = json_object_get(item, "status");
-    const char *phase = json_string_value(json_object_get(status, "phase"));
     memset(pod, 0, sizeof *pod);
     pod->found = true;
-    take_text(pod->name, sizeof pod->name, get_member(item, "metadata", "name"));
-    take_text(pod->uid, sizeof pod->uid, get_member(item, "metadata", "uid"));
-    take_text(pod->node, sizeof pod->node, get_member(item, "spec", "nodeName"));
-    pod->started = phase && strcmp(phase, "Running") == 0;
+    take_text(pod->name, sizeof pod->name, yamljson_at(item, "metadata.name"));
+    take_text(pod->uid, sizeof pod->uid, yamljson_at(item, "metadata.uid"));
+    take_text(pod->node, sizeof pod->node, yamljson_at(item, "spec.nodeName"));
+    pod->started = has_text(status, "phase", "Running");
     pod->running = pod->started && is_true(parse_find_condition(item, "Ready"));
     take_text(pod->ip, sizeof pod->ip, json_object_get(status, "podIP"));
     read_pod_state(item, pod);
@@ -238,22 +213,8 @@ const json_t *parse_pod_named(const json_t *list, const char *name, struct parse
 /* 16 bytes of a UUID; false where it is none. */
 static bool read_uuid(const char *text, uint8_t out[static 16])
 {
-    char digits[33];
     size_t n = 0;
-    for (; *text && !isspace((unsigned char)*text); text++) {
-        if (*text == '-')
-            continue;
-        if (!isxdigit((unsigned char)*text) || n == 32)
-            return false;
-        digits[n++] = *text;
-    }
-    if (n != 32)
-        return false;
-    for (size_t i = 0; i < 16; i++) {
-        char pair[3] = {digits[2 * i], digits[2 * i + 1], '\0'};
-        out[i] = (uint8_t)strtoul(pair, NULL, 16);
-    }
-    return true;
+    return sodium_hex2bin(out, 16, text, strcspn(text, TEXT_BLANKS), "-", &n, NULL) == 0 && n == 16;
 }
 
 static bool is_blank(const uint8_t uuid[static 16])

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "protocol/wire/field.h"
 #include "protocol/base/mem.h"
 
@@ -11,44 +12,21 @@
 #define CAUSE_BYTES                                                                                          \
     (2 * ERR_TEXT_BYTES) /* what is looked at of a cause, longer than any text that keeps one */
 
-/* The next line of a text: its start and length; NULL at the end. */
-static const char *next_line(const char **at, size_t *n)
+static bool is_image(const char *line)
 {
-    const char *line = *at;
-    if (!line || !*line)
-        return NULL;
-    *n = strcspn(line, "\n");
-    *at = line[*n] ? line + *n + 1 : line + *n;
-    if (*n > 0 && line[*n - 1] == '\r')
-        (*n)--;
-    return line;
-}
-
-static bool is_image(const char *line, size_t n)
-{
-    static const char extra[] = "./:_-@";
-    bool tagged = false;
-    if (n == 0 || n >= PARSE_IMAGE_BYTES || !isalnum((unsigned char)line[0]))
-        return false;
-    for (size_t i = 0; i < n; i++) {
-        if (!isalnum((unsigned char)line[i]) && !strchr(extra, line[i]))
+    for (const char *at = line; *at; at++)
+        if (!isalnum((unsigned char)*at) && (at == line || !strchr("./:_-@", *at)))
             return false;
-        tagged = tagged || line[i] == ':';
-    }
-    return tagged;
+    return strchr(line, ':') != NULL;
 }
 
 void parse_images(const char *text, size_t n, struct parse_images *images)
 {
     (void)n; /* the text is NUL-ended; bytes after an inner NUL are no lines */
     memset(images, 0, sizeof *images);
-    size_t length = 0;
-    for (const char *line; (line = next_line(&text, &length)) != NULL && images->count < PARSE_IMAGES_MAX;) {
-        if (!is_image(line, length))
-            continue;
-        memcpy(images->names[images->count], line, length);
-        images->count++;
-    }
+    for (struct text_lines l = {.rest = text}; images->count < PARSE_IMAGES_MAX && text_next_line(&l);)
+        if (is_image(l.line) && mem_copy_text(images->names[images->count], PARSE_IMAGE_BYTES, l.line) == 0)
+            images->count++;
 }
 
 const char *parse_image_of(const struct parse_images *images, const char *program)
@@ -64,24 +42,21 @@ const char *parse_image_of(const struct parse_images *images, const char *progra
 }
 
 /* "node/NAME" → the name; false for any other line. */
-static bool node_name(const char *line, size_t n, char name[static STEP_NAME_BYTES])
+static bool node_name(const char *line, char name[static STEP_NAME_BYTES])
 {
-    if (n < 6 || n - 5 >= STEP_NAME_BYTES || strncmp(line, "node/", 5) != 0)
-        return false;
-    memcpy(name, line + 5, n - 5);
-    name[n - 5] = '\0';
-    return field_name(name);
+    const char *rest = text_after(line, "node/");
+    return rest && mem_copy_text(name, STEP_NAME_BYTES, rest) == 0 && field_name(name);
 }
 
 size_t parse_node_names(const char *text, size_t n, char names[][STEP_NAME_BYTES], size_t room, size_t *total)
 {
     (void)n; /* the text is NUL-ended, as that of parse_images */
     char name[STEP_NAME_BYTES];
-    size_t length = 0, all = 0, at = 0, taken = 0;
-    for (const char *rest = text, *line; (line = next_line(&rest, &length)) != NULL;)
-        all += node_name(line, length, name);
-    for (const char *line; (line = next_line(&text, &length)) != NULL;) {
-        if (!node_name(line, length, name))
+    size_t all = 0, at = 0, taken = 0;
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        all += node_name(l.line, name);
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
+        if (!node_name(l.line, name))
             continue;
         if (all <= room || at * room / all != (at + 1) * room / all)
             memcpy(names[taken++], name, sizeof name);
@@ -136,67 +111,43 @@ void parse_mask(char *line)
     }
 }
 
-static void join_line(char *cause, size_t room, const char *line, size_t n)
-{
-    size_t have = strlen(cause);
-    if (have + 3 >= room)
-        return;
-    while (n > 0 && isspace((unsigned char)*line))
-        line++, n--;
-    snprintf(cause + have, room - have, "%s%.*s", have ? "; " : "", (int)(n > 4096 ? 4096 : n), line);
-}
-
 /* Behind "error: ", which kubeadm puts before its errors since 1.34. */
-static const char *skip_error_mark(const char *line, size_t n)
+static const char *skip_error_mark(const char *line)
 {
-    static const char mark[] = "error: ";
-    return n >= sizeof mark - 1 && memcmp(line, mark, sizeof mark - 1) == 0 ? line + sizeof mark - 1 : line;
+    const char *rest = text_after(line, "error: ");
+    return rest ? rest : line;
 }
 
-static bool is_noise(const char *line, size_t n)
+static bool is_noise(const char *line)
 {
     static const char *const noise[] = {"To see the stack trace",
                                         "[preflight] If you know what you are doing",
                                         "error execution phase preflight: [preflight] Some fatal errors"};
-    const char *text = skip_error_mark(line, n);
-    n -= (size_t)(text - line);
-    line = text;
     for (size_t i = 0; i < COUNT_OF(noise); i++)
-        if (n >= strlen(noise[i]) && memcmp(line, noise[i], strlen(noise[i])) == 0)
+        if (text_after(skip_error_mark(line), noise[i]))
             return true;
-    return n == 0;
+    return !line[0];
 }
 
 static void collect_errors(const char *text, char *cause, size_t room)
 {
-    size_t n = 0;
-    for (const char *line; (line = next_line(&text, &n)) != NULL;) {
-        const char *mark = memmem(line, n, "[ERROR ", 7);
-        if (mark)
-            join_line(cause, room, mark, n - (size_t)(mark - line));
-    }
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        if (strstr(l.line, "[ERROR "))
+            text_append(cause, room, "; ", "%s", strstr(l.line, "[ERROR "));
 }
 
 static void last_line(const char *text, const char *needle, char *cause, size_t room)
 {
-    const char *found = NULL;
-    size_t found_n = 0;
-    size_t n = 0;
-    for (const char *line; (line = next_line(&text, &n)) != NULL;) {
-        if (is_noise(line, n) || (needle && !memmem(line, n, needle, strlen(needle))))
-            continue;
-        found = line;
-        found_n = n;
-    }
-    if (found)
-        join_line(cause, room, found, found_n);
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        if (!is_noise(l.line) && strstr(l.line, needle))
+            snprintf(cause, room, "%.*s", (int)room - 1, l.line);
 }
 
 /* Without the phase, which is told of elsewhere: members hear the first words of an error alone. */
 static const char *without_phase(const char *cause)
 {
     static const char before[] = "error execution phase ";
-    cause = skip_error_mark(cause, strlen(cause));
+    cause = skip_error_mark(cause);
     const char *end = strncmp(cause, before, sizeof before - 1) == 0 ? strstr(cause, ": ") : NULL;
     return end ? end + 2 : cause;
 }
@@ -209,9 +160,9 @@ void parse_cause(const char *errout, const char *out, char *cause, size_t cause_
     if (!whole[0])
         last_line(errout, "error", whole, sizeof whole);
     if (!whole[0])
-        last_line(errout, NULL, whole, sizeof whole);
+        last_line(errout, "", whole, sizeof whole);
     if (!whole[0])
-        last_line(out, NULL, whole, sizeof whole);
+        last_line(out, "", whole, sizeof whole);
     parse_mask(whole);
     snprintf(cause, cause_bytes, "%s", without_phase(whole));
 }

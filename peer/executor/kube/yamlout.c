@@ -5,47 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Grows by copying: realloc would leave an unwiped copy behind. */
-static bool grow_buffer(struct yamlout *y, size_t need)
-{
-    size_t room = y->room ? y->room : 4096;
-    while (room < need)
-        room *= 2;
-    if (room > YAMLOUT_MAX_BYTES)
-        return false;
-    char *bytes = malloc(room);
-    if (!bytes)
-        return false;
-    if (y->bytes) {
-        memcpy(bytes, y->bytes, y->n);
-        mem_free_secret(y->bytes, y->room);
-    }
-    y->bytes = bytes;
-    y->room = room;
-    return true;
-}
-
-static int keep_bytes(void *data, unsigned char *bytes, size_t n)
-{
-    struct yamlout *y = data;
-    if (n >= YAMLOUT_MAX_BYTES - y->n)
-        return 0;
-    if (y->n + n + 1 > y->room && !grow_buffer(y, y->n + n + 1))
-        return 0;
-    memcpy(y->bytes + y->n, bytes, n);
-    y->n += n;
-    y->bytes[y->n] = '\0';
-    return 1;
-}
-
 void yamlout_init(struct yamlout *y)
 {
     memset(y, 0, sizeof *y);
-    if (!yaml_emitter_initialize(&y->emitter)) {
+    y->bytes = malloc(YAMLOUT_MAX_BYTES); /* one that grew would leave unwiped copies behind */
+    if (!y->bytes || !yaml_emitter_initialize(&y->emitter)) {
         y->failed = true;
         return;
     }
-    yaml_emitter_set_output(&y->emitter, keep_bytes, y);
+    yaml_emitter_set_output_string(&y->emitter, y->bytes, YAMLOUT_MAX_BYTES - 1, &y->n);
     yaml_emitter_set_width(&y->emitter, -1);
     yaml_emitter_set_unicode(&y->emitter, 1);
     if (!yaml_emitter_open(&y->emitter))
@@ -78,7 +46,7 @@ int yamlout_finish(struct yamlout *y, char **out, size_t *n, struct err *err)
         y->failed = true;
     if (!y->failed && !yaml_emitter_flush(&y->emitter))
         y->failed = true;
-    bool failed = y->failed || !y->bytes;
+    bool failed = y->failed || !y->n;
     const char *problem = y->emitter.problem;
     int code = y->emitter.error == YAML_MEMORY_ERROR ? KPEER_ENOMEM : KPEER_EINVAL;
     if (failed)
@@ -86,13 +54,11 @@ int yamlout_finish(struct yamlout *y, char **out, size_t *n, struct err *err)
                 problem ? problem : "a value is not UTF-8, or too much of it");
     wipe_emitter(&y->emitter);
     yaml_emitter_delete(&y->emitter);
-    if (failed) {
-        mem_free_secret(y->bytes, y->room);
-        y->bytes = NULL;
-        return code;
-    }
-    *out = y->bytes;
+    char *text = failed ? NULL : strndup((const char *)y->bytes, y->n);
+    mem_free_secret(y->bytes, y->n);
+    if (!text)
+        return failed ? code : err_set(err, KPEER_ENOMEM, "out of memory");
+    *out = text;
     *n = y->n;
-    y->bytes = NULL;
     return 0;
 }

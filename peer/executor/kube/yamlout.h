@@ -17,9 +17,8 @@
 
 struct yamlout {
     yaml_emitter_t emitter;
-    char *bytes;
+    unsigned char *bytes;
     size_t n;
-    size_t room;
     bool failed;
 };
 

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/pki/ca.h"
 #include "peer/executor/pki/x509.h"
 #include "peer/executor/kube/yamltree.h"
@@ -30,35 +32,25 @@ static int check_authority(const char *base64, const char *expected, struct err 
 int discovery_text(const char *answer, size_t n, const char *endpoint, const char *expected, char **out,
                    struct err *err)
 {
-    cleanup_free struct yamltree *tree = calloc(1, sizeof *tree);
-    json_t *root = json_loadb(answer, n, 0, NULL);
-    const char *info = json_string_value(json_object_get(json_object_get(root, "data"), "kubeconfig"));
-    int rc = !tree  ? err_set(err, KPEER_ENOMEM, "out of memory")
-             : info ? yamltree_load(info, strlen(info), tree, err)
-                    : err_set(err, KPEER_EINVAL, "it does not report its CA");
-    json_decref(root);
-    if (rc != 0)
-        return rc;
-    yaml_document_t *d = &tree->documents[0];
-    const char *base64 =
-        tree->count ? yamltree_text(d, yamltree_at(d, 1, "clusters/0/cluster/certificate-authority-data"))
-                    : NULL;
-    rc = check_authority(base64, expected, err);
+    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *root = json_loadb(answer, n, 0, NULL);
+    const char *info = yamljson_text(root, "data.kubeconfig");
+    int rc = yamltree_load(info, strlen(info), &tree, err);
+    const char *base64 = yamltree_find(&tree, "clusters/0/cluster/certificate-authority-data");
+    if (rc == 0)
+        rc = check_authority(base64, expected, err);
     if (rc == 0 && asprintf(out,
                             "apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n"
                             "    server: https://%s\n    certificate-authority-data: %s\n",
                             endpoint, base64) < 0)
         rc = err_set(err, KPEER_ENOMEM, "out of memory");
-    yamltree_fini(tree);
     return rc;
 }
 
 bool discovery_is_signed(const char *answer, size_t n, const char *token)
 {
-    char key[32];
     json_auto_t *root = json_loadb(answer, n, 0, NULL);
-    snprintf(key, sizeof key, "jws-kubeconfig-%.6s", token);
-    return json_is_string(json_object_get(json_object_get(root, "data"), key));
+    return json_is_string(yamljson_at(root, TEXTF("data.jws-kubeconfig-%.6s", token)));
 }
 
 int discovery_write(struct exec_ctx *ctx, const char *endpoint, const char *expected, const char *token,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kubeadm/shutdown.h"
@@ -27,17 +28,12 @@ int documents_api(const char *version, enum kubeadm_api *api, struct err *err)
     return 0;
 }
 
-#define SECONDS_BYTES 16
+/* As a field of a manifest, which 0 leaves out. */
+#define SECONDS(count) ((count) ? TEXTF("%us", (unsigned)(count)) : NULL)
 
 /* kubeadm repeats a call that fails for so long, whatever the API server says: one that it refuses for good
  * is told only then. Within it the API server of a new control plane has to come up. */
 #define API_CALL_S 600
-
-static const char *write_seconds(char out[static SECONDS_BYTES], uint32_t count)
-{
-    snprintf(out, SECONDS_BYTES, "%us", count);
-    return count ? out : NULL;
-}
 
 /* From v1beta4 on arguments of a program are no map, but a list of names and values. */
 static bool list_arguments(yaml_document_t *d, const char *parent, const char *key)
@@ -82,20 +78,19 @@ static int make_document(const char *yaml, enum kubeadm_api api, const struct ma
 int documents_init(const struct document_init *d, char **out, size_t *n, struct err *err)
 {
     const struct document_node *node = &d->node;
-    char ttl[SECONDS_BYTES], text[SECONDS_BYTES], call[SECONDS_BYTES];
-    const char *wait = write_seconds(text, node->wait_s);
+    const char *wait = SECONDS(node->wait_s);
     bool v1beta4 = node->api == KUBEADM_V1BETA4;
     const struct manifest_field fields[] = {
         {"api", api_versions[node->api]},
         {"token", d->token.token},
-        {"ttl", write_seconds(ttl, d->token.ttl_s)},
+        {"ttl", SECONDS(d->token.ttl_s)},
         {"description", d->token.description},
         {"name", node->name},
         {"address", node->address},
         {"cri_socket", node->cri_socket},
         {"resolv_conf", node->resolv_conf},
         {v1beta4 ? "wait" : "wait_before_v1beta4", wait},
-        {"api_call", v1beta4 ? write_seconds(call, API_CALL_S) : NULL},
+        {"api_call", v1beta4 ? SECONDS(API_CALL_S) : NULL},
         {"version", d->kubernetes_version},
         {"endpoint", d->endpoint},
         {"image_repository", d->image_repository},
@@ -173,7 +168,6 @@ int documents_join(const struct document_join *d, char **out, size_t *n, struct 
     const struct document_node *node = &d->node;
     bool v1beta4 = node->api == KUBEADM_V1BETA4;
     bool known = d->discovery && d->discovery[0];
-    char wait[SECONDS_BYTES], call[SECONDS_BYTES], discovery[SECONDS_BYTES];
     const struct manifest_field fields[] = {
         {"api", api_versions[node->api]},
         {"token", known ? NULL : d->token},
@@ -187,10 +181,9 @@ int documents_join(const struct document_join *d, char **out, size_t *n, struct 
         {"address", node->address},
         {"cri_socket", node->cri_socket},
         {"resolv_conf", node->resolv_conf},
-        {"wait", v1beta4 ? write_seconds(wait, node->wait_s) : NULL},
-        {"api_call", v1beta4 ? write_seconds(call, API_CALL_S) : NULL},
-        {v1beta4 ? "discovery" : "discovery_before_v1beta4",
-         write_seconds(discovery, d->discovery_timeout_s)},
+        {"wait", v1beta4 ? SECONDS(node->wait_s) : NULL},
+        {"api_call", v1beta4 ? SECONDS(API_CALL_S) : NULL},
+        {v1beta4 ? "discovery" : "discovery_before_v1beta4", SECONDS(d->discovery_timeout_s)},
         {0},
     };
     return make_document(join_yaml, node->api, fields, false, out, n, err);
@@ -199,11 +192,10 @@ int documents_join(const struct document_join *d, char **out, size_t *n, struct 
 int documents_token(enum kubeadm_api api, const struct document_token *token, const char *kubernetes_version,
                     const char *cri_socket, char **out, size_t *n, struct err *err)
 {
-    char ttl[SECONDS_BYTES];
     const struct manifest_field fields[] = {
         {"api", api_versions[api]},
         {"token", token->token},
-        {"ttl", write_seconds(ttl, token->ttl_s)},
+        {"ttl", SECONDS(token->ttl_s)},
         {"description", token->description},
         {"cri_socket", cri_socket},
         {"version", kubernetes_version},

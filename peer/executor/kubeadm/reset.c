@@ -13,6 +13,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/kubeconfigs.h"
+#include "peer/base/text.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/controlplane/aside.h"
@@ -32,7 +33,6 @@
 #define RESET_MS   90000
 #define SHORT_MS   20000
 #define LEFT_BYTES 400
-#define TABLES_MAX 5
 
 static const char *const config_files[] = {
     "/etc/kubernetes/admin.conf",
@@ -141,13 +141,18 @@ static json_t *our_links(struct exec_ctx *ctx)
     return found;
 }
 
-static void remove_links(struct exec_ctx *ctx)
+static void remove_link(struct exec_ctx *ctx, const char *name)
 {
-    json_auto_t *links = our_links(ctx);
-    for (size_t i = 0; i < json_array_size(links); i++)
-        attempt_tool(
-            ctx, TOOL_IP,
-            (const char *const[]){"", "link", "delete", json_string_value(json_array_get(links, i)), NULL});
+    attempt_tool(ctx, TOOL_IP, (const char *const[]){"", "link", "delete", name, NULL});
+}
+
+/* Takes `names`, an array of texts. */
+static void remove_each(struct exec_ctx *ctx, json_t *names,
+                        void (*remove_one)(struct exec_ctx *, const char *))
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        remove_one(ctx, json_string_value(json_array_get(names, i)));
+    json_decref(names);
 }
 
 /* Routes that Flannel's host-gw backend made have no device of their own to vanish with. */
@@ -172,14 +177,13 @@ static void remove_namespaces(struct exec_ctx *ctx)
 }
 
 /* What one family's packet filter has of theirs: input for its restore program in *out (NULL: nothing). */
-static size_t find_rules(struct exec_ctx *ctx, const char *save, char **out, size_t *n)
+static size_t find_rules(const char *save, char **out, size_t *n)
 {
     cleanup_result struct spawn_result res = {0};
     const char *const argv[] = {"iptables-save", NULL};
     const struct spawn_request request = {.program = save, .argv = argv, .timeout_ms = SHORT_MS};
     size_t count = 0;
     *out = NULL;
-    (void)ctx;
     if (spawn_check(&request, &res, NULL) != 0 ||
         rules_removal(res.out, res.out_bytes, out, n, &count, NULL) != 0)
         count = 0;
@@ -190,7 +194,7 @@ static void remove_rules(struct exec_ctx *ctx, const char *save, const char *res
 {
     cleanup_free char *input = NULL;
     size_t n = 0;
-    size_t count = find_rules(ctx, save, &input, &n);
+    size_t count = find_rules(save, &input, &n);
     if (!input)
         return;
     exec_say(ctx, "reset", -1, "%s %zu chains and rules of Kubernetes and Flannel (%s)",
@@ -205,34 +209,25 @@ static void remove_rules(struct exec_ctx *ctx, const char *save, const char *res
         exec_say(ctx, "reset", -1, "%s", err.text);
 }
 
-/* The tables of nftables that kube-proxy and Flannel make where they are told not to use iptables, and
- * that of the NetworkPolicy controller; returns how many. */
-static size_t our_tables(struct exec_ctx *ctx, const char *found[static TABLES_MAX])
+/* The tables of nftables ("FAMILY NAME") that kube-proxy and the pod network make where they are told not to
+ * use iptables, and that of the NetworkPolicy controller. */
+static json_t *our_tables(struct exec_ctx *ctx)
 {
-    const char *const names[TABLES_MAX] = {"ip kube-proxy", "ip6 kube-proxy", cni_builtin.nft_tables[0],
-                                           cni_builtin.nft_tables[1], "inet kube-network-policies"};
+    const char *const names[] = {"ip kube-proxy", "ip6 kube-proxy", cni_builtin.nft_tables[0],
+                                 cni_builtin.nft_tables[1], "inet kube-network-policies"};
     cleanup_free char *text = ask_tool(ctx, TOOL_NFT, (const char *const[]){"", "list", "tables", NULL});
-    char line[40];
-    size_t count = 0;
-    for (size_t i = 0; text && i < TABLES_MAX; i++) {
-        snprintf(line, sizeof line, "table %s\n", names[i]);
-        if (strstr(text, line))
-            found[count++] = names[i];
-    }
-    return count;
+    json_t *found = json_array();
+    for (size_t i = 0; text && i < COUNT_OF(names); i++)
+        if (strstr(text, TEXTF("table %s\n", names[i])))
+            json_array_append_new(found, json_string(names[i]));
+    return found;
 }
 
-static void remove_tables(struct exec_ctx *ctx)
+static void remove_table(struct exec_ctx *ctx, const char *table)
 {
-    const char *found[TABLES_MAX];
-    size_t count = our_tables(ctx, found);
-    for (size_t i = 0; i < count; i++) {
-        char family[sizeof "inet"];
-        size_t n = strcspn(found[i], " ");
-        snprintf(family, sizeof family, "%.*s", (int)n, found[i]);
-        attempt_tool(ctx, TOOL_NFT,
-                     (const char *const[]){"", "delete", "table", family, found[i] + n + 1, NULL});
-    }
+    char *family = TEXTF("%s", table);
+    const char *name = text_split(family, ' ');
+    attempt_tool(ctx, TOOL_NFT, (const char *const[]){"", "delete", "table", family, name, NULL});
 }
 
 static void remove_file(struct exec_ctx *ctx, const char *path)
@@ -246,32 +241,19 @@ static void remove_file(struct exec_ctx *ctx, const char *path)
 }
 
 /* Other networks' files in there are not kpeer's to take. */
-static bool is_our_cni_file(const char *name)
+static json_t *our_cni_files(const struct exec_ctx *ctx)
 {
-    return strstr(name, cni_builtin.id) || strstr(name, "kpeer");
-}
-
-static void each_cni_file(struct exec_ctx *ctx,
-                          void (*act)(struct exec_ctx *ctx, const char *path, void *arg), void *arg)
-{
-    cleanup_dir DIR *d = opendir(exec_at(ctx, "/etc/cni/net.d"));
-    for (struct dirent *e; d && (e = readdir(d)) != NULL;) {
-        char path[FILES_PATH_BYTES];
-        int n = snprintf(path, sizeof path, "/etc/cni/net.d/%s", e->d_name);
-        if (is_our_cni_file(e->d_name) && n > 0 && (size_t)n < sizeof path)
-            act(ctx, path, arg);
-    }
-}
-
-static void remove_cni_file(struct exec_ctx *ctx, const char *path, void *arg)
-{
-    (void)arg;
-    remove_file(ctx, path);
+    cleanup_dir DIR *d = opendir(exec_at(ctx, CNI_FOLDER));
+    json_t *found = json_array();
+    for (struct dirent *e; d && (e = readdir(d)) != NULL;)
+        if (strstr(e->d_name, cni_builtin.id) || strstr(e->d_name, "kpeer"))
+            json_array_append_new(found, json_sprintf(CNI_FOLDER "/%s", e->d_name));
+    return found;
 }
 
 static void remove_files(struct exec_ctx *ctx, bool etcd_is_ours)
 {
-    each_cni_file(ctx, remove_cni_file, NULL);
+    remove_each(ctx, our_cni_files(ctx), remove_file);
     for (size_t i = 0; i < COUNT_OF(config_files); i++)
         remove_file(ctx, config_files[i]);
     directories_clear(ctx, DIRECTORIES_NODE);
@@ -299,33 +281,20 @@ static void add_left(struct left *left, const char *what)
         snprintf(left->names + n, sizeof left->names - n, "%s%s", n ? ", " : "", what);
 }
 
-static void left_cni_file(struct exec_ctx *ctx, const char *path, void *arg)
+/* Takes `names`, as remove_each does. */
+static void add_each_left(struct left *left, json_t *names)
 {
-    (void)ctx;
-    add_left(arg, path);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        add_left(left, json_string_value(json_array_get(names, i)));
+    json_decref(names);
 }
 
-static void look_for_links(struct exec_ctx *ctx, struct left *left)
-{
-    json_auto_t *links = our_links(ctx);
-    for (size_t i = 0; i < json_array_size(links); i++)
-        add_left(left, json_string_value(json_array_get(links, i)));
-}
-
-static void look_for_rules(struct exec_ctx *ctx, const char *save, const char *name, struct left *left)
+static void look_for_rules(const char *save, const char *name, struct left *left)
 {
     cleanup_free char *input = NULL;
     size_t n = 0;
-    if (find_rules(ctx, save, &input, &n) > 0)
+    if (find_rules(save, &input, &n) > 0)
         add_left(left, name);
-}
-
-static void look_for_tables(struct exec_ctx *ctx, struct left *left)
-{
-    const char *found[TABLES_MAX];
-    size_t count = our_tables(ctx, found);
-    for (size_t i = 0; i < count; i++)
-        add_left(left, found[i]);
 }
 
 static int check_clean(struct exec_ctx *ctx, bool etcd_is_ours, struct err *err)
@@ -346,11 +315,11 @@ static int check_clean(struct exec_ctx *ctx, bool etcd_is_ours, struct err *err)
             add_left(&left, must_be_gone[i]);
     if (etcd_is_ours && files_exists(ctx, "/var/lib/etcd/member"))
         add_left(&left, "/var/lib/etcd/member");
-    each_cni_file(ctx, left_cni_file, &left);
-    look_for_links(ctx, &left);
-    look_for_rules(ctx, exec_tool(ctx, TOOL_IPTABLES_SAVE), "packet filter rules", &left);
-    look_for_rules(ctx, "ip6tables-save", "IPv6 packet filter rules", &left);
-    look_for_tables(ctx, &left);
+    add_each_left(&left, our_cni_files(ctx));
+    add_each_left(&left, our_links(ctx));
+    look_for_rules(exec_tool(ctx, TOOL_IPTABLES_SAVE), "packet filter rules", &left);
+    look_for_rules("ip6tables-save", "IPv6 packet filter rules", &left);
+    add_each_left(&left, our_tables(ctx));
     if (!left.names[0])
         return 0;
     err_set(err, KPEER_EIO, "the host is not clean: left are %s", left.names);
@@ -394,11 +363,11 @@ int kube_reset(struct exec_ctx *ctx, const struct step *step, struct step_result
     }
     (void)exec_systemctl(ctx, "stop", "kubelet", NULL);
     remove_pods(ctx);
-    remove_links(ctx);
+    remove_each(ctx, our_links(ctx), remove_link);
     remove_namespaces(ctx);
     remove_rules(ctx, exec_tool(ctx, TOOL_IPTABLES_SAVE), exec_tool(ctx, TOOL_IPTABLES_RESTORE));
     remove_rules(ctx, "ip6tables-save", "ip6tables-restore");
-    remove_tables(ctx);
+    remove_each(ctx, our_tables(ctx), remove_table);
     remove_routes(ctx);           /* late: a Flannel that is just ending may still have made one */
     directories_detach_pods(ctx); /* a kubelet that was just ending may have put one back */
     remove_files(ctx, etcd_is_ours);

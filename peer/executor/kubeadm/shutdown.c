@@ -17,8 +17,7 @@ bool shutdown_is_graceful(const struct exec_ctx *ctx, enum kubeadm_api api)
         return api != KUBEADM_V1BETA2;
     if (files_load(ctx, "/var/lib/kubelet/config.yaml", &tree, NULL) != 0)
         return false;
-    const char *period =
-        yamltree_text(&tree.documents[0], yamltree_get(&tree.documents[0], 1, "shutdownGracePeriod"));
+    const char *period = yamltree_find(&tree, "shutdownGracePeriod");
     return period && strcmp(period, "0s") != 0;
 }
 

@@ -1,12 +1,13 @@
 #include "peer/executor/network/cni.h"
 
 #include <dirent.h>
-#include <limits.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/kube/files.h"
@@ -14,6 +15,7 @@
 #include "peer/executor/node/sandboxes.h"
 #include "protocol/base/mem.h"
 
+#define NOTE     "other-network"
 #define IP_MS    3000
 #define ASK_MS   15000
 #define FILE_MAX ((size_t)1024 * 1024)
@@ -58,14 +60,7 @@ static const struct cni_plugin users_plugin = {
 
 bool cni_is_read(const char *name)
 {
-    static const char *const ends[] = {".conf", ".conflist", ".json"};
-    size_t n = strlen(name);
-    for (size_t i = 0; i < COUNT_OF(ends); i++) {
-        size_t e = strlen(ends[i]);
-        if (n > e && strcmp(name + n - e, ends[i]) == 0)
-            return true;
-    }
-    return false;
+    return fnmatch("?*.@(conf|conflist|json)", name, FNM_EXTMATCH) == 0;
 }
 
 void cni_first_file(const struct exec_ctx *ctx, char out[static CNI_NAME_BYTES])
@@ -79,27 +74,17 @@ void cni_first_file(const struct exec_ctx *ctx, char out[static CNI_NAME_BYTES])
 
 bool cni_other_has_bridge(const struct exec_ctx *ctx)
 {
-    cleanup_free char *text = NULL;
-    char first[CNI_NAME_BYTES], path[sizeof CNI_FOLDER + CNI_NAME_BYTES];
-    size_t n = 0;
+    char first[CNI_NAME_BYTES];
     cni_first_file(ctx, first);
-    snprintf(path, sizeof path, CNI_FOLDER "/%s", first);
-    return !cni_of(ctx)->managed && files_read(ctx, path, FILE_MAX, &text, &n, NULL) == 0 &&
-           strstr(text, "\"bridge\"");
+    cleanup_free char *text = files_text(ctx, TEXTF(CNI_FOLDER "/%s", first), FILE_MAX);
+    return !cni_of(ctx)->managed && text && strstr(text, "\"bridge\"");
 }
 
 /* ---- whose network it is ---- */
 
-static void name_note(const struct exec_ctx *ctx, char out[static PATH_MAX])
-{
-    snprintf(out, PATH_MAX, "%s/executor/other-network", ctx->cfg->state_dir);
-}
-
 static bool has_note(const struct exec_ctx *ctx)
 {
-    char path[PATH_MAX];
-    name_note(ctx, path);
-    return access(path, F_OK) == 0;
+    return access(FILES_STATE(ctx, NOTE), F_OK) == 0;
 }
 
 const struct cni_plugin *cni_of(const struct exec_ctx *ctx)
@@ -110,19 +95,16 @@ const struct cni_plugin *cni_of(const struct exec_ctx *ctx)
 
 static void drop_placeholder(const struct exec_ctx *ctx)
 {
-    cleanup_free char *text = NULL;
-    size_t n = 0;
-    if (files_read(ctx, cni_builtin.config_file, FILE_MAX, &text, &n, NULL) == 0 &&
-        strcmp(text, cni_builtin.placeholder) == 0)
+    cleanup_free char *text = files_text(ctx, cni_builtin.config_file, FILE_MAX);
+    if (text && strcmp(text, cni_builtin.placeholder) == 0)
         (void)unlink(exec_at(ctx, cni_builtin.config_file));
 }
 
 void cni_remember(const struct exec_ctx *ctx, bool is_builtin)
 {
-    char path[PATH_MAX];
+    const char *path = FILES_STATE(ctx, NOTE);
     if (ctx->dry_run || !ctx->cfg->state_dir[0] || has_note(ctx) != is_builtin)
         return;
-    name_note(ctx, path);
     if (is_builtin) {
         (void)unlink(path);
         return;
@@ -137,8 +119,7 @@ bool cni_is_network_pod(const json_t *pod)
     for (size_t i = 0; json_is_true(json_object_get(spec, "hostNetwork")) && i < json_array_size(volumes);
          i++) {
         const char *path = apps_text(json_array_get(volumes, i), "hostPath", "path", NULL);
-        if (strncmp(path, "/etc/cni", strlen("/etc/cni")) == 0 ||
-            strncmp(path, "/opt/cni", strlen("/opt/cni")) == 0)
+        if (text_after(path, "/etc/cni") || text_after(path, "/opt/cni"))
             return true;
     }
     return false;
@@ -154,10 +135,10 @@ static struct network_pods find_network_pods(const json_t *pods)
     struct network_pods found = {.probe = false};
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *pod = json_array_get(items, i);
-        const char *name = apps_text(pod, "metadata", "name", NULL);
-        if (strncmp(name, cni_builtin.pod_prefix, strlen(cni_builtin.pod_prefix)) == 0)
+        const char *name = apps_name(pod);
+        if (text_after(name, cni_builtin.pod_prefix))
             found.builtin = true;
-        else if (strncmp(name, PROBE_NAME, strlen(PROBE_NAME)) == 0)
+        else if (text_after(name, PROBE_NAME))
             found.probe = true;
         else
             found.other |= cni_is_network_pod(pod);
@@ -245,12 +226,10 @@ const char *cni_find_loss(const struct exec_ctx *ctx, const struct parse_node *n
 void cni_restart(struct exec_ctx *ctx, const char *phase, const char *why)
 {
     const struct cni_plugin *cni = cni_of(ctx);
-    char pattern[PARSE_POD_BYTES];
     if (!cni->pod_prefix)
         return;
     exec_say(ctx, phase, -1, "restarting %s %s", cni->name, why);
-    snprintf(pattern, sizeof pattern, "^%s", cni->pod_prefix);
-    sandboxes_each(ctx, pattern, sandbox_end);
+    sandboxes_each(ctx, TEXTF("^%s", cni->pod_prefix), sandbox_end);
 }
 
 void cni_restart_everywhere(struct exec_ctx *ctx, uint32_t timeout_ms)

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/files.h"
 #include "protocol/base/address.h"
@@ -67,9 +67,8 @@ static int render_manifest(const struct executor_config *cfg, const struct step 
 
 static bool read_range(const struct exec_ctx *ctx, const char *name, char out[static STEP_CIDR_BYTES])
 {
-    cleanup_free char *text = NULL;
-    size_t n = 0;
-    const char *at = files_read(ctx, SUBNET_FILE, 4096, &text, &n, NULL) == 0 ? strstr(text, name) : NULL;
+    cleanup_free char *text = files_text(ctx, SUBNET_FILE, 4096);
+    const char *at = text ? strstr(text, name) : NULL;
     return at && sscanf(at + strlen(name), "%49[0-9a-fA-F.:/]", out) == 1;
 }
 
@@ -112,13 +111,13 @@ static bool is_bridge_stale(const struct exec_ctx *ctx)
 
 static bool is_tunnel(const char *link)
 {
-    return strncmp(link, TUNNEL, strlen(TUNNEL)) == 0;
+    return text_after(link, TUNNEL);
 }
 
 static bool owns_link(const char *link)
 {
-    return is_tunnel(link) || strncmp(link, "flannel-v6.", strlen("flannel-v6.")) == 0 ||
-           strcmp(link, "flannel-wg") == 0 || strcmp(link, "flannel-wg-v6") == 0;
+    return is_tunnel(link) || text_after(link, "flannel-v6.") || strcmp(link, "flannel-wg") == 0 ||
+           strcmp(link, "flannel-wg-v6") == 0;
 }
 
 /* Flannel's pod makes all this when it starts, and does not miss it later. */
@@ -164,8 +163,7 @@ static void restart_everywhere(struct exec_ctx *ctx, uint32_t timeout_ms)
 
 static int move_node(struct exec_ctx *ctx, const char *name, const char *address, struct err *err)
 {
-    char selector[STEP_NAME_BYTES + 24];
-    snprintf(selector, sizeof selector, "spec.nodeName=%s", name);
+    const char *selector = TEXTF("spec.nodeName=%s", name);
     const char *const look[] = {"get", "node", name, "-o", "jsonpath={.metadata.annotations." PUBLIC_IP "}",
                                 NULL};
     const char *const remove[] = {

@@ -7,14 +7,14 @@
 #include <strings.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/kube/manifest.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
 
-#define NET_CONF    "net-conf.json"
-#define HOST_IP     "KPEER_HOST_IP"
-#define API_PORT    "6443"
-#define IMAGE_BYTES 256
+#define NET_CONF "net-conf.json"
+#define HOST_IP  "KPEER_HOST_IP"
+#define API_PORT "6443"
 
 /* ---- kpeer's own, or the user's ---- */
 
@@ -28,12 +28,7 @@ static const struct {
     {{0, 0, 0}, "docker.io/flannel", "v1.2.0"},
 };
 
-struct images {
-    char flanneld[IMAGE_BYTES];
-    char plugin[IMAGE_BYTES];
-};
-
-static int name_images(const char *repository, const char *version, struct images *images, struct err *err)
+int flannel_own(const char *repository, const char *version, char **out, size_t *n, struct err *err)
 {
     const char *tag = version && version[0] ? version : FLANNEL_VERSION;
     struct version v;
@@ -41,22 +36,12 @@ static int name_images(const char *repository, const char *version, struct image
     while (version_parse(tag, &v) && home + 1 < COUNT_OF(homes) && version_compare(&v, &homes[home].from) < 0)
         home++;
     const char *from = repository && repository[0] ? repository : homes[home].repository;
-    int a = snprintf(images->flanneld, IMAGE_BYTES, "%s/flannel:%s", from, tag);
-    int b = snprintf(images->plugin, IMAGE_BYTES, "%s/flannel-cni-plugin:%s", from, homes[home].plugin);
-    if (a >= IMAGE_BYTES || b >= IMAGE_BYTES)
-        return err_set(err, KPEER_EINVAL, "the names of Flannel's images are too long");
-    return 0;
-}
-
-int flannel_own(const char *repository, const char *version, char **out, size_t *n, struct err *err)
-{
-    struct images images;
-    int rc = name_images(repository, version, &images, err);
-    if (rc != 0)
-        return rc;
-    const struct manifest_field fields[] = {{"flanneld", images.flanneld}, {"plugin", images.plugin}, {0}};
+    const struct manifest_field fields[] = {
+        {"flanneld", TEXTF("%s/flannel:%s", from, tag)},
+        {"plugin", TEXTF("%s/flannel-cni-plugin:%s", from, homes[home].plugin)},
+        {0}};
     struct yamltree tree;
-    rc = manifest_load(flannel_yaml, fields, &tree, err);
+    int rc = manifest_load(flannel_yaml, fields, &tree, err);
     return rc == 0 ? yamltree_emit(&tree, out, n, err) : rc;
 }
 

@@ -34,7 +34,7 @@ void policy_image(const struct executor_config *cfg, char out[static REFERENCE_B
 
 bool policy_is_noted(const json_t *service, const char *annotation)
 {
-    return strcmp(apps_text(service, "metadata", "annotations", annotation, NULL), "true") == 0;
+    return strcmp(apps_annotation(service, annotation), "true") == 0;
 }
 
 bool policy_needs_image(const struct exec_ctx *ctx)
@@ -64,7 +64,7 @@ bool policy_find_older(const struct exec_ctx *ctx, char names[static POLICY_NAME
 
     names[0] = '\0';
     for (size_t i = 0, used = 0; i < json_array_size(items); i++, used = strlen(names)) {
-        const char *name = apps_text(json_array_get(items, i), "metadata", "name", NULL);
+        const char *name = apps_name(json_array_get(items, i));
 
         if (used && used + strlen(", ") + strlen(name) + sizeof more > POLICY_NAMES_BYTES) {
             snprintf(names + used, POLICY_NAMES_BYTES - used, "%s", more);

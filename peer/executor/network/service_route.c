@@ -3,14 +3,16 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/kube/files.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/step.h"
 
-#define SHORT_MS  20000
-#define FILE_MAX  1024
-#define COMMAND   "ExecStartPre=-/sbin/ip route replace "
+#define SHORT_MS 20000
+#define FILE_MAX 1024
+#define COMMAND  "ExecStartPre=-/sbin/ip route replace "
+#define HEADER                                                                                               \
+    "# Written by kpeer: this host has no default route, and needs one to the services.\n[Service]\n"
 #define LINK_SIZE 16
 
 static int find_link(struct exec_ctx *ctx, const char *address, char link[static LINK_SIZE], struct err *err)
@@ -21,18 +23,6 @@ static int find_link(struct exec_ctx *ctx, const char *address, char link[static
     if (rc == 0 && sscanf(res.out, "%*d: %15s", link) != 1)
         rc = err_set(err, KPEER_ENOTFOUND, "no interface has the address %s", address);
     return rc;
-}
-
-static int place_unit(struct exec_ctx *ctx, const char *services, const char *link, struct err *err)
-{
-    char text[FILE_MAX];
-    int n = snprintf(text, sizeof text,
-                     "# Written by kpeer: this host has no default route, and needs one to the services.\n"
-                     "[Service]\n" COMMAND "%s dev %s\n",
-                     services, link);
-    const char *path = exec_at(ctx, SERVICE_ROUTE_UNIT);
-    int rc = file_make_parents(path, err);
-    return rc ? rc : file_put(path, text, (size_t)n, 0644, (uid_t)-1, (gid_t)-1, err);
 }
 
 int service_route_set(struct exec_ctx *ctx, const char *services, const char *address, struct err *err)
@@ -46,7 +36,8 @@ int service_route_set(struct exec_ctx *ctx, const char *services, const char *ad
         return 0;
     int rc = find_link(ctx, address, link, err);
     if (rc == 0)
-        rc = place_unit(ctx, services, link, err);
+        rc = files_put(ctx, SERVICE_ROUTE_UNIT, TEXTF(HEADER COMMAND "%s dev %s\n", services, link), 0644,
+                       err);
     if (rc == 0)
         rc = exec_do(ctx, TOOL_IP, (const char *const[]){"", "route", "replace", services, "dev", link, NULL},
                      SHORT_MS, err);
@@ -56,11 +47,8 @@ int service_route_set(struct exec_ctx *ctx, const char *services, const char *ad
 void service_route_clear(struct exec_ctx *ctx)
 {
     char services[STEP_CIDR_BYTES], link[LINK_SIZE];
-    cleanup_free char *text = NULL;
-    size_t n = 0;
-    if (files_read(ctx, SERVICE_ROUTE_UNIT, FILE_MAX, &text, &n, NULL) != 0)
-        return;
-    const char *at = strstr(text, COMMAND);
+    cleanup_free char *text = files_text(ctx, SERVICE_ROUTE_UNIT, FILE_MAX);
+    const char *at = text ? strstr(text, COMMAND) : NULL;
     if (!at || sscanf(at + strlen(COMMAND), "%49s dev %15s", services, link) != 2)
         return;
     (void)exec_do(ctx, TOOL_IP, (const char *const[]){"", "route", "delete", services, "dev", link, NULL},

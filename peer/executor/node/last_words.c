@@ -1,7 +1,6 @@
 #include "peer/executor/node/last_words.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/base/mem.h"
@@ -147,9 +147,8 @@ void last_words_at(const char *line, char out[static LAST_WORDS_BYTES])
 void last_words_kubelet_about(struct exec_ctx *ctx, time_t since, const char *name,
                               char out[static LAST_WORDS_BYTES])
 {
-    char from[40];
     cleanup_result struct spawn_result res = {0};
-    snprintf(from, sizeof from, "--since=@%lld", (long long)since);
+    const char *from = TEXTF("--since=@%lld", (long long)since);
     const char *const argv[] = {
         "", "_SYSTEMD_UNIT=kubelet.service", from, "-n", "1000", "-o", "cat", "-q", "--no-pager", NULL};
     out[0] = '\0';
@@ -173,32 +172,25 @@ struct ended {
 /* The runtime numbers a container's logs by its starts: 0.log, 1.log, … */
 static unsigned newest_log(const char *folder, time_t since)
 {
+    cleanup_list struct file_list logs = file_list(folder, "*");
     unsigned most = 0, number;
     struct stat st;
-    cleanup_dir DIR *d = opendir(folder);
-    for (struct dirent *e; d && (e = readdir(d)) != NULL;)
-        if (sscanf(e->d_name, "%5u.log", &number) == 1 && number > most &&
-            fstatat(dirfd(d), e->d_name, &st, 0) == 0 && st.st_mtime >= since)
+    for (size_t i = 0; i < logs.count; i++)
+        if (sscanf(logs.of[i].name, "%5u.log", &number) == 1 && number > most &&
+            stat(logs.of[i].path, &st) == 0 && st.st_mtime >= since)
             most = number;
     return most;
 }
 
-static void look_at_pod(const char *pods, const char *pod, time_t since, struct ended *worst)
+static void look_at_pod(const struct file_entry *pod, time_t since, struct ended *worst)
 {
-    char folder[FILES_PATH_BYTES], container[FILES_PATH_BYTES];
-    int n = snprintf(folder, sizeof folder, "%s/%s", pods, pod);
-    cleanup_dir DIR *d = n > 0 && (size_t)n < sizeof folder ? opendir(folder) : NULL;
-    for (struct dirent *e; d && (e = readdir(d)) != NULL;) {
-        n = snprintf(container, sizeof container, "%s/%s", folder, e->d_name);
-        if (e->d_name[0] == '.' || n < 0 || (size_t)n >= sizeof container)
-            continue;
-        unsigned times = newest_log(container, since);
-        if (times > worst->times && strlen(e->d_name) < sizeof worst->container &&
-            strlen(pod) < sizeof worst->pod) {
-            worst->times = times;
-            memcpy(worst->container, e->d_name, strlen(e->d_name) + 1);
-            memcpy(worst->pod, pod, strlen(pod) + 1);
-        }
+    cleanup_list struct file_list containers = file_list(pod->path, "*");
+    for (size_t i = 0; i < containers.count; i++) {
+        struct ended one = {.times = newest_log(containers.of[i].path, since)};
+        if (one.times > worst->times &&
+            mem_copy_text(one.container, sizeof one.container, containers.of[i].name) == 0 &&
+            mem_copy_text(one.pod, sizeof one.pod, pod->name) == 0)
+            *worst = one;
     }
 }
 
@@ -250,19 +242,17 @@ char *last_words_read(struct exec_ctx *ctx, const char *pod, const char *contain
 
 char *last_words_read_newest(struct exec_ctx *ctx, const char *prefix, const char *container, time_t since)
 {
-    char path[FILES_PATH_BYTES], pod[NAME_MAX + 1] = "";
+    cleanup_list struct file_list pods = file_list(exec_at(ctx, PODS), TEXTF("%s*", prefix));
+    char path[FILES_PATH_BYTES];
+    const char *pod = "";
     unsigned start = 0;
     time_t earliest = since;
     struct stat st;
-    cleanup_dir DIR *d = opendir(exec_at(ctx, PODS));
-    for (struct dirent *e; d && (e = readdir(d)) != NULL;) {
-        int n = snprintf(path, sizeof path, "%s/%s/%s", exec_at(ctx, PODS), e->d_name, container);
-        if (strncmp(e->d_name, prefix, strlen(prefix)) != 0 || n < 0 || (size_t)n >= sizeof path)
+    for (size_t i = 0; i < pods.count; i++) {
+        unsigned newest = newest_log(TEXTF("%s/%s", pods.of[i].path, container), since);
+        if (!find_log(ctx, pods.of[i].name, container, newest, path, &st) || st.st_mtime < since)
             continue;
-        unsigned newest = newest_log(path, since);
-        if (!find_log(ctx, e->d_name, container, newest, path, &st) || st.st_mtime < since)
-            continue;
-        mem_copy_text(pod, sizeof pod, e->d_name);
+        pod = pods.of[i].name;
         start = newest;
         since = st.st_mtime;
     }
@@ -287,13 +277,11 @@ static void read_log(struct exec_ctx *ctx, const struct ended *worst, char out[s
 static unsigned find_worst(struct exec_ctx *ctx, const char *prefix, time_t since, unsigned than,
                            char out[static LAST_WORDS_BYTES])
 {
-    const char *pods = exec_at(ctx, PODS);
+    cleanup_list struct file_list pods = file_list(exec_at(ctx, PODS), TEXTF("%s*", prefix));
     struct ended worst = {.times = than};
     out[0] = '\0';
-    cleanup_dir DIR *d = opendir(pods);
-    for (struct dirent *e; d && (e = readdir(d)) != NULL;)
-        if (e->d_name[0] != '.' && strncmp(e->d_name, prefix, strlen(prefix)) == 0)
-            look_at_pod(pods, e->d_name, since, &worst);
+    for (size_t i = 0; i < pods.count; i++)
+        look_at_pod(&pods.of[i], since, &worst);
     if (worst.container[0])
         read_log(ctx, &worst, out);
     return worst.times;

@@ -22,10 +22,8 @@
 
 static void read_seen(const struct exec_ctx *ctx, char seen[static VERSION_BYTES])
 {
-    cleanup_free char *text = NULL;
-    size_t n = 0;
-    mem_clip_text(seen, VERSION_BYTES,
-                  files_read(ctx, NODE_SEEN, VERSION_BYTES, &text, &n, NULL) == 0 ? text : "");
+    cleanup_free char *text = files_text(ctx, NODE_SEEN, VERSION_BYTES);
+    mem_clip_text(seen, VERSION_BYTES, text ? text : "");
 }
 
 static void put_note(const struct exec_ctx *ctx, const char *path, const char *text)

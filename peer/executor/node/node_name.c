@@ -17,12 +17,8 @@
 void node_name_read(const struct exec_ctx *ctx, char out[static STEP_NAME_BYTES])
 {
     char subject[STEP_NAME_BYTES + sizeof PREFIX] = "";
-    cleanup_text char *pem = NULL; /* the key is in it, too */
-    size_t n = 0;
+    cleanup_x509 X509 *cert = x509_load(exec_at(ctx, API_CERTIFICATE));
     out[0] = '\0';
-    if (files_read(ctx, API_CERTIFICATE, X509_TEXT_MAX, &pem, &n, NULL) != 0)
-        return;
-    cleanup_x509 X509 *cert = x509_read(pem, n);
     if (cert)
         X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, subject, sizeof subject);
     if (strncmp(subject, PREFIX, strlen(PREFIX)) == 0)

@@ -1,18 +1,17 @@
 /* A host requests the labels and taints of its settings, and reports what came of that. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/node/node_settings.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/probe.h"
 
-#define WAIT_S     90 /* from the request; in a new cluster, the master first has to become ready itself */
-#define POLL_MS    250
-#define PATH_BYTES (sizeof "/api/v1/nodes/" + STEP_NAME_BYTES)
+#define WAIT_S  90 /* from the request; in a new cluster, the master first has to become ready itself */
+#define POLL_MS 250
 
 static void add_labels(json_t *request, const char (*texts)[LABEL_TEXT_BYTES], size_t count, bool are_taints)
 {
@@ -38,10 +37,9 @@ static bool has_pending_taint(const json_t *node)
 
 json_t *node_settings_request(const struct executor_config *cfg, const json_t *node, int64_t now_s)
 {
-    const char *present = apps_text(node, "metadata", "annotations", NODE_SETTINGS, NULL);
+    const char *present = apps_annotation(node, NODE_SETTINGS);
     bool is_marked = strcmp(apps_text(node, "metadata", "labels", NODE_SETTINGS, NULL), "true") == 0;
     json_auto_t *request = json_object();
-    char pending[sizeof NODE_SETTINGS_PENDING + 24];
 
     add_labels(request, cfg->labels, cfg->label_count, false);
     add_labels(request, cfg->taints, cfg->taint_count, true);
@@ -52,7 +50,7 @@ json_t *node_settings_request(const struct executor_config *cfg, const json_t *n
     cleanup_free char *text = json_dumps(request, JSON_COMPACT | JSON_SORT_KEYS);
     if (!text || (is_marked && strcmp(text, present) == 0))
         return NULL;
-    snprintf(pending, sizeof pending, NODE_SETTINGS_PENDING "%lld", (long long)now_s);
+    const char *pending = TEXTF(NODE_SETTINGS_PENDING "%lld", (long long)now_s);
     return json_pack("{s:{s:{s:s}, s:{s:s, s:s}}}", "metadata", "labels", NODE_SETTINGS, "true",
                      "annotations", NODE_SETTINGS, text, NODE_SETTINGS_RESULT, pending);
 }
@@ -68,9 +66,8 @@ static int send_request(struct exec_ctx *ctx, const char *path, const json_t *no
 
 bool node_settings_publish(struct exec_ctx *ctx, const char *name)
 {
-    char path[PATH_BYTES];
+    const char *path = TEXTF("/api/v1/nodes/%s", name);
 
-    snprintf(path, sizeof path, "/api/v1/nodes/%s", name);
     json_auto_t *node = api_read(ctx, path);
     int sent = send_request(ctx, path, node, NULL);
     if (sent > 0)
@@ -78,21 +75,19 @@ bool node_settings_publish(struct exec_ctx *ctx, const char *name)
     return node && sent >= 0;
 }
 
-static const char *result_of(const json_t *node)
-{
-    return apps_text(node, "metadata", "annotations", NODE_SETTINGS_RESULT, NULL);
-}
-
 static bool is_pending(const json_t *node)
 {
-    return strncmp(result_of(node), NODE_SETTINGS_PENDING, strlen(NODE_SETTINGS_PENDING)) == 0;
+    return strncmp(apps_annotation(node, NODE_SETTINGS_RESULT), NODE_SETTINGS_PENDING,
+                   strlen(NODE_SETTINGS_PENDING)) == 0;
 }
 
 static bool is_worth_waiting(const json_t *node)
 {
     long long now_s = time(NULL);
     long long since_s =
-        is_pending(node) ? strtoll(result_of(node) + strlen(NODE_SETTINGS_PENDING), NULL, 10) : 0;
+        is_pending(node)
+            ? strtoll(apps_annotation(node, NODE_SETTINGS_RESULT) + strlen(NODE_SETTINGS_PENDING), NULL, 10)
+            : 0;
 
     return since_s <= now_s && since_s > now_s - WAIT_S;
 }
@@ -113,10 +108,9 @@ void node_settings_check(struct exec_ctx *ctx, const char *name, const struct we
                          struct step_result *result)
 {
     json_auto_t *object = json_loadb(node->body, node->n, 0, NULL);
-    char path[PATH_BYTES];
+    const char *path = TEXTF("/api/v1/nodes/%s", name);
     struct err why = {0};
 
-    snprintf(path, sizeof path, "/api/v1/nodes/%s", name);
     int sent = send_request(ctx, path, object, &why);
     for (bool is_stale = sent > 0;
          (is_stale || is_worth_waiting(object)) && exec_pause(ctx, POLL_MS, NULL) == 0; is_stale = false) {
@@ -128,8 +122,9 @@ void node_settings_check(struct exec_ctx *ctx, const char *name, const struct we
     else if (is_pending(object))
         add_warning(result, "the master has not applied this host's labels and taints yet",
                     "if the master runs an older kpeer, upgrade it: `sudo kpeer upgrade --kpeer`");
-    else if (result_of(object)[0] && strcmp(result_of(object), NODE_SETTINGS_APPLIED) != 0)
+    else if (apps_annotation(object, NODE_SETTINGS_RESULT)[0] &&
+             strcmp(apps_annotation(object, NODE_SETTINGS_RESULT), NODE_SETTINGS_APPLIED) != 0)
         add_warning(
-            result, result_of(object),
+            result, apps_annotation(object, NODE_SETTINGS_RESULT),
             "change kpeer.yaml and run `sudo kpeer up`; or change the Node, and wait up to ten minutes");
 }

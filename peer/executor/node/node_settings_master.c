@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/kube/manifest.h"
@@ -193,7 +194,7 @@ static json_t *diff_maps(json_t *from, json_t *to)
 /* Changes the plan and the record; returns the patch of the annotations. */
 static json_t *follow_request(struct plan *p, const json_t *node, json_t *record)
 {
-    const char *text = apps_text(node, "metadata", "annotations", NODE_SETTINGS, NULL);
+    const char *text = apps_annotation(node, NODE_SETTINGS);
     json_auto_t *request = json_loads(text, 0, NULL);
     struct err why = {0};
 
@@ -213,7 +214,7 @@ static json_t *follow_request(struct plan *p, const json_t *node, json_t *record
         return json_pack("{s:n, s:n}", NODE_SETTINGS, NODE_SETTINGS_RESULT);
     }
     const char *result = p->result[0] ? p->result : NODE_SETTINGS_APPLIED;
-    if (strcmp(result, apps_text(node, "metadata", "annotations", NODE_SETTINGS_RESULT, NULL)) == 0)
+    if (strcmp(result, apps_annotation(node, NODE_SETTINGS_RESULT)) == 0)
         return json_object();
     return json_pack("{s:s}", NODE_SETTINGS_RESULT, result);
 }
@@ -305,7 +306,7 @@ static json_t *find_record(const json_t *records, const json_t *node)
 /* The Node owns it, so that Kubernetes deletes both together. */
 static int store_record(struct exec_ctx *ctx, const json_t *node, const json_t *record, struct err *err)
 {
-    const char *node_name = apps_text(node, "metadata", "name", NULL);
+    const char *node_name = apps_name(node);
     const char *uid = apps_text(node, "metadata", "uid", NULL);
     cleanup_free char *applied = json_dumps(record, JSON_COMPACT | JSON_SORT_KEYS);
     json_auto_t *object =
@@ -313,13 +314,12 @@ static int store_record(struct exec_ctx *ctx, const json_t *node, const json_t *
                   "v1", "kind", "ConfigMap", "metadata", "name", RECORD_PREFIX, node_name, "namespace",
                   PROBE_NAMESPACE, "labels", NODE_SETTINGS, "true", "ownerReferences", "apiVersion", "v1",
                   "kind", "Node", "name", node_name, "uid", uid, "data", "node", uid, "applied", applied);
-    cleanup_free char *text = json_dumps(object, JSON_COMPACT);
     const char *const apply[] = {"apply", "-f", "-", "--validate=false", NULL};
     const char *const remove[] = {"delete", "-f", "-", "--ignore-not-found", NULL};
     const struct api_call call = {
-        .argv = json_object_size(record) ? apply : remove, .input = text, .timeout_ms = WRITE_MS};
+        .argv = json_object_size(record) ? apply : remove, .object = object, .timeout_ms = WRITE_MS};
 
-    return text ? api_call(ctx, &call, NULL, err) : err_set(err, KPEER_ENOMEM, "out of memory");
+    return object ? api_call(ctx, &call, NULL, err) : err_set(err, KPEER_ENOMEM, "out of memory");
 }
 
 static int announce_record(struct exec_ctx *ctx, const json_t *node, const json_t *before, json_t *next,
@@ -337,7 +337,7 @@ static int announce_record(struct exec_ctx *ctx, const json_t *node, const json_
  * its labels and taints would count as set by hand from then on. */
 static int apply_once(struct exec_ctx *ctx, const json_t *node, const json_t *records, struct err *err)
 {
-    const char *name = apps_text(node, "metadata", "name", NULL);
+    const char *name = apps_name(node);
     json_auto_t *before = find_record(records, node);
     json_auto_t *record = json_deep_copy(before);
     json_auto_t *patch = record ? node_settings_plan(node, record) : NULL;
@@ -357,13 +357,11 @@ static int apply_once(struct exec_ctx *ctx, const json_t *node, const json_t *re
 
 static int apply_to_node(struct exec_ctx *ctx, const json_t *node, const json_t *records, struct err *err)
 {
-    const char *name = apps_text(node, "metadata", "name", NULL);
-    char path[sizeof "/api/v1/nodes/" + 256];
+    const char *name = apps_name(node);
     int code = apply_once(ctx, node, records, err);
 
-    snprintf(path, sizeof path, "/api/v1/nodes/%s", name);
     for (int i = 1; i < ATTEMPTS && code && strstr(err->text, "(Conflict)"); i++) {
-        json_auto_t *fresh = api_read_as_admin(ctx, path);
+        json_auto_t *fresh = api_read_as_admin(ctx, TEXTF("/api/v1/nodes/%s", name));
 
         if (fresh)
             code = apply_once(ctx, fresh, records, err);

@@ -3,25 +3,22 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "peer/base/text.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 
 #define CALL_MS 20000
 #define IDS_MAX 256
+#define ID_MIN  12
+#define ID_MAX  64
 
-static bool is_id(const char *word)
+void sandboxes_each_id(const char *listing, struct exec_ctx *ctx, sandbox_act *act)
 {
-    size_t n = strlen(word);
-    return n >= 12 && n <= 64 && strspn(word, "0123456789abcdef") == n;
-}
-
-void sandboxes_each_id(char *listing, struct exec_ctx *ctx, sandbox_act *act)
-{
-    char *rest = NULL;
-    size_t count = 0;
-    for (char *word = listing ? strtok_r(listing, " \t\r\n", &rest) : NULL; word && count < IDS_MAX;
-         word = strtok_r(NULL, " \t\r\n", &rest)) {
-        if (!is_id(word))
+    char word[ID_MAX + 1];
+    for (size_t count = 0;
+         listing && count < IDS_MAX && text_next_word(&listing, TEXT_BLANKS, word, sizeof word);) {
+        if (strlen(word) < ID_MIN || word[strspn(word, "0123456789abcdef")])
             continue;
         act(ctx, word);
         count++;
@@ -52,20 +49,14 @@ void sandbox_end(struct exec_ctx *ctx, const char *id)
         exec_say(ctx, NULL, -1, "%s", err.text);
 }
 
-/* status.linux.namespaces.options.network: POD or NODE. */
-static bool shares_network(const char *text, size_t n)
-{
-    json_auto_t *root = json_loadb(text, n, 0, NULL);
-    json_t *space = json_object_get(json_object_get(json_object_get(root, "status"), "linux"), "namespaces");
-    const char *network = json_string_value(json_object_get(json_object_get(space, "options"), "network"));
-    return !network || strcmp(network, "POD") != 0;
-}
-
 void sandbox_end_networked(struct exec_ctx *ctx, const char *id)
 {
     const char *const argv[] = {"crictl", "--runtime-endpoint", kubeadm_cri_socket(ctx), "inspectp", id,
                                 NULL};
     cleanup_result struct spawn_result res = {0};
-    if (exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL) == 0 && !shares_network(res.out, res.out_bytes))
+    json_auto_t *sandbox = exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL) == 0
+                               ? json_loadb(res.out, res.out_bytes, 0, NULL)
+                               : NULL;
+    if (strcmp(yamljson_text(sandbox, "status.linux.namespaces.options.network"), "POD") == 0) /* else NODE */
         sandbox_end(ctx, id);
 }

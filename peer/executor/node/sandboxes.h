@@ -9,8 +9,8 @@
 
 typedef void sandbox_act(struct exec_ctx *ctx, const char *id);
 
-/* Calls `act` for each id of a listing, which is changed; headings and errors are no ids. */
-void sandboxes_each_id(char *listing, struct exec_ctx *ctx, sandbox_act *act);
+/* Calls `act` for each id of a listing; headings and errors are no ids. */
+void sandboxes_each_id(const char *listing, struct exec_ctx *ctx, sandbox_act *act);
 
 /* Calls `act` for each pod whose name matches the regular expression; "": for all of them. */
 void sandboxes_each(struct exec_ctx *ctx, const char *name, sandbox_act *act);

@@ -33,13 +33,6 @@ EVP_PKEY *admin_key(const struct admin *a)
     return key;
 }
 
-X509 *admin_authority(const struct exec_ctx *ctx)
-{
-    cleanup_free char *text = NULL;
-    size_t n = 0;
-    return files_read(ctx, KUBE_CA_CERT, X509_TEXT_MAX, &text, &n, NULL) == 0 ? x509_read(text, n) : NULL;
-}
-
 bool admin_is_of(const char *cert, size_t n, X509 *authority)
 {
     char group[64] = "";
@@ -72,7 +65,7 @@ int admin_sign(const char *kubeconfig, size_t kubeconfig_n, const uint8_t *text,
 int admin_verify(const struct exec_ctx *ctx, const char *cert, size_t cert_n, const uint8_t *text, size_t n,
                  const uint8_t *proof, size_t proof_n, struct err *err)
 {
-    cleanup_x509 X509 *authority = admin_authority(ctx), *c = x509_read(cert, cert_n);
+    cleanup_x509 X509 *authority = x509_load(exec_at(ctx, KUBE_CA_CERT)), *c = x509_read(cert, cert_n);
     bool good = x509_verify_text(c, text, n, proof, proof_n) && authority &&
                 admin_is_of(cert, cert_n, authority) && X509_cmp_current_time(X509_get0_notAfter(c)) > 0;
     return good ? 0 : err_set(err, KPEER_EAUTH, "no administrator of this cluster has signed it");

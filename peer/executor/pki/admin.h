@@ -29,9 +29,6 @@ void admin_fini(struct admin *a);
 /* Its private key; NULL: none that can be read. */
 EVP_PKEY *admin_key(const struct admin *a);
 
-/* The authority of this host's cluster; NULL: there is none. */
-X509 *admin_authority(const struct exec_ctx *ctx);
-
 /* Whether a certificate (PEM) is one of the administrator of that authority's cluster. */
 bool admin_is_of(const char *cert, size_t n, X509 *authority);
 

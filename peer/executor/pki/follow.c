@@ -86,7 +86,7 @@ static void look_at(const char *text, size_t n, X509 *ca, void (*each)(void *, c
 void follow_look(struct exec_ctx *ctx, void (*each)(void *arg, const struct x509_life *life), void *arg)
 {
     cleanup_free struct kubeconfigs *list = calloc(1, sizeof *list);
-    cleanup_x509 X509 *ca = admin_authority(ctx);
+    cleanup_x509 X509 *ca = x509_load(exec_at(ctx, KUBE_CA_CERT));
     if (!list || !ca || kubeconfigs_read(ctx->cfg->state_dir, list, NULL) != 0)
         return;
     for (size_t i = 0; i < list->count; i++) {
@@ -170,7 +170,7 @@ int follow_renew(struct exec_ctx *ctx, const char *kubeconfig, size_t n, struct 
 {
     cleanup_tree struct yamltree tree = {0};
     cleanup_free struct kubeconfigs *list = calloc(1, sizeof *list);
-    cleanup_x509 X509 *ca = admin_authority(ctx);
+    cleanup_x509 X509 *ca = x509_load(exec_at(ctx, KUBE_CA_CERT));
     struct admin new = {0};
     if (!list)
         return err_set(err, KPEER_ENOMEM, "out of memory");

@@ -8,6 +8,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/file.h"
+#include "protocol/base/mem.h"
+
 void x509_cleanup(X509 **x)
 {
     X509_free(*x);
@@ -29,6 +32,15 @@ X509 *x509_read(const char *pem, size_t n)
         return NULL;
     cleanup_bio BIO *bio = BIO_new_mem_buf(pem, (int)n);
     return bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+}
+
+X509 *x509_load(const char *path)
+{
+    char *pem = NULL;
+    size_t n = 0;
+    X509 *cert = file_read(path, X509_TEXT_MAX, &pem, &n, NULL) == 0 ? x509_read(pem, n) : NULL;
+    mem_free_secret(pem, n);
+    return cert;
 }
 
 /* An encrypted key must fail, not ask at a terminal. */

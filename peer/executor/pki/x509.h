@@ -27,6 +27,9 @@ void x509_cleanup_bio(BIO **b);
 X509 *x509_read(const char *pem, size_t n);
 EVP_PKEY *x509_read_key(const char *pem, size_t n);
 
+/* The first certificate of a file, which may hold a key too; NULL: there is none. */
+X509 *x509_load(const char *path);
+
 /* The PEM text that a kubeconfig or an object has as base64, with a 0 behind it; the caller frees it. NULL:
  * it is none. */
 char *x509_decode(const char *base64, size_t *n);

@@ -26,7 +26,7 @@ enum stage { STAGE_PODS, STAGE_PLANE, STAGE_ETCD, STAGE_COUNT };
 static enum stage stage_of(const json_t *container)
 {
     static const char *const plane[] = {"kube-apiserver", "kube-controller-manager", "kube-scheduler"};
-    const char *name = apps_text(container, "metadata", "name", NULL);
+    const char *name = apps_name(container);
 
     if (strcmp(apps_text(container, "labels", "io.kubernetes.pod.namespace", NULL), "kube-system") != 0)
         return STAGE_PODS;

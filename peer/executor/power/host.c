@@ -62,7 +62,7 @@ static int stop_pods(struct exec_ctx *ctx, struct err *err)
     int rc = 0;
 
     if (exec_systemctl(ctx, "is-active", "kubelet", NULL) == 0)
-        rc = file_put(exec_at(ctx, STOPPED_KUBELET), "", 0, 0600, (uid_t)-1, (gid_t)-1, err);
+        rc = files_put(ctx, STOPPED_KUBELET, "", 0600, err);
     if (rc == 0)
         rc = exec_systemctl(ctx, "stop", "kubelet", err);
     return rc ? rc : power_stop_containers(ctx, err);

@@ -1,6 +1,6 @@
-#include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/power/power.h"
 #include "peer/executor/upgrade/upgrade.h"
@@ -13,12 +13,6 @@
 #define AWAIT_MS      240000
 #define PAUSE_MS      1000
 #define QUERY_MS      20000
-#define PATH_BYTES    512
-
-static const char *note_of(const json_t *object, const char *key)
-{
-    return apps_text(object, "metadata", "annotations", key, NULL);
-}
 
 static const char *boot_of(const json_t *node)
 {
@@ -45,10 +39,8 @@ static int read_node(struct exec_ctx *ctx, const char *name, json_t **out, struc
 static int patch_node(const struct exec_ctx *ctx, const json_t *node, json_t *patch, struct err *err)
 {
     json_auto_t *owned = patch;
-    char path[PATH_BYTES];
 
-    snprintf(path, sizeof path, "/api/v1/nodes/%s", apps_text(node, "metadata", "name", NULL));
-    return api_patch_as_admin(ctx, path, owned, err);
+    return api_patch_as_admin(ctx, TEXTF("/api/v1/nodes/%s", apps_name(node)), owned, err);
 }
 
 /* ---- tolerations ---- */
@@ -59,7 +51,7 @@ json_t *power_toleration_patch(const json_t *pod, bool extends)
     json_auto_t *tolerations = json_deep_copy(json_object_get(json_object_get(pod, "spec"), "tolerations"));
     bool changed = false;
 
-    if (extends == (note_of(pod, POWEROFF_NOTE)[0] != '\0'))
+    if (extends == (apps_annotation(pod, POWEROFF_NOTE)[0] != '\0'))
         return NULL;
     for (size_t i = 0; i < json_array_size(tolerations); i++) {
         json_t *seconds = json_object_get(json_array_get(tolerations, i), "tolerationSeconds");
@@ -77,17 +69,15 @@ json_t *power_toleration_patch(const json_t *pod, bool extends)
 static int change_tolerations(struct exec_ctx *ctx, const json_t *node, bool extends, struct err *err)
 {
     json_auto_t *pods = json_array();
-    char path[PATH_BYTES];
 
-    snprintf(path, sizeof path, "/api/v1/pods?fieldSelector=spec.nodeName%%3D%s",
-             apps_text(node, "metadata", "name", NULL));
-    int rc = api_list(ctx, &(struct api_list){.path = path, .kind = "Pod"}, pods, err);
+    const char *selected = TEXTF("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", apps_name(node));
+    int rc = api_list(ctx, &(struct api_list){.path = selected, .kind = "Pod"}, pods, err);
     for (size_t i = 0; rc == 0 && i < json_array_size(pods); i++) {
         const json_t *pod = json_array_get(pods, i);
         json_auto_t *patch = power_toleration_patch(pod, extends);
 
-        snprintf(path, sizeof path, "/api/v1/namespaces/%s/pods/%s",
-                 apps_text(pod, "metadata", "namespace", NULL), apps_text(pod, "metadata", "name", NULL));
+        const char *path = TEXTF("/api/v1/namespaces/%s/pods/%s",
+                                 apps_text(pod, "metadata", "namespace", NULL), apps_name(pod));
         rc = patch ? api_patch_as_admin(ctx, path, patch, err) : 0;
         rc = rc == KPEER_ENOTFOUND ? 0 : rc;
     }
@@ -122,7 +112,7 @@ int power_drain(struct exec_ctx *ctx, const char *name, struct err *err)
 
     if (rc != 0 || drain_is_pointless(ctx))
         return rc;
-    if (note_of(node, REBOOT_NOTE)[0] ||
+    if (apps_annotation(node, REBOOT_NOTE)[0] ||
         !json_is_true(json_object_get(json_object_get(node, "spec"), "unschedulable")))
         rc = mark_node(ctx, node, REBOOT_NOTE, err);
     if (rc == 0)
@@ -136,8 +126,8 @@ int power_drain(struct exec_ctx *ctx, const char *name, struct err *err)
 
 static int release_node(struct exec_ctx *ctx, const json_t *node, struct err *err)
 {
-    bool cordoned = note_of(node, REBOOT_NOTE)[0];
-    bool held = note_of(node, POWEROFF_NOTE)[0];
+    bool cordoned = apps_annotation(node, REBOOT_NOTE)[0];
+    bool held = apps_annotation(node, POWEROFF_NOTE)[0];
     int rc = held ? change_tolerations(ctx, node, false, err) : 0;
 
     if (rc != 0)
@@ -165,8 +155,8 @@ static bool is_back(const json_t *node)
     for (size_t i = 0; i < json_array_size(taints); i++)
         if (is_about_absence(apps_text(json_array_get(taints, i), "key", NULL)))
             return false;
-    return strcmp(note_of(node, REBOOT_NOTE), boot_of(node)) != 0 &&
-           strcmp(note_of(node, POWEROFF_NOTE), boot_of(node)) != 0;
+    return strcmp(apps_annotation(node, REBOOT_NOTE), boot_of(node)) != 0 &&
+           strcmp(apps_annotation(node, POWEROFF_NOTE), boot_of(node)) != 0;
 }
 
 int power_await(struct exec_ctx *ctx, const char *name, struct err *err)
@@ -186,14 +176,6 @@ int power_await(struct exec_ctx *ctx, const char *name, struct err *err)
     return err_hint(err, "`kubectl describe node %s`", name);
 }
 
-static const struct apps_node *find_host(const struct apps_look *l, const json_t *node)
-{
-    for (size_t i = 0; i < l->nodes; i++)
-        if (strcmp(l->node[i].host.name, apps_text(node, "metadata", "name", NULL)) == 0)
-            return &l->node[i];
-    return NULL;
-}
-
 int power_release_nodes(struct apps_look *l, struct err *err)
 {
     json_auto_t *list = api_read_as_admin(l->ctx, LABELED);
@@ -203,7 +185,7 @@ int power_release_nodes(struct apps_look *l, struct err *err)
     l->again |= apps_text(list, "metadata", "continue", NULL)[0] != '\0';
     for (size_t i = 0; rc == 0 && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        const struct apps_node *host = find_host(l, node);
+        const struct apps_node *host = apps_find_host(l, apps_name(node));
 
         if (!host)
             continue;

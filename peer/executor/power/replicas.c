@@ -1,8 +1,8 @@
 /* kubectl drain evicts all pods at once, unless a PodDisruptionBudget forbids it. After the previous host's
  * reboot, all replicas of a Deployment are often on this one. */
-#include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/power/power.h"
@@ -64,13 +64,12 @@ static json_t *list_pods(struct exec_ctx *ctx)
 static int evict_pod(struct exec_ctx *ctx, const json_t *pod)
 {
     const char *space = apps_text(pod, "metadata", "namespace", NULL);
-    const char *name = apps_text(pod, "metadata", "name", NULL);
+    const char *name = apps_name(pod);
     json_auto_t *eviction = json_pack("{s:s,s:s,s:{s:s,s:s}}", "apiVersion", "policy/v1", "kind", "Eviction",
                                       "metadata", "name", name, "namespace", space);
-    char path[512];
 
     exec_say(ctx, NULL, -1, "moving %s/%s first", space, name);
-    snprintf(path, sizeof path, "/api/v1/namespaces/%s/pods/%s/eviction", space, name);
+    const char *path = TEXTF("/api/v1/namespaces/%s/pods/%s/eviction", space, name);
     return apps_write(ctx, (const char *const[]){"create", "--raw", path, "-f", "-", NULL}, eviction, NULL);
 }
 
