@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/images/parse_images.h"
 #include "peer/executor/images/parts.h"
 #include "peer/executor/images/pool.h"
@@ -422,7 +423,8 @@ static void test_cause(void **state)
          "/run/containerd/containerd.sock: "
          "connect: connection refused\"",
          "does containerd run?"},
-        {"dial unix /run/containerd/containerd.sock: connect: permission denied", "repeat the command as root"},
+        {"dial unix /run/containerd/containerd.sock: connect: permission denied",
+         "repeat the command as root"},
         {"x509: certificate has expired or is not yet valid: current time 2019-01-01",
          "set this host's clock"},
         {"dial tcp: lookup r.example on 127.0.0.1:53: no such host", "check this host's DNS"}};
@@ -573,10 +575,36 @@ static void test_pool(void **state)
     pool_run(0, 3, count_work, &c);
 }
 
+/* Each object must have the digest that the one before it names. */
+static void test_chain(void **state)
+{
+    struct image_chain chain = {.at = {.is_index = true}};
+    char id[STEP_HASH_BYTES], digest[STEP_HASH_BYTES];
+
+    parse_images_hash("config", 6, id);
+    const char *manifest = TEXTF("{\"config\":{\"digest\":\"%s\"}}", id);
+    parse_images_hash(manifest, strlen(manifest), digest);
+    const char *index = TEXTF("{\"manifests\":[{\"digest\":\"%s\"}]}", digest);
+
+    assert_int_equal(parse_images_follow(index, strlen(index), "amd64", &chain, NULL), 0);
+    assert_true(chain.at.is_index);
+    assert_int_equal(parse_images_follow(index, strlen(index), "amd64", &chain, NULL), KPEER_EINVAL);
+    assert_int_equal(parse_images_follow(manifest, strlen(manifest), "amd64", &chain, NULL), 0);
+    assert_false(chain.at.is_index);
+    assert_string_equal(chain.at.next, id);
+    assert_string_equal(chain.last, digest);
+    parse_images_hash(index, strlen(index), digest);
+    assert_string_equal(chain.first, digest);
+
+    chain = (struct image_chain){.at = {.is_index = true}, .length = 2};
+    assert_int_equal(parse_images_follow(index, strlen(index), "amd64", &chain, NULL), KPEER_EINVAL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_is_image),
+        cmocka_unit_test(test_chain),
         cmocka_unit_test(test_is_prefix_and_digest),
         cmocka_unit_test(test_full_and_same),
         cmocka_unit_test(test_sources),

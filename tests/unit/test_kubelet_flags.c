@@ -8,7 +8,9 @@
 
 #include <cmocka.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
+#include "peer/executor/host/look.h"
 #include "peer/executor/host/unit_command.h"
 #include "tests/unit/host_world.h"
 
@@ -158,6 +160,22 @@ static void test_too_much(void **state)
     free(c);
 }
 
+/* By name across directories; of two with one name, the first directory's. */
+static void test_drop_in_order(void **state)
+{
+    static const char *const dirs[] = {"/first", "/absent", "/second", NULL};
+    char path[PATH_MAX] = "", all[128] = "";
+
+    world_write(&w, "/first/x.d/2.conf", "", 0644);
+    world_write(&w, "/second/x.d/1.conf", "", 0644);
+    world_write(&w, "/second/x.d/2.conf", "", 0644);
+    world_write(&w, "/second/x.d/3.conf", "", 0644);
+    world_write(&w, "/second/x.d/4.txt", "", 0644);
+    while (look_next_drop_in(&w.ctx, dirs, "/x.d", path))
+        text_append(all, sizeof(all), " ", "%s", path);
+    assert_string_equal(all, "/second/x.d/1.conf /first/x.d/2.conf /second/x.d/3.conf");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -166,6 +184,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_values, setup, teardown),
         cmocka_unit_test_setup_teardown(test_of_kubeadm, setup, teardown),
         cmocka_unit_test_setup_teardown(test_too_much, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_drop_in_order, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

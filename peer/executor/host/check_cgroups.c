@@ -24,7 +24,6 @@ static const char *const controllers[] = {"cpu", "cpuset", "memory", "pids"};
 /* The names of those that are missing: "memory, pids". */
 static void list_missing(const char *unified, const char *legacy, char out[static 48])
 {
-
     out[0] = 0;
     for (size_t i = 0; i < COUNT_OF(controllers); i++) {
         if (unified ? !parse_has_word(unified, controllers[i])

@@ -86,7 +86,6 @@ static bool report_noexec(struct check_run *s, const char *path, enum finding_le
 /* The pod network delegates to these. Whether any plugin is installed is the check "packages". */
 static bool report_plugins(struct check_run *s)
 {
-
     if (s->ctx->cfg->root[0] || s->ctx->cfg->flannel_manifest[0] ||
         !look_exists(s->ctx, CNI_BINS "/loopback"))
         return false;

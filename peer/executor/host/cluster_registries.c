@@ -29,7 +29,6 @@
 static int name_ca(const struct exec_ctx *ctx, size_t index, char out[static REGISTRY_TEXT_BYTES],
                    struct err *err)
 {
-
     const char *path = TEXTF("%s/executor/registry-%zu.pem", ctx->cfg->state_dir, index);
     return mem_copy_text(out, REGISTRY_TEXT_BYTES, path) ? err_set(err, KPEER_ELIMIT, "state_dir is too long")
                                                          : 0;
@@ -37,13 +36,11 @@ static int name_ca(const struct exec_ctx *ctx, size_t index, char out[static REG
 
 bool cluster_registries_has_copy(const struct exec_ctx *ctx)
 {
-
     return access(COPY_FILE(ctx), F_OK) == 0;
 }
 
 static json_t *load_copy(const struct exec_ctx *ctx)
 {
-
     json_t *copy = json_load_file(COPY_FILE(ctx), 0, NULL);
     return copy ? copy : json_pack("{s:{}, s:{}}", "entries", "published");
 }

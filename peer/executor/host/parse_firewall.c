@@ -262,7 +262,6 @@ static bool accepts_network(const char *line, const char *pods)
 bool parse_accepts(const char *text, const struct parse_chain *c, const char *pods, const char *protocol,
                    uint16_t from, uint16_t to)
 {
-
     for (struct text_lines l = {.rest = text}; text_next_line(&l); text = l.rest) {
         const char *line = l.line, *ports = strstr(line, "dport");
 
