@@ -1,4 +1,3 @@
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -9,33 +8,28 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/command/awaited.h"
 #include "peer/command/backup_lock.h"
 #include "peer/command/command.h"
 #include "peer/command/passphrase.h"
 #include "peer/config/keysource.h"
+#include "protocol/base/mem.h"
 
 #define LIMIT_MS 900000
 
 /* The number before the digest is not always the time: peer/executor/backup/keep.h. */
 static int find_kept(const struct call *call, const char *digest, char out[static PATH_MAX], struct err *err)
 {
-    DIR *d;
-    size_t n;
+    const char *dir = TEXTF("%s/backups", call->cfg.state_dir);
+    cleanup_list struct file_list kept = file_list(dir, "*-*");
 
-    snprintf(out, PATH_MAX, "%s/backups", call->cfg.state_dir);
-    d = opendir(out);
-    if (!d)
-        return err_errno(err, errno, "%s", out);
-    n = strlen(out);
-    for (const struct dirent *e; (e = readdir(d)) != NULL && !out[n];) {
-        const char *dash = strchr(e->d_name, '-');
-
-        if (dash && strcmp(dash + 1, digest) == 0)
-            snprintf(out + n, PATH_MAX - n, "/%s", e->d_name);
-    }
-    closedir(d);
-    return out[n] ? 0 : err_set(err, KPEER_ENOTFOUND, "the backup is no longer in %s", out);
+    for (size_t i = 0; i < kept.count; i++)
+        if (strcmp(strchr(kept.of[i].name, '-') + 1, digest) == 0 &&
+            mem_copy_text(out, PATH_MAX, kept.of[i].path) == 0)
+            return 0;
+    return kept.error ? err_errno(err, kept.error, "%s", dir)
+                      : err_set(err, KPEER_ENOTFOUND, "the backup is no longer in %s", dir);
 }
 
 /* The file is whole or not there at all. The folder may be one that others write to: whatever they prepared
@@ -43,9 +37,9 @@ static int find_kept(const struct call *call, const char *digest, char out[stati
 static int copy_out(const char *from, const char *to, const uint8_t lock[static BACKUP_LOCK_BYTES],
                     struct err *err)
 {
-    char fresh[CONFIG_PATH_BYTES + 16], bytes[32 * 1024];
+    char fresh[CONFIG_PATH_BYTES + 16];
+    uint8_t digest[32];
     cleanup_fd int in = open(from, O_RDONLY | O_CLOEXEC);
-    ssize_t n = 0;
 
     if (in < 0)
         return err_errno(err, errno, "%s", from);
@@ -54,14 +48,8 @@ static int copy_out(const char *from, const char *to, const uint8_t lock[static 
     cleanup_fd int out = mkostemp(fresh, O_CLOEXEC);
     if (out < 0)
         return err_errno(err, errno, "%s", fresh);
-    if (write(out, lock, BACKUP_LOCK_BYTES) != BACKUP_LOCK_BYTES)
-        n = -1;
-    while (n >= 0 && (n = read(in, bytes, sizeof bytes)) > 0)
-        if (write(out, bytes, (size_t)n) != n) {
-            n = -1;
-            break;
-        }
-    if (n < 0 || fsync(out) || rename(fresh, to)) {
+    if (!file_write_all(out, lock, BACKUP_LOCK_BYTES) || file_copy(in, out, INT64_MAX, digest) < 0 ||
+        fsync(out) || rename(fresh, to)) {
         int code = err_errno(err, errno, "%s", to);
 
         unlink(fresh);

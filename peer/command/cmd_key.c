@@ -51,11 +51,11 @@ static int tell_key(struct call *call, const struct secret *key, const char *wha
  * and that is said before. */
 static int keep_old(const struct call *call, struct err *err)
 {
-    char cluster[CONFIG_PATH_BYTES + 16], old[CONFIG_PATH_BYTES + 8];
+    char old[CONFIG_PATH_BYTES + 8];
     int code;
 
-    snprintf(cluster, sizeof cluster, "%s/agent/cluster", call->cfg.state_dir);
-    if (!command_flag(call, "force") || access(cluster, F_OK) || access(call->cfg.key_file, F_OK))
+    if (!command_flag(call, "force") || !config_has_state(&call->cfg, "agent/cluster") ||
+        access(call->cfg.key_file, F_OK))
         return 0;
     code = keyfile_keep_old(call->cfg.key_file, old, err);
     if (code)

@@ -46,12 +46,11 @@ static bool is_root_shell(const char *command)
 /* A machine that was never a member needs no agent to have kubectl. A kubeconfig that is there stays. */
 static int tell_from_outside(const struct call *call, struct err *err)
 {
-    char identity[CONFIG_PATH_BYTES + 32], own[CONFIG_PATH_BYTES + 32];
+    char own[CONFIG_PATH_BYTES + 32];
     const char *home = getenv("HOME");
 
-    snprintf(identity, sizeof identity, "%s/agent", call->cfg.state_dir);
     snprintf(own, sizeof own, "%s/.kube/config", home ? home : "");
-    if (access(identity, F_OK) == 0)
+    if (config_has_state(&call->cfg, "agent"))
         return KPEER_ENOAGENT;
     return err_hint(
         err, access(own, F_OK) == 0

@@ -71,11 +71,7 @@ static bool is_rehearsal(const struct call *call)
 /* Its folder stays: where there is none, no agent of this state folder has ever been. */
 static bool has_left(const struct config *cfg)
 {
-    char folder[CONFIG_PATH_BYTES + 16], identity[CONFIG_PATH_BYTES + 32];
-
-    snprintf(folder, sizeof folder, "%s/agent", cfg->state_dir);
-    snprintf(identity, sizeof identity, "%s/identity", folder);
-    return access(folder, F_OK) == 0 && access(identity, F_OK) != 0 && errno == ENOENT;
+    return config_has_state(cfg, "agent") && !config_has_state(cfg, "agent/identity") && errno == ENOENT;
 }
 
 /* Nobody answers. */

@@ -39,14 +39,11 @@ static void print_masters(const struct writer *out, const json_t *masters, const
 
 static int show_masters(struct call *call, struct err *err)
 {
-    cleanup_client struct control_client *client = NULL;
     json_auto_t *status = NULL, *members = NULL;
-    int code = command_connect(call, &client, err);
+    int code = command_ask(call, "status", NULL, ANSWER_MS, &status, err);
 
     if (!code)
-        code = control_ask(client, "status", NULL, ANSWER_MS, &status, err);
-    if (!code)
-        code = control_ask(client, "members", NULL, ANSWER_MS, &members, err);
+        code = command_ask(call, "members", NULL, ANSWER_MS, &members, err);
     const json_t *masters = json_object_get(status, "masters");
     if (!code && writer_is_data(&call->out))
         return writer_value(&call->out, masters, err);

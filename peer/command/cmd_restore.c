@@ -147,13 +147,8 @@ static int ask_user(const struct call *call, int64_t made_s, const char *questio
                 age, made);
     fputs("The data in volumes is not in the backup. What is on the remaining hosts stays with its claims.\n",
           stderr);
-    if (!command_flag(call, "yes") && !isatty(STDIN_FILENO)) {
-        err_set(err, KPEER_EREFUSED, "cannot ask for confirmation");
-        return err_hint(err, "to skip the question: `sudo kpeer restore --yes`");
-    }
-    return command_flag(call, "yes") || command_confirm(question)
-               ? 0
-               : err_set(err, KPEER_ECANCELED, "nothing was changed");
+    return command_confirm(call, question, "nothing was changed",
+                           "to skip the question: `sudo kpeer restore --yes`", err);
 }
 
 /* The cluster is gone with all its hosts. */

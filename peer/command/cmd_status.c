@@ -159,14 +159,11 @@ static void add_causes(json_t *s, json_t *causes)
 
 int cmd_status(struct call *call, struct err *err)
 {
-    cleanup_client struct control_client *client = NULL;
     json_auto_t *s = NULL, *members = NULL;
-    int code = command_connect(call, &client, err);
+    int code = command_ask(call, "status", NULL, ANSWER_MS, &s, err);
 
     if (!code)
-        code = control_ask(client, "status", NULL, ANSWER_MS, &s, err);
-    if (!code)
-        code = control_ask(client, "members", NULL, ANSWER_MS, &members, err);
+        code = command_ask(call, "members", NULL, ANSWER_MS, &members, err);
     if (code)
         return code;
     json_auto_t *causes = assess_causes(s, members, true), *notes = assess_notes(s, members);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/base/volumes.h"
 #include "peer/command/command.h"
 #include "peer/command/volumes_list.h"
@@ -99,15 +100,11 @@ static int confirm_removal(const struct call *call, const char *id, struct err *
     struct volume_store store = {.fd = -1};
     int code = open_unbound(&store, id, err);
     volumes_close(&store); /* the agent must not wait for the user */
-    if (code || command_flag(call, "yes"))
+    if (code)
         return code;
-    if (!isatty(STDIN_FILENO)) {
-        err_set(err, KPEER_EREFUSED, "cannot ask for confirmation: standard input is not a terminal");
-        return err_hint(err, "`sudo kpeer volumes remove --yes " PREFIX "%s`", id);
-    }
-    char question[PATH_MAX];
-    snprintf(question, sizeof question, "Permanently delete " VOLUMES_DIR "/%s and all data in it?", id);
-    return command_confirm(question) ? 0 : err_set(err, KPEER_ECANCELED, "nothing was deleted");
+    return command_confirm(call, TEXTF("Permanently delete " VOLUMES_DIR "/%s and all data in it?", id),
+                           "nothing was deleted", TEXTF("`sudo kpeer volumes remove --yes " PREFIX "%s`", id),
+                           err);
 }
 
 static int remove_volume(struct call *call, const char *id, struct err *err)

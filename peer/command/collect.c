@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/config/config_report.h"
 #include "peer/executor/journal/journal.h"
 #include "peer/executor/api/api.h"
@@ -298,6 +299,13 @@ static int run_item(struct collect *c, const struct item *item, struct err *err)
 
 /* ---- what no command tells ---- */
 
+static int put_noted(struct collect *c, const char *name, const char *text, struct err *err)
+{
+    int code = put_file(c, name, text, strlen(text), NULL, 0, err);
+
+    return code ? code : note_file(c, name, *text ? "ok" : "nothing", 0, NULL, err);
+}
+
 /* Every key that is set to something, and where that comes from. */
 static int put_config(struct collect *c, struct err *err)
 {
@@ -315,24 +323,16 @@ static int put_config(struct collect *c, struct err *err)
     }
     text = all ? json_dumps(all, JSON_INDENT(2)) : NULL;
     json_decref(all);
-    if (!text)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    int code = put_file(c, "kpeer/config.json", text, strlen(text), NULL, 0, err);
-    return code ? code : note_file(c, "kpeer/config.json", "ok", 0, NULL, err);
+    return text ? put_noted(c, "kpeer/config.json", text, err) : err_set(err, KPEER_ENOMEM, "out of memory");
 }
 
 /* How the last agent ended. */
 static int put_ending(struct collect *c, struct err *err)
 {
     struct err last = {0};
-    char text[ERR_TEXT_BYTES + ERR_HINT_BYTES + 2];
-    int n;
+    bool told = ending_read(c->order->cfg->run_dir, &last) == 0;
 
-    if (ending_read(c->order->cfg->run_dir, &last))
-        return note_file(c, "kpeer/ending.txt", "nothing", 0, NULL, err);
-    n = snprintf(text, sizeof text, "%s\n%s\n", last.text, last.hint);
-    int code = put_file(c, "kpeer/ending.txt", text, (size_t)n, NULL, 0, err);
-    return code ? code : note_file(c, "kpeer/ending.txt", "ok", 0, NULL, err);
+    return put_noted(c, "kpeer/ending.txt", told ? TEXTF("%s\n%s\n", last.text, last.hint) : "", err);
 }
 
 static void put_line(void *ctx, const char *text)
@@ -362,8 +362,7 @@ static int put_journal(struct collect *c, struct err *err)
     journal_close(j);
     if (!to || fclose(to))
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    int code = put_file(c, "kpeer/journal.txt", text, n, NULL, 0, err);
-    return code ? code : note_file(c, "kpeer/journal.txt", n ? "ok" : "nothing", 0, NULL, err);
+    return put_noted(c, "kpeer/journal.txt", text, err);
 }
 
 /* The group's key is not looked for by its form alone, where we can read it. */

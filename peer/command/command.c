@@ -52,12 +52,21 @@ bool command_stopped(void)
     return stopped;
 }
 
-bool command_confirm(const char *question)
+int command_confirm(const struct call *call, const char *question, const char *declined, const char *hint,
+                    struct err *err)
 {
     char line[16] = "";
 
+    if (command_flag(call, "yes"))
+        return 0;
+    if (!isatty(STDIN_FILENO)) {
+        err_set(err, KPEER_EREFUSED, "cannot ask for confirmation: standard input is not a terminal");
+        return err_hint(err, "%s", hint);
+    }
     fprintf(stderr, "%s [y/N] ", question);
-    return fgets(line, sizeof line, stdin) && (line[0] == 'y' || line[0] == 'Y');
+    if (fgets(line, sizeof line, stdin) && (line[0] == 'y' || line[0] == 'Y'))
+        return 0;
+    return err_set(err, KPEER_ECANCELED, "%s", declined);
 }
 
 void command_pause(int ms)

@@ -87,8 +87,10 @@ void command_stop_by_signals(void);
 bool command_stopped(void);
 void command_pause(int ms);
 
-/* Asks a yes-or-no question on standard error. Anything but an answer that starts with y is no. */
-bool command_confirm(const char *question);
+/* Asks a yes-or-no question on standard error, unless --yes is given. KPEER_ECANCELED, with `declined` as its
+ * text, for any answer that does not start with y; KPEER_EREFUSED, with `hint`, without a terminal. */
+int command_confirm(const struct call *call, const char *question, const char *declined, const char *hint,
+                    struct err *err);
 
 /* Prints an answer of the agent's, or the message in it. */
 int command_tell(const struct call *call, const json_t *answer, struct err *err);

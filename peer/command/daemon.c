@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/config/config_load.h"
 #include "peer/control/notify.h"
 #include "peer/executor/spawn.h"
@@ -20,57 +21,72 @@
 #define START_MS    90000 /* as long as systemd gives a service */
 #define UNIT_PATH   "/etc/systemd/system/" DAEMON_UNIT
 #define DROPIN_PATH UNIT_PATH ".d/up.conf"
+#define UNIT_BYTES  ((size_t)1024 * 1024)
 #define MARK        "# Written by `kpeer up`, removed by `kpeer leave`.\n"
-#define ARGS_MAX    (COMMAND_SETTINGS_MAX + 8)
-
-void daemon_free_arguments(char ***argv)
-{
-    for (char **p = *argv; p && *p; p++)
-        free(*p);
-    free(*argv);
-}
 
 static const char *config_file(const struct call *call)
 {
     return call->config_file ? call->config_file : getenv("KPEER_CONFIG");
 }
 
-/* A relative --config would mean another file to a daemon. */
-static char *config_argument(const char *file)
-{
-    cleanup_free char *full = realpath(file, NULL);
-    char *arg;
+/* A command line of kpeer's. */
+struct arguments {
+    char *argv[COMMAND_SETTINGS_MAX + 8]; /* NULL-ended */
+    size_t count;
+    bool failed; /* out of memory */
+};
 
-    return asprintf(&arg, "--config=%s", full ? full : file) < 0 ? NULL : arg;
+#define cleanup_arguments __attribute__((cleanup(free_arguments)))
+
+static void free_arguments(struct arguments *a)
+{
+    for (size_t i = 0; i < a->count; i++)
+        free(a->argv[i]);
 }
 
-char **daemon_arguments(const struct call *call, const char *program, const char *word)
+static void add_argument(struct arguments *a, const char *text)
 {
-    char **argv = calloc(ARGS_MAX, sizeof *argv);
-    size_t n = 0;
-    bool ok = argv != NULL;
+    char *copy = a->count + 1 < COUNT_OF(a->argv) ? strdup(text) : NULL;
 
-    if (!ok)
-        return NULL;
-    ok = (argv[n++] = strdup(program)) && (argv[n++] = strdup(word));
-    if (ok && config_file(call))
-        ok = (argv[n++] = config_argument(config_file(call))) != NULL;
-    for (size_t i = 0; ok && i < call->setting_count; i++) {
-        const struct config_setting *s = &call->setting[i];
-        bool negative = strncmp(s->key->flag, "no-", 3) == 0;
+    a->failed |= !copy;
+    if (copy)
+        a->argv[a->count++] = copy;
+}
+
+/* `program`, `word` and the settings that `call` was given by flags, as one argument each. */
+static struct arguments make_arguments(const struct call *call, const char *program, const char *word)
+{
+    struct arguments a = {0};
+    const char *file = config_file(call);
+    /* A relative --config would mean another file to a daemon. */
+    cleanup_free char *full = file ? realpath(file, NULL) : NULL;
+
+    add_argument(&a, program);
+    add_argument(&a, word);
+    if (file)
+        add_argument(&a, TEXTF("--config=%s", full ? full : file));
+    for (const struct config_setting *s = call->setting; s < call->setting + call->setting_count; s++) {
+        const char *flag = s->key->flag, *positive = text_after(flag, "no-");
 
         if (s->key->arg)
-            ok = asprintf(&argv[n], "--%s=%s", s->key->flag, s->value) > 0;
+            add_argument(&a, TEXTF("--%s=%s", flag, s->value));
         else if (strcmp(s->value, s->key->const_value ? s->key->const_value : "true") == 0)
-            ok = asprintf(&argv[n], "--%s", s->key->flag) > 0;
+            add_argument(&a, TEXTF("--%s", flag));
         else
-            ok = asprintf(&argv[n], negative ? "--%s" : "--%s=false", s->key->flag + (negative ? 3 : 0)) > 0;
-        n += ok;
+            add_argument(&a, positive ? TEXTF("--%s", positive) : TEXTF("--%s=false", flag));
     }
-    if (ok)
-        return argv;
-    daemon_free_arguments(&argv);
-    return NULL;
+    return a;
+}
+
+/* Returns the exit status, or -1 after a signal. */
+static int await_child(pid_t pid)
+{
+    int status = 0;
+
+    while (waitpid(pid, &status, 0) < 0)
+        if (errno != EINTR)
+            return -1;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
 int daemon_own_path(char out[static PATH_MAX], struct err *err)
@@ -81,6 +97,23 @@ int daemon_own_path(char out[static PATH_MAX], struct err *err)
         return err_errno(err, errno, "finding kpeer's own path");
     out[n] = '\0';
     return 0;
+}
+
+int daemon_run_up(const struct call *call, const char *const *more, struct err *err)
+{
+    char program[PATH_MAX];
+    pid_t pid;
+    int code = daemon_own_path(program, err);
+
+    if (code)
+        return code;
+    cleanup_arguments struct arguments a = make_arguments(call, program, "up");
+    for (; *more; more++)
+        add_argument(&a, *more);
+    if (a.failed || posix_spawn(&pid, program, NULL, NULL, a.argv, environ))
+        return err_set(err, KPEER_EIO, "kpeer up could not be started");
+    int status = await_child(pid);
+    return status < 0 ? COMMAND_DETACHED : status;
 }
 
 /* ---- a background process ---- */
@@ -98,16 +131,6 @@ int daemon_take_turn(const struct config *cfg, struct err *err)
     return KPEER_EIO;
 }
 
-static int open_log(const struct config *cfg, char *path, size_t room, struct err *err)
-{
-    int fd;
-
-    if (snprintf(path, room, "%s/agent.log", cfg->state_dir) >= (int)room)
-        return err_set(err, KPEER_EINVAL, "state directory %s: the path is too long", cfg->state_dir);
-    fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0640);
-    return fd < 0 ? err_errno(err, errno, "log %s", path) : fd;
-}
-
 /* In the child, where only async-signal-safe calls belong: away from the terminal, then the agent. */
 static void become_agent(char **argv, const char *program, int log_fd, int ready_fd)
 {
@@ -120,46 +143,28 @@ static void become_agent(char **argv, const char *program, int log_fd, int ready
     _exit(127);
 }
 
-static int spawn_agent(char **argv, const char *program, int log_fd, int pipe_fd[static 2], struct err *err)
-{
-    pid_t pid = fork();
-
-    if (pid < 0)
-        return err_errno(err, errno, "starting the agent");
-    if (pid == 0)
-        become_agent(argv, program, log_fd, pipe_fd[1]);
-    close(pipe_fd[1]);
-    pipe_fd[1] = -1;
-    return 0;
-}
-
 static int start_background(const struct call *call, char *how, size_t how_bytes, struct err *err)
 {
-    char program[PATH_MAX], log_path[CONFIG_PATH_BYTES + 16], fd_text[32];
-    cleanup_fd int log_fd = -1;
-    cleanup_fd int read_fd = -1;
-    cleanup_arguments char **argv = NULL;
+    const char *log_path = TEXTF("%s/agent.log", call->cfg.state_dir);
+    char program[PATH_MAX];
     int pipe_fd[2];
-    size_t n = 0;
     int code = daemon_own_path(program, err);
 
     if (code)
         return code;
-    log_fd = open_log(&call->cfg, log_path, sizeof log_path, err);
+    cleanup_fd int log_fd = open(log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0640);
     if (log_fd < 0)
-        return log_fd;
-    argv = daemon_arguments(call, program, "agent");
-    if (!argv || pipe2(pipe_fd, O_CLOEXEC))
-        return err_set(err, KPEER_EIO, "starting the agent: no memory or descriptors");
-    read_fd = pipe_fd[0];
-    snprintf(fd_text, sizeof fd_text, "--ready-fd=%d", pipe_fd[1]);
-    while (argv[n])
-        n++;
-    argv[n] = strdup(fd_text);
-    code = spawn_agent(argv, program, log_fd, pipe_fd, err);
-    if (!code)
-        code = notify_wait(read_fd, START_MS, err);
-    file_close(&pipe_fd[1]);
+        return err_errno(err, errno, "log %s", log_path);
+    if (pipe2(pipe_fd, O_CLOEXEC))
+        return err_errno(err, errno, "starting the agent");
+    cleanup_arguments struct arguments a = make_arguments(call, program, "agent");
+    add_argument(&a, TEXTF("--ready-fd=%d", pipe_fd[1]));
+    pid_t pid = a.failed ? -1 : fork();
+    if (pid == 0)
+        become_agent(a.argv, program, log_fd, pipe_fd[1]);
+    close(pipe_fd[1]);
+    code = pid < 0 ? err_errno(err, errno, "starting the agent") : notify_wait(pipe_fd[0], START_MS, err);
+    close(pipe_fd[0]);
     snprintf(how, how_bytes, "background process, log in %s", log_path);
     if (code && err && !err->hint[0])
         err_hint(err, "its log is %s", log_path);
@@ -182,7 +187,7 @@ static int run_tool(const char *tool, const char *const *args)
     char *env[] = {path_env, lang_env, NULL};
     posix_spawn_file_actions_t actions;
     char program[CONFIG_PATH_BYTES];
-    int status = -1, failed;
+    int failed;
     pid_t pid;
 
     if (spawn_find(tool, program, sizeof program, NULL))
@@ -192,12 +197,7 @@ static int run_tool(const char *tool, const char *const *args)
     failed = posix_spawn_file_actions_adddup2(&actions, 2, 1) ||
              posix_spawn(&pid, program, &actions, NULL, (char *const *)(uintptr_t)args, env);
     posix_spawn_file_actions_destroy(&actions);
-    if (failed)
-        return -1;
-    while (waitpid(pid, &status, 0) < 0)
-        if (errno != EINTR)
-            return -1;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+    return failed ? -1 : await_child(pid);
 }
 
 static int run_systemctl(const struct config *cfg, struct err *err, const char *verb, const char *option,
@@ -277,10 +277,10 @@ int daemon_unit_text(const struct call *call, const char *program, char *const *
                      struct err *err)
 {
     const char *start = strstr(daemon_unit, "ExecStart=");
-    cleanup_arguments char **argv = daemon_arguments(call, program, "agent");
+    cleanup_arguments struct arguments a = make_arguments(call, program, "agent");
     char *text = NULL;
     size_t n;
-    FILE *to = argv ? open_memstream(&text, &n) : NULL;
+    FILE *to = a.failed ? NULL : open_memstream(&text, &n);
 
     if (!to)
         return err_set(err, KPEER_ENOMEM, "out of memory");
@@ -290,7 +290,7 @@ int daemon_unit_text(const struct call *call, const char *program, char *const *
     else
         fprintf(to, "%.*s", (int)(start - daemon_unit), daemon_unit);
     put_environment(to, env);
-    put_start(to, argv);
+    put_start(to, a.argv);
     if (!dropin)
         fputs(strchr(start, '\n') + 1, to);
     if (fclose(to)) {
@@ -416,15 +416,9 @@ bool daemon_runs(const struct config *cfg)
 
 static bool file_has_text(const char *path, const char *text)
 {
-    char line[1024];
-    bool found = false;
-    FILE *f = fopen(path, "re");
+    cleanup_free char *unit = file_text(path, UNIT_BYTES);
 
-    while (f && !found && fgets(line, sizeof line, f))
-        found = strstr(line, text) != NULL;
-    if (f)
-        fclose(f);
-    return found;
+    return unit && strstr(unit, text);
 }
 
 /* Whether `up` was told this file or folder: a flag and a variable both end so in the unit. */

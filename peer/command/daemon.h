@@ -22,11 +22,9 @@ bool daemon_has_systemd(const struct config *cfg);
 /* The program that runs: kpeer itself. */
 int daemon_own_path(char out[static PATH_MAX], struct err *err);
 
-/* `program`, `word` and the settings that `call` was given by flags, as one argument each; NULL-ended, with
- * room for a few more. NULL: out of memory. */
-char **daemon_arguments(const struct call *call, const char *program, const char *word);
-#define cleanup_arguments __attribute__((cleanup(daemon_free_arguments)))
-void daemon_free_arguments(char ***argv);
+/* Runs `kpeer up` with the settings that `call` was given by flags, and the NULL-ended arguments `more`.
+ * Returns its exit status, or a code. */
+int daemon_run_up(const struct call *call, const char *const *more, struct err *err);
 
 /* Waits until no other `kpeer up` of the same state folder, which is made, is starting an agent. Returns a
  * descriptor: the turn ends when it is closed. */

@@ -8,17 +8,9 @@
 #include "peer/command/local.h"
 #include "protocol/base/mem.h"
 
-static bool has_state(const struct config *cfg, const char *name)
-{
-    char path[CONFIG_PATH_BYTES + 32];
-
-    snprintf(path, sizeof path, "%s/%s", cfg->state_dir, name);
-    return access(path, F_OK) == 0;
-}
-
 bool leave_alone_can(const struct config *cfg)
 {
-    return has_state(cfg, "agent/identity") || has_state(cfg, "executor/journal");
+    return config_has_state(cfg, "agent/identity") || config_has_state(cfg, "executor/journal");
 }
 
 static void on_line(struct inspect *in, const struct step_progress *p)

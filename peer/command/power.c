@@ -72,12 +72,8 @@ int power_confirm(const struct rollout *r, const json_t *plan, const char *quest
     fflush(r->call->out.to);
     if (command_flag(r->call, "yes") || command_flag(r->call, "dry-run"))
         return 0;
-    if (!isatty(STDIN_FILENO)) {
-        err_set(err, KPEER_EREFUSED, "cannot ask for confirmation: standard input is not a terminal");
-        return err_hint(err, "add --yes");
-    }
     (void)signal(SIGINT, SIG_DFL); /* the checks have taken it over */
-    return command_confirm(question) ? 0 : err_set(err, KPEER_ECANCELED, "nothing was changed");
+    return command_confirm(r->call, question, "nothing was changed", "add --yes", err);
 }
 
 int power_ask_host(const struct rollout *r, const json_t *host, const char *task, struct err *err)

@@ -1,15 +1,13 @@
 /* `kpeer restore FILE` on a host that never was a member: the cluster is founded again, out of the backup
  * alone. */
-#include <errno.h>
-#include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "discovery/nic.h"
+#include "peer/base/text.h"
 #include "peer/command/daemon.h"
 #include "peer/command/local.h"
 #include "peer/command/restore_anew.h"
@@ -87,30 +85,6 @@ static int choose_interface(const struct config *cfg, const struct address *old,
         err, "name it: `sudo kpeer restore --interface NAME FILE`; to list the interfaces: `ip -br address`");
 }
 
-static int run_up(const struct call *call, const char *program, const char *interface, struct err *err)
-{
-    cleanup_arguments char **argv = daemon_arguments(call, program, "up");
-    int status = 0;
-    size_t n = 0;
-
-    while (argv && argv[n])
-        n++;
-    if (argv && (argv[n++] = strdup("--expect=1")) && *interface &&
-        asprintf(&argv[n], "--interface=%s", interface) < 0)
-        argv[n] = NULL;
-    pid_t pid = argv ? fork() : -1;
-
-    if (pid == 0) {
-        execv(program, argv);
-        _exit(127);
-    }
-    if (pid < 0)
-        return err_set(err, KPEER_EIO, "kpeer up could not be started");
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-        ;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : COMMAND_DETACHED;
-}
-
 /* A fault of Services or DNS may be in the backup. `up` has reported it, and the user can now fix it. */
 static bool is_node_working(struct call *call)
 {
@@ -123,13 +97,11 @@ static bool is_node_working(struct call *call)
 
 int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, struct err *err)
 {
-    char program[PATH_MAX], interface[STEP_INTERFACE_BYTES];
+    char interface[STEP_INTERFACE_BYTES];
     struct address old;
     cleanup_step struct step_result res = {0};
-    int code = daemon_own_path(program, err);
+    int code = open_backup(call, digest, key, &res, err);
 
-    if (!code)
-        code = open_backup(call, digest, key, &res, err);
     if (!code)
         code = take_settings(&res, &old, err);
     if (!code)
@@ -137,7 +109,8 @@ int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, s
     if (code)
         return code;
     fputs("The backup is intact. The cluster is recreated from it on this host:\n", stderr);
-    code = run_up(call, program, interface, err);
+    const char *const more[] = {"--expect=1", *interface ? TEXTF("--interface=%s", interface) : NULL, NULL};
+    code = daemon_run_up(call, more, err);
     if (code && !(code == 1 && is_node_working(call)))
         return code;
     fputs("The cluster is back. The Nodes of the lost hosts were removed; their pods start again where there "

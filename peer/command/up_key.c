@@ -34,15 +34,6 @@ static int find_subnet(const struct config *cfg, struct early_where *where, stru
     return code;
 }
 
-static int listen_first(const struct config *cfg, struct listen_result *heard, struct err *err)
-{
-    struct early_where where;
-    struct evidence_pin pin;
-    int code = find_subnet(cfg, &where, &pin, err);
-
-    return code ? code : discovery_listen(&where, LISTEN_MS, heard, err);
-}
-
 /* Where each group was heard: "A, B and C". */
 static void name_groups(const struct listen_result *heard, char *out, size_t room)
 {
@@ -103,26 +94,14 @@ static int make_key(struct call *call, struct progress *p, struct err *err)
     return 0;
 }
 
-static int meet_group(const struct config *cfg, const uint8_t *invited_by, struct secret **key,
-                      struct address *from, struct err *err)
-{
-    struct early_where where;
-    struct evidence_pin pin;
-    int code = find_subnet(cfg, &where, &pin, err);
-
-    return code ? code : discovery_meet(&where, invited_by, MEET_MS, key, from, err);
-}
-
 /* Before a key is asked for it is sure that it can be kept. One that is here makes room as long as this host
  * was never in a cluster: then somebody has only made it where another one was to be taken. */
 static int key_may_come(const struct config *cfg, struct err *err)
 {
     cleanup_secret struct secret *there = NULL;
-    char cluster[CONFIG_PATH_BYTES + 16];
     int code = keyfile_read(cfg->key_file, &there, err);
 
-    snprintf(cluster, sizeof cluster, "%s/agent/cluster", cfg->state_dir);
-    if (code == KPEER_ENOTFOUND || (!code && access(cluster, F_OK) != 0))
+    if (code == KPEER_ENOTFOUND || (!code && !config_has_state(cfg, "agent/cluster")))
         return 0;
     if (code)
         return code;
@@ -131,8 +110,8 @@ static int key_may_come(const struct config *cfg, struct err *err)
                          "repeat this command");
 }
 
-static int take_invitation(struct call *call, struct progress *p, const char *text, struct secret **key,
-                           struct err *err)
+static int take_invitation(struct call *call, struct progress *p, const struct early_where *where,
+                           const char *text, struct secret **key, struct err *err)
 {
     uint8_t invited_by[INVITE_CODE_BYTES];
     char at[STEP_ADDRESS_BYTES];
@@ -145,7 +124,7 @@ static int take_invitation(struct call *call, struct progress *p, const char *te
     if (code)
         return code;
     progress_say(p, TINT_NONE, "looking for the host that shows this code, for %d s …", MEET_MS / 1000);
-    code = meet_group(&call->cfg, invited_by, key, &from, err);
+    code = discovery_meet(where, invited_by, MEET_MS, key, &from, err);
     if (code == KPEER_ENOTFOUND)
         return err_hint(err, "a code is valid for ten minutes; a new one is shown there by: `sudo kpeer up "
                              "--invite`; if the code is still valid, add --seed with that host's address, "
@@ -162,7 +141,7 @@ static int take_invitation(struct call *call, struct progress *p, const char *te
 
 /* A key that was given is kept in the file: the agent that is started, today and after a reboot, finds it
  * there. */
-static int take_given(struct call *call, struct progress *p, struct err *err)
+static int take_given(struct call *call, struct progress *p, const struct early_where *where, struct err *err)
 {
     cleanup_secret struct secret *key = NULL;
     const char *invited_by = command_flag(call, "code");
@@ -170,7 +149,7 @@ static int take_given(struct call *call, struct progress *p, struct err *err)
     int code = 0;
 
     if (invited_by)
-        code = take_invitation(call, p, invited_by, &key, err);
+        code = take_invitation(call, p, where, invited_by, &key, err);
     else if (command_flag(call, "ask-key"))
         code = keysource_ask(&key, err);
     else if (keysource_from_environment())
@@ -187,7 +166,8 @@ int up_key(struct call *call, struct progress *p, struct err *err)
     cleanup_secret struct secret *key = NULL;
     struct listen_result heard = {0};
     struct evidence_pin pin;
-    int code = config_pin(&call->cfg, &pin, err);
+    struct early_where where;
+    int code = find_subnet(&call->cfg, &where, &pin, err);
 
     if (code == 0)
         code = pin_check(&pin, err);
@@ -200,7 +180,7 @@ int up_key(struct call *call, struct progress *p, struct err *err)
             "For isolated networks only.");
         return 0;
     }
-    code = take_given(call, p, err);
+    code = take_given(call, p, &where, err);
     if (code)
         return code;
     code = keyfile_read(call->cfg.key_file, &key, err);
@@ -208,7 +188,7 @@ int up_key(struct call *call, struct progress *p, struct err *err)
         return code;
     progress_say(p, TINT_NONE, "no group key at %s: listening %d s for a group …", call->cfg.key_file,
                  LISTEN_MS / 1000);
-    code = listen_first(&call->cfg, &heard, err);
+    code = discovery_listen(&where, LISTEN_MS, &heard, err);
     if (code)
         return err_wrap(err, "listening for a group");
     if (heard.group_count || heard.newcomer_count)

@@ -3,8 +3,10 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "peer/base/reference.h"
+#include "peer/base/text.h"
 #include "peer/config/mirror.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
@@ -159,6 +161,11 @@ void config_for_executor(const struct config *cfg, struct executor_config *out)
     out->multicast_port = cfg->multicast_port;
     out->alone = cfg->expect == 1;
     out->tell_firewall = cfg->firewall == FIREWALL_TELL;
+}
+
+bool config_has_state(const struct config *cfg, const char *name)
+{
+    return access(TEXTF("%s/%s", cfg->state_dir, name), F_OK) == 0;
 }
 
 int config_socket_path(const struct config *cfg, char out[static 108], struct err *err)

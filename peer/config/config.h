@@ -181,6 +181,9 @@ void config_for_executor(const struct config *cfg, struct executor_config *out);
 /* The interface and the subnet that the user named, as discovery takes them. */
 int config_pin(const struct config *cfg, struct evidence_pin *pin, struct err *err);
 
+/* Whether the state directory has this entry, such as "agent/cluster". Otherwise errno says why not. */
+bool config_has_state(const struct config *cfg, const char *name);
+
 /* RUNDIR/kpeer.sock; `out` holds 108 (a socket address). KPEER_EINVAL where it does not fit. */
 int config_socket_path(const struct config *cfg, char out[static 108], struct err *err);
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
 #include "peer/config/config_near.h"
 #include "protocol/base/address.h"
@@ -252,8 +251,5 @@ int config_check(const struct config *cfg, struct err *err)
 
 int config_check_start(const struct config *cfg, struct err *err)
 {
-    char cluster[CONFIG_PATH_BYTES + 16];
-
-    snprintf(cluster, sizeof cluster, "%s/agent/cluster", cfg->state_dir);
-    return access(cluster, F_OK) == 0 ? 0 : config_check(cfg, err);
+    return config_has_state(cfg, "agent/cluster") ? 0 : config_check(cfg, err);
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/config/config.h"
 #include "protocol/base/mem.h"
 
@@ -65,14 +66,6 @@ int keyfile_read(const char *path, struct secret **out, struct err *err)
     return code;
 }
 
-/* Only the last folder: a mistyped path must not grow a tree. */
-static int make_folder(const char *folder, struct err *err)
-{
-    if (mkdir(folder, 0755) == 0 || errno == EEXIST)
-        return 0;
-    return err_errno(err, errno, "directory %s", folder);
-}
-
 /* Gives the written file its name; link() refuses an existing one, rename() replaces it. */
 static int name_it(const char *tmp, const char *path, bool replace, struct err *err)
 {
@@ -107,28 +100,15 @@ static int write_tmp(const char *tmp, const struct secret *key, struct err *err)
 
 int keyfile_write(const char *path, const struct secret *key, bool replace, struct err *err)
 {
-    cleanup_free char *copy = strdup(path);
-    char tmp[CONFIG_PATH_BYTES + 16];
-    const char *folder;
-    int code;
+    const char *folder = dirname(TEXTF("%s", path)), *tmp = TEXTF("%s.%ld", path, (long)getpid());
 
-    if (!copy)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    if (snprintf(tmp, sizeof tmp, "%s.%ld", path, (long)getpid()) >= (int)sizeof tmp)
-        return err_set(err, KPEER_EINVAL, "key file %s: the path is too long", path);
-    folder = dirname(copy);
-    code = make_folder(folder, err);
-    if (!code)
-        code = write_tmp(tmp, key, err);
+    /* Only the last folder: a mistyped path must not grow a tree. */
+    if (mkdir(folder, 0755) && errno != EEXIST)
+        return err_errno(err, errno, "directory %s", folder);
+    int code = write_tmp(tmp, key, err);
     if (!code)
         code = name_it(tmp, path, replace, err);
-    if (!code) {
-        cleanup_fd int dir = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-        if (dir < 0 || fsync(dir))
-            return err_errno(err, errno, "directory %s", folder);
-    }
-    return code;
+    return code ? code : file_sync_folder(path, err);
 }
 
 int keyfile_keep_old(const char *path, char old[static CONFIG_PATH_BYTES + 8], struct err *err)
