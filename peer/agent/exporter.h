@@ -4,7 +4,8 @@
  * Opened before root is given up and used from the agent's loop alone, which it never blocks. Bounded in all:
  * EXPORTER_CLIENTS_MAX connections (the oldest makes room), EXPORTER_REQUEST_BYTES of a request,
  * EXPORTER_TIME_MS from the first byte to the last; one request a connection. What it answers is no secret,
- * as any process of this host may ask.  */
+ * as any process of this host may ask.
+ */
 #ifndef KPEER_EXPORTER_H
 #define KPEER_EXPORTER_H
 
