@@ -1,4 +1,3 @@
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/text.h"
@@ -9,7 +8,6 @@
 #include "peer/command/local.h"
 #include "peer/config/config_check.h"
 #include "peer/report/checks.h"
-#include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 
 #define RED_STATUS  5  /* of KPEER_EPREFLIGHT */
@@ -155,15 +153,12 @@ static int undo_fixes(struct preflight *f, struct step_result *res, struct err *
 
 static int fix_host(struct preflight *f, enum step_role role, struct err *err)
 {
-    cleanup_free struct step_result *res = calloc(1, sizeof *res);
+    cleanup_step struct step_result res = {0};
     int code;
 
-    if (!res)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    code = inspect_run(&f->in, STEP_FIX, role, res, err);
-    if (code == 0 && res->code != KPEER_EPREFLIGHT) /* what stays red is in the table that follows */
-        code = local_outcome(res, err);
-    step_result_fini(res);
+    code = inspect_run(&f->in, STEP_FIX, role, &res, err);
+    if (code == 0 && res.code != KPEER_EPREFLIGHT) /* what stays red is in the table that follows */
+        code = local_outcome(&res, err);
     return code;
 }
 
@@ -196,20 +191,17 @@ static int check_host(struct preflight *f, struct step_result *res, struct err *
 int cmd_preflight(struct call *call, struct err *err)
 {
     struct preflight f = {0};
-    cleanup_free struct step_result *res = calloc(1, sizeof *res);
+    cleanup_step struct step_result res = {0};
     int code;
 
-    if (!res)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
     if (command_flag(call, "fix") && command_flag(call, "undo"))
         return err_set(err, KPEER_EINVAL, "--fix and --undo are mutually exclusive");
     inspect_init(&f.in, call);
     f.in.line = on_line;
     if (command_flag(call, "undo"))
-        code = undo_fixes(&f, res, err);
+        code = undo_fixes(&f, &res, err);
     else
-        code = (code = config_check_start(&call->cfg, err)) ? code : check_host(&f, res, err);
+        code = (code = config_check_start(&call->cfg, err)) ? code : check_host(&f, &res, err);
     progress_end(&f.in.progress);
-    step_result_fini(res);
     return code;
 }

@@ -1,5 +1,4 @@
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -8,10 +7,10 @@
 #include "peer/command/daemon.h"
 #include "peer/command/folders.h"
 #include "peer/command/inspect.h"
-#include "peer/report/checks.h"
+#include "peer/command/local.h"
 #include "peer/command/why.h"
 #include "peer/control/last_error.h"
-#include "protocol/base/mem.h"
+#include "peer/report/checks.h"
 
 #define ANSWER_MS   5000
 #define TITLE_WIDTH 8
@@ -83,25 +82,22 @@ static int ask_agent(const struct call *call, json_t *picture, struct err *err)
 /* Why the checks could not be had is worth as much as any of them. Stopped on request, all of it ends. */
 static int look_at_host(struct inspect *in, json_t *picture, struct err *err)
 {
-    cleanup_free struct step_result *res = calloc(1, sizeof *res);
+    cleanup_step struct step_result res = {0};
     struct err why = {0};
     enum step_role role;
     int code;
 
-    if (!res)
-        return err_set(err, KPEER_ENOMEM, "out of memory");
     code = inspect_role(in, &role, &why);
     if (code == 0)
-        code = inspect_host(in, &role, res, &why);
+        code = inspect_host(in, &role, &res, &why);
     if (code == 0)
-        json_object_set_new(picture, "checks", report_checks(res->findings, res->finding_count));
+        json_object_set_new(picture, "checks", report_checks(res.findings, res.finding_count));
     else if (code != KPEER_ECANCELED)
         json_object_set_new(picture, "checks",
                             json_pack("[{s:s, s:s, s:s, s:s}]", "check", "executor", "level", "red", "detail",
                                       why.text, "next", why.hint[0] ? why.hint : LOOK_CLOSER));
     else
         *err = why;
-    step_result_fini(res);
     return code == KPEER_ECANCELED ? code : 0;
 }
 

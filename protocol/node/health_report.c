@@ -6,41 +6,25 @@
 
 #include "protocol/base/mem.h"
 #include "protocol/node/state.h"
+#include "protocol/wire/schema.h"
 
-#define FIELDS     5
-#define FIELDS_MAX 32 /* a newer kpeer may send more */
+static const struct schema_field report_fields[] = {
+    SCHEMA_FIELD(health_report, check),      SCHEMA_FIELD(health_report, text),
+    SCHEMA_FIELD(health_report, cause),      SCHEMA_FIELD(health_report, next),
+    SCHEMA_FIELD(health_report, node_works),
+};
+static const struct schema report_schema =
+    SCHEMA(health_report, report_fields, .depth = PACK_DEPTH_MAX, .fields_max = 32);
 
 void health_publish(struct node *n, const struct health_report *report)
 {
-    uint8_t payload[sizeof *report + 32];
-    struct pack_writer w;
-
-    if (!mem_put(&n->health.report, report, sizeof *report))
-        return;
-    pack_writer_into(&w, payload, sizeof payload);
-    pack_put_array(&w, FIELDS);
-    pack_put_str(&w, report->check);
-    pack_put_str(&w, report->text);
-    pack_put_str(&w, report->cause);
-    pack_put_str(&w, report->next);
-    pack_put_bool(&w, report->node_works);
-    if (pack_writer_end(&w, NULL) == 0)
-        further_state(n, STATEMENT_HEALTH, NULL, payload, w.used);
+    if (mem_put(&n->health.report, report, sizeof *report))
+        further_publish(n, STATEMENT_HEALTH, &report_schema, report);
 }
 
 bool health_report_decode(const uint8_t *payload, size_t bytes, struct health_report *out)
 {
-    struct pack_reader r;
-
-    if (pack_open(&r, payload, bytes, PACK_DEPTH_MAX, NULL) != 0)
-        return false;
-    pack_array(&r, FIELDS, FIELDS_MAX);
-    pack_str(&r, out->check, sizeof out->check);
-    pack_str(&r, out->text, sizeof out->text);
-    pack_str(&r, out->cause, sizeof out->cause);
-    pack_str(&r, out->next, sizeof out->next);
-    out->node_works = pack_bool(&r);
-    return !pack_bad(&r);
+    return schema_decode(&report_schema, payload, bytes, out, NULL) == 0;
 }
 
 /* A report from before the agent's restart is out of date. */

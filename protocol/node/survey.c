@@ -27,10 +27,9 @@ struct asking {
     uint64_t until_ms; /* of this stage */
     uint64_t again_ms;
     size_t count;
-    size_t ring_count; /* those who try each other: STAGE_TRYING */
+    size_t ring_count; /* those who are ready, and try each other: STAGE_TRYING */
     struct peer_id id[MEMBERS_MAX];
     bool ready[MEMBERS_MAX];
-    uint16_t ring[MEMBERS_MAX];
     struct survey_host host[MEMBERS_MAX];
 };
 
@@ -65,20 +64,21 @@ static void name_hosts(struct node *n, struct asking *a)
         a->id[a->count] = m->id;
         a->ready[a->count] = false;
         /* Once there is a cluster, its masters alone serve its API. */
-        a->host[a->count] = (struct survey_host){.serves = n->committed ? masters_has(n, &m->id)
-                                                                        : m->profile.role != ROLE_WORKER};
-        a->host[a->count].check.clock_offset_ms = m->clock_offset_ms;
-        a->host[a->count].check.master = masters_has(n, &m->id);
-        a->host[a->count++].check.has_offset = m->self || m->heard;
+        a->host[a->count++] = (struct survey_host){
+            .check = {NULL, m->clock_offset_ms, m->self || m->heard, masters_has(n, &m->id)},
+            .serves = n->committed ? masters_has(n, &m->id) : m->profile.role != ROLE_WORKER,
+            .tunnel = n->cfg.tunnel_port};
     }
 }
 
-static size_t place_of(const struct asking *a, const struct peer_id *id)
+/* The record of a host in this host's own survey; NULL: that is not running, or the host is not in it. */
+static struct survey_host *find_asked(struct node *n, uint64_t survey, const struct peer_id *id)
 {
-    size_t i = 0;
-    while (i < a->count && !peer_id_equal(&a->id[i], id))
-        i++;
-    return i;
+    struct asking *a = n->asking;
+    for (size_t i = 0; a && a->survey == survey && a->stage != STAGE_WAITING && i < a->count; i++)
+        if (peer_id_equal(&a->id[i], id))
+            return &a->host[i];
+    return NULL;
 }
 
 /* ---- taking part ---- */
@@ -289,20 +289,6 @@ static void begin_asking(struct node *n, struct asking *a)
     ask_all(n, a);
 }
 
-static void fill_ring(struct asking *a, struct reach_host *ring)
-{
-    a->ring_count = 0;
-    for (size_t i = 0; i < a->count; i++) {
-        if (!a->ready[i])
-            continue;
-        struct reach_host *h = &ring[a->ring_count];
-        h->id = a->id[i];
-        h->mtu = a->host[i].mtu;
-        memcpy(h->listen, a->host[i].listen, sizeof h->listen);
-        a->ring[a->ring_count++] = (uint16_t)i;
-    }
-}
-
 static void say_go(struct node *n, const struct asking *a, const struct peer_id *to,
                    const struct reach_host *ring)
 {
@@ -328,26 +314,31 @@ static void begin_trying(struct node *n, struct asking *a)
     cleanup_free struct reach_host *ring = node_alloc(n, (a->count + 1) * sizeof *ring);
     if (!ring)
         return;
-    fill_ring(a, ring);
+    a->ring_count = 0;
+    for (size_t i = 0; i < a->count; i++) {
+        if (!a->ready[i])
+            continue;
+        ring[a->ring_count] = (struct reach_host){.id = a->id[i], .mtu = a->host[i].mtu};
+        memcpy(ring[a->ring_count++].listen, a->host[i].listen, SURVEY_PORTS);
+    }
     a->stage = STAGE_TRYING;
     a->until_ms = n->now_ms + TELL_MS;
     n->surveyed_ms = n->now_ms;
     for (size_t i = 0; i < a->ring_count; i++)
-        say_go(n, a, &a->id[a->ring[i]], ring);
+        say_go(n, a, &ring[i].id, ring);
 }
 
 static void take_ready(struct node *n, const struct peer_id *from, uint64_t survey, const struct ready *r)
 {
     struct asking *a = n->asking;
-    size_t i = a && a->survey == survey && a->stage != STAGE_WAITING ? place_of(a, from) : 0;
-    if (!a || a->survey != survey || a->stage == STAGE_WAITING || i == a->count)
+    struct survey_host *h = find_asked(n, survey, from);
+    if (!h)
         return;
-    struct survey_host *h = &a->host[i];
     if (r->busy) {
         if (h->answer == ANSWER_NONE)
             h->answer = ANSWER_BUSY;
     } else if (a->stage == STAGE_GATHERING) {
-        a->ready[i] = true;
+        a->ready[h - a->host] = true;
         h->answer = ANSWER_NONE;
         h->mtu = r->mtu;
         memcpy(h->listen, r->listen, sizeof h->listen);
@@ -362,13 +353,11 @@ static void take_seen(struct node *n, const struct peer_id *from, uint64_t surve
                       const struct survey_seen *seen)
 {
     struct asking *a = n->asking;
-    if (!a || a->survey != survey || a->stage != STAGE_TRYING)
+    struct survey_host *h = find_asked(n, survey, from);
+    if (!h || a->stage != STAGE_TRYING || !a->ready[h - a->host] || h->answer != ANSWER_NONE)
         return;
-    size_t i = place_of(a, from);
-    if (i == a->count || !a->ready[i] || a->host[i].answer != ANSWER_NONE)
-        return;
-    a->host[i].seen = *seen;
-    a->host[i].answer = ANSWER_FULL;
+    h->seen = *seen;
+    h->answer = ANSWER_FULL;
 }
 
 /* ---- the answer ---- */
@@ -383,7 +372,6 @@ static size_t in_ring_order(struct node *n, const struct asking *a, struct surve
             if (!m || a->ready[i] == (rest == 1))
                 continue;
             host[count] = a->host[i];
-            host[count].tunnel = n->cfg.tunnel_port;
             host[count].no_tunnel = network_is_other(n);
             host[count++].check.profile = &m->profile;
         }
@@ -432,18 +420,10 @@ void survey_gone(struct node *n, uint64_t request)
     finish_survey(n);
 }
 
-static bool all_ready(const struct asking *a)
+static bool have_all_answered(const struct asking *a)
 {
     for (size_t i = 0; i < a->count; i++)
-        if (!a->ready[i])
-            return false;
-    return true;
-}
-
-static bool all_told(const struct asking *a)
-{
-    for (size_t i = 0; i < a->count; i++)
-        if (a->ready[i] && a->host[i].answer == ANSWER_NONE)
+        if (a->stage == STAGE_GATHERING ? !a->ready[i] : a->ready[i] && a->host[i].answer == ANSWER_NONE)
             return false;
     return true;
 }
@@ -459,11 +439,12 @@ static void survey_tick(struct node *n)
         return;
     if (a->stage == STAGE_WAITING && n->now_ms >= a->until_ms && !n->survey_part.survey)
         begin_asking(n, a);
-    if (a->stage == STAGE_GATHERING && !all_ready(a) && n->now_ms >= a->again_ms && n->now_ms < a->until_ms)
+    if (a->stage == STAGE_GATHERING && !have_all_answered(a) && n->now_ms >= a->again_ms &&
+        n->now_ms < a->until_ms)
         ask_all(n, a);
-    if (a->stage == STAGE_GATHERING && (all_ready(a) || n->now_ms >= a->until_ms))
+    if (a->stage == STAGE_GATHERING && (have_all_answered(a) || n->now_ms >= a->until_ms))
         begin_trying(n, a);
-    if (a->stage == STAGE_TRYING && (all_told(a) || n->now_ms >= a->until_ms))
+    if (a->stage == STAGE_TRYING && (have_all_answered(a) || n->now_ms >= a->until_ms))
         finish_survey(n);
 }
 

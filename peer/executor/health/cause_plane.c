@@ -31,10 +31,9 @@ static bool is_listening(const struct exec_ctx *ctx, uint16_t port)
     static const char *const tables[] = {"/proc/net/tcp", "/proc/net/tcp6"};
 
     for (size_t i = 0; i < COUNT_OF(tables); i++) {
-        cleanup_free char *text = NULL;
-        size_t n = 0;
+        cleanup_free char *text = files_text(ctx, tables[i], TABLE_MAX);
 
-        if (files_read(ctx, tables[i], TABLE_MAX, &text, &n, NULL) != 0 || parse_tcp_listens(text, port))
+        if (!text || parse_tcp_listens(text, port))
             return true;
     }
     return false;

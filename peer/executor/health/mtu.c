@@ -34,10 +34,8 @@ static int full_size(const struct probing *p, const char *peer)
 /* The MTU of the interface that has this host's address; 0: not known. */
 static int read_own_mtu(const struct probing *p, char name[static IF_NAMESIZE])
 {
-    cleanup_free char *text = NULL;
     struct ifaddrs *all = NULL;
     char address[NI_MAXHOST];
-    size_t n = 0;
 
     if (getifaddrs(&all) != 0)
         return 0;
@@ -48,9 +46,8 @@ static int read_own_mtu(const struct probing *p, char name[static IF_NAMESIZE])
             strcmp(address, p->step->address) == 0)
             mem_clip_text(name, IF_NAMESIZE, i->ifa_name);
     freeifaddrs(all);
-    return files_read(p->ctx, TEXTF("/sys/class/net/%s/mtu", name), 4096, &text, &n, NULL) == 0
-               ? (int)strtol(text, NULL, 10)
-               : 0;
+    cleanup_free char *text = files_text(p->ctx, TEXTF("/sys/class/net/%s/mtu", name), 4096);
+    return text ? (int)strtol(text, NULL, 10) : 0;
 }
 
 static enum outcome report_loss(struct probing *p, const char *peer, int bytes, bool to_all)

@@ -35,10 +35,9 @@ static bool names_socket(const struct exec_ctx *ctx, const char *socket)
                                         "/var/lib/kubelet/config.yaml"};
 
     for (size_t i = 0; i < COUNT_OF(files); i++) {
-        cleanup_free char *text = NULL;
-        size_t n = 0;
+        cleanup_free char *text = files_text(ctx, files[i], 256 * 1024);
 
-        if (files_read(ctx, files[i], 256 * 1024, &text, &n, NULL) == 0 && strstr(text, socket))
+        if (text && strstr(text, socket))
             return true;
     }
     return false;
