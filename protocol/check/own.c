@@ -118,16 +118,16 @@ static void name_changing(const struct look *l, bool first, const uint16_t *who,
 static void tell_shared(struct look *l, const struct mark *mark, bool first, const uint16_t *who,
                         size_t count)
 {
-    char names[180], changing[120], hint[ERR_HINT_BYTES], number[24] = "two";
+    char names[180], changing[120], hint[ERR_HINT_BYTES], subject[48] = "two hosts are called";
     bool harmless = mark->id == PROBE_PRODUCT_UUID && told_apart(l, who, count);
     name_changing(l, first, who, count, changing, sizeof changing);
     if (mark->id == PROBE_HOST_NAME) {
         snprintf(hint, sizeof hint,
                  "on %s: `sudo kpeer preflight --fix`; or: `sudo hostnamectl set-hostname NAME`", changing);
         if (count > 2)
-            snprintf(number, sizeof number, "%zu", count);
+            snprintf(subject, sizeof subject, "%zu hosts are called", count);
         check_addresses(l->host, who, count, names, sizeof names);
-        check_add(l->list, FINDING_RED, mark->id, who, count, hint, "%s hosts are called %s: %s", number,
+        check_add(l->list, FINDING_RED, mark->id, who, count, hint, "%s %s: %s", subject,
                   look_at(l, who[0])->name, names);
         return;
     }
