@@ -168,12 +168,38 @@ static int write_yaml(FILE *to, const json_t *value, struct err *err)
     return ok ? flush_output(to, err) : err_set(err, KPEER_EIO, "writing YAML failed");
 }
 
+/* The marks in hints are not part of the output. */
+static void unmark_hints(json_t *tree)
+{
+    const char *key;
+    json_t *value;
+    size_t i;
+
+    json_array_foreach(tree, i, value) unmark_hints(value);
+    json_object_foreach(tree, key, value)
+    {
+        bool is_hint = json_is_string(value) && (strcmp(key, "hint") == 0 || strcmp(key, "next") == 0);
+        cleanup_free char *text = is_hint ? strdup(json_string_value(value)) : NULL;
+
+        if (text) {
+            hint_plain(text, strlen(text) + 1, text);
+            json_string_set(value, text);
+        }
+        unmark_hints(value);
+    }
+}
+
 /* In YAML each value is a document of its own, by its "---". */
 static int write_data(const struct writer *w, const json_t *value, size_t json_flags, struct err *err)
 {
+    json_auto_t *copy = json_deep_copy(value);
+
+    if (!copy)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    unmark_hints(copy);
     if (w->format == WRITE_YAML)
-        return write_yaml(w->to, value, err);
-    if (json_dumpf(value, w->to, json_flags | JSON_ENCODE_ANY) || fputc('\n', w->to) == EOF)
+        return write_yaml(w->to, copy, err);
+    if (json_dumpf(copy, w->to, json_flags | JSON_ENCODE_ANY) || fputc('\n', w->to) == EOF)
         return err_set(err, KPEER_EIO, "writing the output failed");
     return flush_output(w->to, err);
 }
