@@ -1,4 +1,5 @@
 /* `kpeer completion SHELL`: what a shell needs to complete kpeer's words, made from the command table. */
+#include <ctype.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -50,7 +51,8 @@ static struct value flag_value(const struct command_option *o)
 
 static struct value argument_value(const struct command *c)
 {
-    char *words = TEXTF("%s", c->args);
+    /* A placeholder such as VERSION has no values to offer. */
+    char *words = TEXTF("%s", isupper((unsigned char)*c->args) ? "" : c->args);
 
     if (strcmp(c->args, "HOST") == 0)
         return (struct value){" words=$(" MEMBERS ")", "HOST:_kpeer_members", " -a '(" MEMBERS ")'"};
