@@ -74,7 +74,7 @@ static void failed(struct progress *p)
 {
     tell(p, "{\"t\":\"2026-01-02T10:00:20.000000Z\",\"event\":\"step-failed\",\"step\":\"pull-images\","
             "\"text\":\"registry.k8s.io/pause:3.9 cannot be pulled: the registry does not answer\\u001b[2J\","
-            "\"hint\":\"is there a way to it? kpeer images pull tells more\"}");
+            "\"hint\":\"check the connection; then: `sudo kpeer images pull`\"}");
 }
 
 /* The others are not all there yet. */

@@ -145,10 +145,10 @@ def test_the_clone_of_a_worker_with_a_fixed_address(trial):
     told = cause(master, "address", f"two hosts claim the address {worker.address}")
     wanted = f"({worker.name}|one of them) is a Node and keeps it: give the other machine another address"
     assert re.match(wanted, told["next"]), told
-    copy.sh(f"ip addr flush dev eth1; ip addr add {own}/24 brd + dev eth1").expect(0)
     # It has a name of its own here, too.
     job.wait(110).expect(5, "two hosts claim the address|another machine has its address: one is a copy",
                          "try: .*give (it|this host) another address")
+    copy.sh(f"ip addr flush dev eth1; ip addr add {own}/24 brd + dev eth1").expect(0)
     becomes_its_own(copy)
     all_ready(lab.hosts)
     assert one_cluster(lab.hosts)[0] == record
