@@ -3,7 +3,6 @@
  * copies: so it outlives the master's disk. Its key is split among the members, so that none of them can open
  * it alone.
  */
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -115,7 +114,7 @@ static bool somebody_joins(const struct node *n)
 static uint32_t take_one(struct node *n, uint64_t request)
 {
     struct backup *b = &n->backup;
-    struct step s = {.kind = STEP_BACKUP, .record = n->cluster_blob, .record_bytes = n->cluster_bytes};
+    struct step s = work_step(n, STEP_BACKUP);
     struct shares_list list = {0};
     uint8_t *blob = NULL;
     list_holders(n, &list);
@@ -135,7 +134,6 @@ static uint32_t take_one(struct node *n, uint64_t request)
     b->request = request;
     secret_release(b->taking_key);
     b->taking_key = key;
-    sodium_memzero(s.backup_key, sizeof s.backup_key);
     free(blob);
     return b->step;
 }

@@ -23,17 +23,14 @@ void certify_ask(struct node *n)
 uint32_t certify_run(struct node *n)
 {
     struct work *w = &n->work;
-    struct step s = {.kind = STEP_CERTIFY};
     if (!w->have_ticket || !w->joined[0])
         return 0;
-    memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
+    struct step s = work_step(n, STEP_CERTIFY);
     memcpy(s.token, w->ticket.token, sizeof s.token);
     w->have_ticket = false;
     w->ticket_used_nonce = w->ticket.nonce;
     sodium_memzero(&w->ticket, sizeof w->ticket);
-    uint32_t id = out_run(n, &part_health, &s, &n->me->id, 0);
-    sodium_memzero(s.token, sizeof s.token);
-    return id;
+    return out_run(n, &part_health, &s, &n->me->id, 0);
 }
 
 void certify_end(struct node *n)

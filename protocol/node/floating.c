@@ -19,11 +19,8 @@ static bool is_wanted(const struct node *n)
 static void begin_step(struct node *n)
 {
     struct floating *f = &n->floating;
-    struct step s = {.kind = STEP_FLOATING};
+    struct step s = work_step(n, STEP_FLOATING);
 
-    memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
-    memcpy(s.address, n->address, sizeof s.address);
-    memcpy(s.cluster_id, n->record.cluster_id, sizeof s.cluster_id);
     memcpy(f->address, n->address, sizeof f->address);
     f->was_master = node_is_master(n);
     f->canceled = false;

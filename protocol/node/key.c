@@ -482,7 +482,6 @@ static void put_in_file(struct node *n)
     n->keys.file_ms = n->now_ms + FILE_AGAIN_MS;
     keytext_pack(n->keys.ring.key[0].secret, s.group_key);
     n->keys.file_step = out_run(n, &part_key, &s, &n->me->id, 0);
-    sodium_memzero(&s, sizeof s);
 }
 
 static void key_filed(struct node *n, const struct running *run, const struct step_result *r)

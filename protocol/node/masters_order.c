@@ -160,21 +160,17 @@ static bool open_key(const struct node *n, const struct masters_order *o,
 static uint32_t run_with_planes(struct node *n, enum step_kind kind, const struct masters_order *order)
 {
     uint8_t blob[PLANES_BYTES];
+    struct step s = work_step(n, kind);
     struct planes planes;
     masters_planes(n, &planes);
-    struct step s = {.kind = kind, .blob = blob, .blob_bytes = planes_encode(&planes, blob)};
-    memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
+    s.blob = blob;
+    s.blob_bytes = planes_encode(&planes, blob);
     if (order) {
-        memcpy(s.address, n->address, sizeof s.address);
-        s.record = n->cluster_blob;
-        s.record_bytes = n->cluster_bytes;
         s.backup = order->backup;
         if (!open_key(n, order, s.backup_key))
             return 0;
     }
-    uint32_t id = out_run(n, &part_masters_order, &s, &n->me->id, 0);
-    sodium_memzero(s.backup_key, sizeof s.backup_key);
-    return id;
+    return out_run(n, &part_masters_order, &s, &n->me->id, 0);
 }
 
 static bool has_plane(const struct node *n)

@@ -127,11 +127,9 @@ static void lead_to_master(struct node *n, const struct peer_id *to)
         n->no_memory = true;
         return;
     }
-    struct step s = {.kind = STEP_LEAD_TO_MASTER,
-                     .record = n->cluster_blob,
-                     .record_bytes = n->cluster_bytes,
-                     .blob = blob,
-                     .blob_bytes = bytes};
+    struct step s = work_step(n, STEP_LEAD_TO_MASTER);
+    s.blob = blob;
+    s.blob_bytes = bytes;
     w->step = out_run(n, &part_masters_way, &s, &n->me->id, 0);
     w->asked = *to;
     memcpy(w->address, node_member(n, to)->profile.address, sizeof w->address);

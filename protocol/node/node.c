@@ -217,10 +217,8 @@ static void take_host(struct node *n, const struct node_event *ev)
         n->facts = *ev->facts;
         n->work.have_facts = true;
     }
-    if (ev->nets) {
+    if (ev->nets)
         n->nets = *ev->nets;
-        n->work.have_nets = true;
-    }
 }
 
 static struct running *find_running(struct node *n, uint32_t id)

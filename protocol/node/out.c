@@ -1,3 +1,4 @@
+#include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -152,14 +153,15 @@ uint32_t out_run(struct node *n, const struct part *by, struct step *step, const
                  uint64_t request)
 {
     struct running *run = free_slot(n);
-    if (!run)
-        return 0;
-    n->last_step_id = n->last_step_id >= 0x7fffffffu ? 1 : n->last_step_id + 1;
-    step->id = n->last_step_id;
-    step->other_network = network_is_other(n);
-    struct step *copy = out_copy(n, step, sizeof *step);
+    struct step *copy = run ? out_copy(n, step, sizeof *step) : NULL;
+    sodium_memzero(step->token, sizeof step->token);
+    sodium_memzero(step->group_key, sizeof step->group_key);
+    sodium_memzero(step->backup_key, sizeof step->backup_key);
     if (!copy)
         return 0;
+    n->last_step_id = n->last_step_id >= 0x7fffffffu ? 1 : n->last_step_id + 1;
+    copy->id = step->id = n->last_step_id;
+    copy->other_network = network_is_other(n);
     if (step->record_bytes > 0)
         copy->record = out_copy(n, step->record, step->record_bytes);
     if (step->blob_bytes > 0)

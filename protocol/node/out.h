@@ -26,7 +26,7 @@ struct action *out_reply(struct node *n, uint64_t request, int code, const char 
 /* How far the step `name` is, or what a member tells of it. */
 struct action *out_progress(struct node *n, const char *name, const char *text);
 void out_no_master(struct node *n, uint64_t request); /* what was asked takes the master */
-/* Starts a step for a part, which is told how it goes; returns its id, or 0. */
+/* Starts a step for a part, which is told how it goes; returns its id, or 0. Wipes the secrets in *step. */
 uint32_t out_run(struct node *n, const struct part *by, struct step *step, const struct peer_id *subject,
                  uint64_t request);
 void out_cancel(struct node *n, uint32_t id);

@@ -4,7 +4,6 @@
  * The others have their root side check that, and lead this host's way to the API there; from then on they go
  * by the new master in all that they asked the old one for.
  */
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -129,7 +128,7 @@ void succeed_begin(struct node *n, uint64_t request, const struct step_backup *w
                    const uint8_t key[static SHARES_KEY_BYTES])
 {
     struct succession next = {.number = n->master.number + 1, .master = n->me->id};
-    struct step s = {.kind = STEP_RESTORE, .backup = *which};
+    struct step s = work_step(n, STEP_RESTORE);
     uint8_t *blob = NULL;
     memcpy(next.cluster_id, n->record.cluster_id, sizeof next.cluster_id);
     memcpy(next.name, n->cfg.name, sizeof next.name);
@@ -138,11 +137,8 @@ void succeed_begin(struct node *n, uint64_t request, const struct step_backup *w
         n->no_memory = true;
         return;
     }
-    memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
-    memcpy(s.address, n->address, sizeof s.address);
+    s.backup = *which;
     s.blob = blob;
-    s.record = n->cluster_blob;
-    s.record_bytes = n->cluster_bytes;
     memcpy(s.backup_key, key, sizeof s.backup_key);
     if (n->work.main_step) /* what goes by the lost master would not end */
         out_cancel(n, n->work.main_step);
@@ -153,7 +149,6 @@ void succeed_begin(struct node *n, uint64_t request, const struct step_backup *w
     n->master.tell_ms = n->now_ms;
     if (!n->master.step)
         out_reply(n, request, KPEER_ELIMIT, "too many operations are in progress; try again", "");
-    sodium_memzero(s.backup_key, sizeof s.backup_key);
     free(blob);
 }
 
@@ -241,11 +236,9 @@ void succeed_message(struct node *n, struct member *m, enum message type, struct
 
 static void begin_steering(struct node *n, const uint8_t *blob, size_t bytes)
 {
-    struct step s = {.kind = STEP_LEAD_TO_SUCCESSOR,
-                     .record = n->cluster_blob,
-                     .record_bytes = n->cluster_bytes,
-                     .blob = blob,
-                     .blob_bytes = bytes};
+    struct step s = work_step(n, STEP_LEAD_TO_SUCCESSOR);
+    s.blob = blob;
+    s.blob_bytes = bytes;
     n->master.step = out_run(n, &part_succeed, &s, &n->me->id, 0);
 }
 

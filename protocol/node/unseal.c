@@ -47,12 +47,11 @@ bool unseal_is_busy(const struct node *n)
 static void run_step(struct node *n, enum step_kind kind, const uint8_t *key)
 {
     struct unseal *o = &n->unseal;
-    struct step s = {
-        .kind = kind, .record = n->cluster_blob, .record_bytes = n->cluster_bytes, .backup = o->backup};
+    struct step s = work_step(n, kind);
+    s.backup = o->backup;
     if (key)
         memcpy(s.backup_key, key, sizeof s.backup_key);
     o->step = out_run(n, &part_unseal, &s, &n->me->id, o->ask.request);
-    sodium_memzero(s.backup_key, sizeof s.backup_key);
     if (!o->step)
         end_request(n, KPEER_ELIMIT, "too many operations are in progress; try again", "");
 }

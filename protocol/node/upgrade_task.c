@@ -132,29 +132,24 @@ static void begin_program(struct node *n, struct upgrade_task *t)
 }
 
 /* False: the task names a member that is not known here. */
-static bool adapt_to_power(struct node *n, const char *task, struct step *s)
+static bool name_power_target(struct node *n, const char *task, struct step *s)
 {
     const char *id = strchr(task, '@');
     size_t found = 1;
     const struct member *m = id ? node_member_named(n, id + 1, false, &found) : n->self;
-    *s = (struct step){.kind = STEP_POWER, .blob = s->blob, .blob_bytes = s->blob_bytes};
     if (!m || found != 1)
         return false;
     memcpy(s->node_name, m->self ? n->cfg.name : m->profile.name, sizeof s->node_name);
-    memcpy(s->address, n->address, sizeof s->address);
     return true;
 }
 
 /* A host with a fault takes part too: the new configuration may be the fix. */
 static void begin_configure(struct node *n, struct upgrade_task *t)
 {
-    struct step s = {.kind = STEP_CONFIGURE,
-                     .record = n->cluster_blob,
-                     .record_bytes = n->cluster_bytes,
-                     .blob = (const uint8_t *)t->order.version,
-                     .blob_bytes = strlen(t->order.version)};
-    memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
-    memcpy(s.address, n->address, sizeof s.address);
+    bool of_power = strncmp(t->order.version, POWER_TASK, strlen(POWER_TASK)) == 0;
+    struct step s = work_step(n, of_power ? STEP_POWER : STEP_CONFIGURE);
+    s.blob = (const uint8_t *)t->order.version;
+    s.blob_bytes = strlen(t->order.version);
     if (n->upgrade_run.stage != UPGRADE_IDLE || n->plan.order.number) {
         set_news(&t->news, KPEER_ESTATE, "an upgrade or a change of masters is in progress",
                  "wait for it to finish, then repeat this command");
@@ -166,8 +161,7 @@ static void begin_configure(struct node *n, struct upgrade_task *t)
         set_news(&t->news, 0, "", "");
         return;
     }
-    if (strncmp(t->order.version, POWER_TASK, strlen(POWER_TASK)) == 0 &&
-        !adapt_to_power(n, t->order.version, &s)) {
+    if (of_power && !name_power_target(n, t->order.version, &s)) {
         set_news(&t->news, KPEER_ENOTFOUND, "there is no such member", "`kpeer members`");
         return;
     }
@@ -179,7 +173,9 @@ static void begin_configure(struct node *n, struct upgrade_task *t)
 
 static void begin_task(struct node *n, struct upgrade_task *t)
 {
-    struct step s = {.kind = t->order.kind == UPGRADE_FETCH ? STEP_UPGRADE_FETCH : STEP_UPGRADE_HOST};
+    struct step s = work_step(n, t->order.kind == UPGRADE_FETCH   ? STEP_UPGRADE_FETCH
+                                 : t->order.kind == UPGRADE_ALIGN ? STEP_UPGRADE_ALIGN
+                                                                  : STEP_UPGRADE_HOST);
     if (is_of_program(t->order.kind)) {
         begin_program(n, t);
         return;
@@ -197,12 +193,8 @@ static void begin_task(struct node *n, struct upgrade_task *t)
     if (t->order.kind == UPGRADE_FETCH) {
         s.role = node_is_master(n) ? STEP_ROLE_MASTER : STEP_ROLE_WORKER;
         snprintf(t->news.text, sizeof t->news.text, "downloading Kubernetes %s", t->order.version);
-    } else if (t->order.kind == UPGRADE_ALIGN) {
-        s.kind = STEP_UPGRADE_ALIGN;
-    } else {
+    } else if (s.kind == STEP_UPGRADE_HOST) {
         snprintf(t->news.text, sizeof t->news.text, "upgrading to %s", t->order.version);
-        memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
-        memcpy(s.address, n->address, sizeof s.address);
     }
     memcpy(s.kubernetes_version, t->order.version, sizeof s.kubernetes_version);
     t->step = n->address[0] ? out_run(n, &part_upgrade_task, &s, &n->me->id, 0) : 0;

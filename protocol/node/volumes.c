@@ -49,11 +49,11 @@ static void send_answer(struct node *n, struct member *asker, const uint8_t *not
 
 static void take_question(struct node *n, struct member *asker, uint64_t number, bool recheck)
 {
-    struct step s = {.kind = STEP_VOLUMES, .timeout_ms = LIST_MS};
+    struct step s = work_step(n, STEP_VOLUMES);
+    s.timeout_ms = LIST_MS;
     if (recheck)
         apps_recheck(n, asker);
     asker->volumes.asked = number;
-    memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
     if (!asker->volumes.step)
         asker->volumes.step = out_run(n, &part_volumes, &s, &asker->id, 0);
     if (asker->volumes.step)

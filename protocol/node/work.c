@@ -1,4 +1,3 @@
-#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -148,52 +147,29 @@ void work_endpoint(const struct node *n, char out[static STEP_ADDRESS_BYTES + 8]
     snprintf(out, STEP_ADDRESS_BYTES + 8, v6 ? "[%s]:%u" : "%s:%u", n->address, API_PORT);
 }
 
-static void fill_step(struct node *n, struct step *s)
+struct step work_step(const struct node *n, enum step_kind kind)
 {
-    const struct work *w = &n->work;
-    s->role = n->work.preflight_role;
-    memcpy(s->node_name, n->cfg.name, sizeof s->node_name);
-    memcpy(s->address, n->address, sizeof s->address);
-    memcpy(s->interface, n->interface, sizeof s->interface);
-    memcpy(s->cluster_id, w->founding, sizeof s->cluster_id);
-    memcpy(s->ca_hash, w->ca_hash, sizeof s->ca_hash);
-    memcpy(s->pod_cidr, n->cfg.pod_cidr, sizeof s->pod_cidr);
-    memcpy(s->service_cidr, n->cfg.service_cidr, sizeof s->service_cidr);
-    mem_copy_text(s->kubernetes_version, sizeof s->kubernetes_version, node_kubernetes_version(n));
-    work_endpoint(n, s->endpoint);
-    if (!n->committed)
-        return;
-    memcpy(s->cluster_id, n->record.cluster_id, sizeof s->cluster_id);
-    memcpy(s->ca_hash, n->record.ca_hash, sizeof s->ca_hash);
-    memcpy(s->pod_cidr, n->record.pod_cidr, sizeof s->pod_cidr);
-    memcpy(s->service_cidr, n->record.service_cidr, sizeof s->service_cidr);
-    memcpy(s->kubernetes_version, n->record.kubernetes_version, sizeof s->kubernetes_version);
-    memcpy(s->endpoint, n->record.endpoint, sizeof s->endpoint);
-}
-
-/* A kind carries its own fields and no others: the executor refuses the rest. */
-static void keep_fields(struct step *s)
-{
-    uint32_t f = step_fields(s->kind);
-    struct {
-        uint32_t field;
-        void *p;
-        size_t n;
-    } all[] = {
-        {STEP_F_NODE_NAME, s->node_name, sizeof s->node_name},
-        {STEP_F_ADDRESS, s->address, sizeof s->address},
-        {STEP_F_INTERFACE, s->interface, sizeof s->interface},
-        {STEP_F_ENDPOINT, s->endpoint, sizeof s->endpoint},
-        {STEP_F_POD_CIDR, s->pod_cidr, sizeof s->pod_cidr},
-        {STEP_F_SERVICE_CIDR, s->service_cidr, sizeof s->service_cidr},
-        {STEP_F_VERSION, s->kubernetes_version, sizeof s->kubernetes_version},
-        {STEP_F_CA_HASH, s->ca_hash, sizeof s->ca_hash},
-        {STEP_F_TOKEN, s->token, sizeof s->token},
-        {STEP_F_CLUSTER_ID, s->cluster_id, sizeof s->cluster_id},
-    };
-    for (size_t i = 0; i < COUNT_OF(all); i++)
-        if (!(f & all[i].field))
-            memset(all[i].p, 0, all[i].n);
+    const struct record *r = n->committed ? &n->record : NULL;
+    struct step s = {.kind = kind};
+    memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
+    memcpy(s.address, n->address, sizeof s.address);
+    memcpy(s.interface, n->interface, sizeof s.interface);
+    memcpy(s.cluster_id, r ? r->cluster_id : n->work.founding, sizeof s.cluster_id);
+    memcpy(s.ca_hash, r ? r->ca_hash : n->work.ca_hash, sizeof s.ca_hash);
+    memcpy(s.pod_cidr, r ? r->pod_cidr : n->cfg.pod_cidr, sizeof s.pod_cidr);
+    memcpy(s.service_cidr, r ? r->service_cidr : n->cfg.service_cidr, sizeof s.service_cidr);
+    mem_copy_text(s.kubernetes_version, sizeof s.kubernetes_version,
+                  r ? r->kubernetes_version : node_kubernetes_version(n));
+    if (r)
+        memcpy(s.endpoint, r->endpoint, sizeof s.endpoint);
+    else
+        work_endpoint(n, s.endpoint);
+    if (step_fields(kind) & STEP_F_RECORD) {
+        s.record = n->cluster_blob;
+        s.record_bytes = n->cluster_bytes;
+    }
+    step_trim(&s);
+    return s;
 }
 
 /* Images and checks are those of the version that is installed. */
@@ -212,13 +188,13 @@ static void choose_version(struct node *n, struct step *s)
 static void begin_step(struct node *n, enum step_kind kind)
 {
     struct work *w = &n->work;
-    struct step s = {.kind = kind};
     survey_yield(n);
     if (kind == STEP_FIX || kind == STEP_PREFLIGHT)
         w->preflight_role = role_to_check(n);
     if (kind == STEP_INIT && w->founding[0] == '\0')
         new_cluster_id(n);
-    fill_step(n, &s);
+    struct step s = work_step(n, kind);
+    s.role = w->preflight_role;
     if (kind == STEP_RESET) /* only a master may remove its etcd member, and never a copy of it */
         s.role = w->leaving && w->joined[0] && home_is_same_host(n) ? STEP_ROLE_MASTER : STEP_ROLE_WORKER;
     if (kind == STEP_FIX)
@@ -231,11 +207,6 @@ static void begin_step(struct node *n, enum step_kind kind)
     }
     if (kind == STEP_JOIN)
         work_use_ticket(n, &s);
-    keep_fields(&s);
-    if (step_fields(kind) & STEP_F_RECORD) {
-        s.record = n->cluster_blob;
-        s.record_bytes = n->cluster_bytes;
-    }
     if (kind == STEP_INIT)
         out_event(n, EVENT_INIT_STARTED, &n->me->id)->term = n->formation.mine.term;
     if (kind == STEP_JOIN)
@@ -251,7 +222,6 @@ static void begin_step(struct node *n, enum step_kind kind)
     w->step_since_ms = w->moved_ms = n->now_ms;
     w->main_kind = kind;
     w->main_step = out_run(n, &part_work, &s, NULL, 0);
-    sodium_memzero(s.token, sizeof s.token);
 }
 
 /* ---- the tick, and what the others are told ---- */

@@ -24,7 +24,6 @@ struct work {
     bool proposed;                /* its record was proposed: others may have accepted it */
     char joined[STEP_ID_BYTES];   /* cluster that this host is part of */
     bool have_facts;
-    bool have_nets;
     bool rename_once;                 /* the user asked for it */
     bool stale_facts;                 /* they are to be read anew */
     unsigned renames;                 /* in this run */
@@ -114,6 +113,10 @@ bool work_put_profile(struct node *n, struct profile *p);
 bool work_able(const struct node *n);
 /* Which step this host would run now; the order of things as data. */
 enum step_kind work_next(const struct node *n);
+
+/* A step about this host, with whatever its kind carries of the host's name and address and of the cluster.
+ */
+struct step work_step(const struct node *n, enum step_kind kind);
 
 /* Where this host's API server answers, or would. */
 void work_endpoint(const struct node *n, char out[static STEP_ADDRESS_BYTES + 8]);

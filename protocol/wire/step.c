@@ -77,6 +77,13 @@ uint32_t step_fields(enum step_kind kind)
     return (unsigned)kind < STEP_KIND_COUNT ? kinds[kind].fields : 0;
 }
 
+void step_trim(struct step *step)
+{
+    for (const struct carried *c = carried; c < carried + COUNT_OF(carried); c++)
+        if (c->ok && !(step_fields(step->kind) & c->bit))
+            memset((char *)step + c->field.at.offset, 0, c->field.at.size);
+}
+
 static int refuse_field(struct err *err, const struct step *step, const char *field, const char *wanted)
 {
     return err_set(err, KPEER_EINVAL, "step %s: field %s is not %s", step_word(step->kind), field, wanted);

@@ -211,6 +211,9 @@ bool step_has(enum step_kind kind, enum step_flag flag);
 /* The set of enum step_field that `kind` carries. */
 uint32_t step_fields(enum step_kind kind);
 
+/* Empties the texts that its kind does not carry. */
+void step_trim(struct step *step);
+
 /* Checks every field that the kind carries: names are RFC 1123, addresses and CIDRs parse, versions, hashes
  * and tokens match kubeadm's own patterns, the endpoint is an address and a port. KPEER_EINVAL names the
  * field. */
