@@ -222,15 +222,6 @@ int keysource_ask(struct secret **out, struct err *err)
     return code;
 }
 
-static bool same_group(const struct secret *a, const struct secret *b)
-{
-    uint8_t x[GROUP_ID_BYTES], y[GROUP_ID_BYTES];
-
-    secret_group_id(a, x);
-    secret_group_id(b, y);
-    return memcmp(x, y, sizeof x) == 0;
-}
-
 int keysource_agent(const char *path, struct secret **out, struct err *err)
 {
     struct secret *given = NULL, *there = NULL;
@@ -239,7 +230,7 @@ int keysource_agent(const char *path, struct secret **out, struct err *err)
 
     if (!code && (file != KPEER_ENOTFOUND || !given))
         code = file;
-    if (!code && given && there && !same_group(given, there)) {
+    if (!code && given && there && !secret_same_group(given, there)) {
         code = err_set(err, KPEER_EREFUSED,
                        KEYSOURCE_VARIABLE " is the key of one group, and %s that of another", path);
         err_hint(err, "remove one of them");
@@ -264,7 +255,7 @@ int keysource_keep(const char *path, const struct secret *key, bool replace, str
         return keyfile_write(path, key, false, err);
     if (code && !replace)
         return code;
-    same = there && same_group(key, there);
+    same = there && secret_same_group(key, there);
     later = same && secret_epoch(key) > secret_epoch(there);
     secret_free(there);
     if (same && !later)

@@ -28,15 +28,6 @@ static int read_present(const char *path, struct secret **out, struct err *err)
         err, "copy the key file from another member, or type its key into: `sudo kpeer key import --force`");
 }
 
-static bool same_group(const struct secret *a, const struct secret *b)
-{
-    uint8_t x[GROUP_ID_BYTES], y[GROUP_ID_BYTES];
-
-    secret_group_id(a, x);
-    secret_group_id(b, y);
-    return memcmp(x, y, sizeof x) == 0;
-}
-
 static int put_key(const char *path, const struct secret *key, struct err *err)
 {
     const struct file_look look = {.mode = 0600, .uid = (uid_t)-1, .gid = (gid_t)-1};
@@ -67,7 +58,7 @@ int rekey(struct exec_ctx *ctx, const struct step *step, struct step_result *res
         exec_say(ctx, "key", -1, "there is no such file: the key came from another source");
         return 0;
     }
-    if (!code && !same_group(key, there))
+    if (!code && !secret_same_group(key, there))
         code = err_set(err, KPEER_EREFUSED, "key file %s holds the key of another group: it is left as it is",
                        path);
     if (code || secret_epoch(there) >= secret_epoch(key))

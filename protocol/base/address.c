@@ -142,3 +142,12 @@ int address_parse_endpoint(const char *text, struct address *out, uint16_t *port
     *port = (uint16_t)number;
     return 0;
 }
+
+void address_of_endpoint(const char *endpoint, char out[static ADDRESS_TEXT_BYTES])
+{
+    const char *colon = strrchr(endpoint, ':');
+    size_t bracket = endpoint[0] == '[', bytes = colon ? (size_t)(colon - endpoint) - 2 * bracket : 0;
+    memset(out, 0, ADDRESS_TEXT_BYTES);
+    if (bytes < ADDRESS_TEXT_BYTES)
+        memcpy(out, endpoint + bracket, bytes);
+}

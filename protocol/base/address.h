@@ -52,4 +52,7 @@ void network_text(const struct network *net, char out[static NETWORK_TEXT_BYTES]
  * why. */
 int address_parse_endpoint(const char *text, struct address *out, uint16_t *port, struct err *err);
 
+/* The text before the port of ADDRESS:PORT or [ADDRESS]:PORT; empty if there is none, or it is too long. */
+void address_of_endpoint(const char *endpoint, char out[static ADDRESS_TEXT_BYTES]);
+
 #endif

@@ -38,12 +38,21 @@ void mem_append_text(char *dst, size_t dst_bytes, const char *src, size_t n)
     dst[used + n] = '\0';
 }
 
+void mem_put_be(uint8_t *out, size_t bytes, uint64_t number)
+{
+    for (size_t i = bytes; i-- > 0; number >>= 8)
+        out[i] = (uint8_t)number;
+}
+
+uint64_t mem_get_be(const uint8_t *in, size_t bytes)
+{
+    uint64_t number = 0;
+    for (size_t i = 0; i < bytes; i++)
+        number = number << 8 | in[i];
+    return number;
+}
+
 void mem_hex(char *out, const unsigned char *src, size_t bytes)
 {
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < bytes; i++) {
-        out[2 * i] = digits[src[i] >> 4];
-        out[2 * i + 1] = digits[src[i] & 15];
-    }
-    out[2 * bytes] = '\0';
+    sodium_bin2hex(out, 2 * bytes + 1, src, bytes);
 }

@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,6 +41,26 @@ static inline bool mem_put(void *field, const void *now, size_t bytes)
     memcpy(field, now, bytes);
     return true;
 }
+
+/* Binary search in a sorted array, as bsearch. *at is where the key is, or where it belongs. */
+static inline bool mem_search(const void *key, const void *array, size_t count, size_t size,
+                              int (*compare)(const void *key, const void *element), size_t *at)
+{
+    size_t from = 0, to = count;
+    while (from < to) {
+        size_t middle = from + (to - from) / 2;
+        if (compare(key, (const char *)array + middle * size) > 0)
+            from = middle + 1;
+        else
+            to = middle;
+    }
+    *at = from;
+    return from < count && compare(key, (const char *)array + from * size) == 0;
+}
+
+/* A big-endian number of `bytes` bytes, at most 8. */
+void mem_put_be(uint8_t *out, size_t bytes, uint64_t number);
+uint64_t mem_get_be(const uint8_t *in, size_t bytes);
 
 /* Lower-case hex of `bytes` bytes; `out` holds 2 * bytes + 1. */
 void mem_hex(char *out, const unsigned char *src, size_t bytes);

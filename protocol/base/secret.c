@@ -63,6 +63,11 @@ const uint8_t *secret_bytes(const struct secret *s)
     return s->bytes;
 }
 
+bool secret_same_group(const struct secret *a, const struct secret *b)
+{
+    return memcmp(a->group_id, b->group_id, sizeof a->group_id) == 0;
+}
+
 bool secret_equal(const struct secret *a, const struct secret *b)
 {
     return sodium_memcmp(a->bytes, b->bytes, sizeof a->bytes) == 0;

@@ -28,6 +28,7 @@ void secret_free(struct secret *s);
 #define cleanup_secret __attribute__((cleanup(secret_cleanup)))
 void secret_cleanup(struct secret **s);
 const uint8_t *secret_bytes(const struct secret *s);
+bool secret_same_group(const struct secret *a, const struct secret *b);
 bool secret_equal(const struct secret *a, const struct secret *b);
 
 /* Guarded memory for other key material; free with secret_release. Contents are wiped on free. NULL when out

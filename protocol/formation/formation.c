@@ -289,11 +289,11 @@ static uint32_t take_votes(struct formation *f, const struct formation_input *in
 /* A member, ourselves included, granted us this round. */
 static void count_grant(struct formation *f, size_t who, uint64_t round, uint64_t lease_ms)
 {
-    if (f->granted[who].round < round)
-        f->granted[who].round = round;
+    if (f->granted[who] < round)
+        f->granted[who] = round;
     size_t n = 0;
     for (size_t i = 0; i < f->mine.set.count; i++)
-        if (f->granted[i].round >= round)
+        if (f->granted[i] >= round)
             n++;
     uint64_t until = lease_end(f->round_sent_ms[round % FORMATION_ROUNDS], lease_ms);
     if (n >= electorate_majority(&f->mine.set) - FAULT(HALF_RENEWS) && until > f->lease_until_ms)

@@ -24,8 +24,8 @@
 
 /* What formation sees of one peer, ourselves included. */
 struct formation_peer {
-    struct peer_id id;
-    bool in_view; /* alive, with a proven address and known facts: would be part of a set proposed now */
+    struct peer_id id; /* first: peer_id_order */
+    bool in_view;      /* alive, with a proven address and known facts: would be part of a set proposed now */
     bool alive;
     bool left;     /* said that it leaves for good */
     bool eligible; /* could found a cluster */
@@ -101,10 +101,7 @@ struct formation {
     uint64_t round;
     uint64_t round_sent_ms[FORMATION_ROUNDS];
     uint64_t ask_ms;
-    struct {
-        struct peer_id id;
-        uint64_t round;
-    } granted[ELECTORATE_MAX]; /* by index in the set */
+    uint64_t granted[ELECTORATE_MAX]; /* the newest round that each member granted, by index in the set */
 };
 
 /* Starts anew from what was stored (mine, constituted set by the caller), honouring a lease that may still

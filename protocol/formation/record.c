@@ -10,8 +10,8 @@
 void electorate_id(const struct electorate *set, uint8_t out[static SET_ID_BYTES])
 {
     crypto_generichash_state st;
-    uint8_t number[4] = {(uint8_t)(set->number >> 24), (uint8_t)(set->number >> 16),
-                         (uint8_t)(set->number >> 8), (uint8_t)set->number};
+    uint8_t number[4];
+    mem_put_be(number, sizeof number, set->number);
     crypto_generichash_init(&st, NULL, 0, SET_ID_BYTES);
     crypto_generichash_update(&st, number, sizeof number);
     crypto_generichash_update(&st, (const unsigned char *)set->member, set->count * sizeof set->member[0]);
@@ -20,18 +20,8 @@ void electorate_id(const struct electorate *set, uint8_t out[static SET_ID_BYTES
 
 int electorate_index(const struct electorate *set, const struct peer_id *id)
 {
-    size_t lo = 0, hi = set->count;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        int c = peer_id_compare(&set->member[mid], id);
-        if (c == 0)
-            return (int)mid;
-        if (c < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return -1;
+    size_t at;
+    return mem_search(id, set->member, set->count, sizeof *id, peer_id_order, &at) ? (int)at : -1;
 }
 
 bool electorate_equal(const struct electorate *a, const struct electorate *b)
@@ -93,9 +83,8 @@ void record_accept_text(const uint8_t group_id[static GROUP_ID_BYTES],
     out += GROUP_ID_BYTES;
     memcpy(out, set_id, SET_ID_BYTES);
     out += SET_ID_BYTES;
-    for (int i = 0; i < 8; i++)
-        *out++ = (uint8_t)(term >> (56 - 8 * i));
-    record_hash(r, out);
+    mem_put_be(out, 8, term);
+    record_hash(r, out + 8);
 }
 
 static const char *check_signers(void *value)

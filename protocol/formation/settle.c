@@ -20,18 +20,9 @@ static const struct peer_id *own_id(const struct formation_input *in)
 
 const struct formation_peer *settle_peer(const struct formation_input *in, const struct peer_id *id)
 {
-    size_t lo = 0, hi = in->peer_count;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        int c = peer_id_compare(&in->peer[mid].id, id);
-        if (c == 0)
-            return &in->peer[mid];
-        if (c < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return NULL;
+    size_t at;
+    return mem_search(id, in->peer, in->peer_count, sizeof *in->peer, peer_id_order, &at) ? &in->peer[at]
+                                                                                          : NULL;
 }
 
 const struct formation_peer *settle_next(const struct formation_input *in, size_t *at,

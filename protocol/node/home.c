@@ -28,24 +28,11 @@ int home_read(const struct stored *s, struct home *out, struct err *err)
     return s->bytes && schema_decode(&schema, s->bytes, s->n, out, err) ? err_wrap(err, "stored home") : 0;
 }
 
-/* The address in "ADDRESS:PORT" or "[ADDRESS]:PORT". */
-static void address_of(const char *endpoint, char out[static STEP_ADDRESS_BYTES])
-{
-    const char *from = endpoint + (endpoint[0] == '['), *colon = strrchr(endpoint, ':');
-    size_t bytes = colon ? (size_t)(colon - from) : 0;
-    if (endpoint[0] == '[' && bytes)
-        bytes--;
-    if (bytes >= STEP_ADDRESS_BYTES)
-        bytes = 0;
-    memcpy(out, from, bytes);
-    out[bytes] = '\0';
-}
-
 int home_load(struct node *n, const struct stored *s, struct err *err)
 {
     int rc = home_read(s, &n->home, err);
     if (!rc && !n->home.address[0] && n->work.joined[0] && node_is_master(n))
-        address_of(n->record.endpoint, n->home.address); /* an older kpeer stored no home */
+        address_of_endpoint(n->record.endpoint, n->home.address); /* an older kpeer stored no home */
     return rc;
 }
 

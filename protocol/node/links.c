@@ -44,14 +44,6 @@ struct ring {
     bool near[MEMBERS_MAX];   /* to me */
 };
 
-static uint64_t place_of(const struct peer_id *id)
-{
-    uint64_t v = 0;
-    for (int i = 0; i < 8; i++)
-        v = v << 8 | id->b[i];
-    return v;
-}
-
 /* The first one at this place or after it. */
 static size_t ring_find(const struct ring *r, uint64_t place)
 {
@@ -97,7 +89,7 @@ static void net_keep(struct node *n)
         if (!node_lives(n->member[i]))
             continue;
         r->me = n->member[i]->self ? r->count : r->me;
-        r->at[r->count++] = place_of(&n->member[i]->id);
+        r->at[r->count++] = mem_get_be(n->member[i]->id.b, 8);
     }
     for (size_t i = 0; i < r->count && !all; i++)
         ring_choose(r, i);

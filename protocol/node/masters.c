@@ -209,13 +209,10 @@ void masters_ballot(struct node *n, const struct statement *s)
 
 void masters_default_address(const struct node *n, char out[static STEP_ADDRESS_BYTES])
 {
-    const char *from = n->record.endpoint, *colon = strrchr(from, ':');
-    size_t bracket = from[0] == '[', bytes = colon ? (size_t)(colon - from) - 2 * bracket : 0;
-    memset(out, 0, STEP_ADDRESS_BYTES);
     if (n->master.number)
         memcpy(out, n->master.address, STEP_ADDRESS_BYTES);
-    else if (bytes < STEP_ADDRESS_BYTES)
-        memcpy(out, from + bracket, bytes);
+    else
+        address_of_endpoint(n->record.endpoint, out);
 }
 
 bool masters_plane_moved(const struct node *n)

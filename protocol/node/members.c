@@ -26,29 +26,22 @@ uint64_t node_random(struct node *n)
 
 /* ---- members ---- */
 
-static size_t lower_bound(const struct node *n, const struct peer_id *id)
+static int order_member(const void *id, const void *element)
 {
-    size_t lo = 0, hi = n->member_count;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        if (peer_id_compare(&n->member[mid]->id, id) < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return lo;
+    return peer_id_compare(id, &(*(struct member *const *)element)->id);
 }
 
 struct member *node_member(const struct node *n, const struct peer_id *id)
 {
-    size_t i = lower_bound(n, id);
-    return i < n->member_count && peer_id_equal(&n->member[i]->id, id) ? n->member[i] : NULL;
+    size_t i;
+    return mem_search(id, n->member, n->member_count, sizeof n->member[0], order_member, &i) ? n->member[i]
+                                                                                             : NULL;
 }
 
 struct member *node_member_add(struct node *n, const struct peer_id *id)
 {
-    size_t i = lower_bound(n, id);
-    if (i < n->member_count && peer_id_equal(&n->member[i]->id, id))
+    size_t i;
+    if (mem_search(id, n->member, n->member_count, sizeof n->member[0], order_member, &i))
         return n->member[i];
     if (n->member_count == MEMBERS_MAX)
         return NULL;

@@ -1,5 +1,6 @@
 /* Hosts that were cloned: names and machine-ids of their own, without anybody's help. */
 #include <arpa/inet.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -40,12 +41,6 @@ static bool may_change(const struct node *n)
     return (is_asked(n) || has_image_name(n)) && !n->cfg.name_fixed && n->address[0] && is_free(n);
 }
 
-static bool is_zero(const uint8_t id[static FACTS_ID_BYTES])
-{
-    static const uint8_t zero[FACTS_ID_BYTES];
-    return memcmp(id, zero, sizeof zero) == 0;
-}
-
 static bool same_name(const struct node *n, const struct profile *p)
 {
     return strcmp(n->cfg.name, p->name) == 0;
@@ -67,7 +62,7 @@ static bool had_same_name(const struct node *n, const struct profile *p)
 
 static bool same_machine_id(const struct node *n, const struct profile *p)
 {
-    return p->has_facts && !is_zero(n->facts.machine_id) &&
+    return p->has_facts && !sodium_is_zero(n->facts.machine_id, FACTS_ID_BYTES) &&
            memcmp(n->facts.machine_id, p->facts.machine_id, FACTS_ID_BYTES) == 0;
 }
 
@@ -183,7 +178,7 @@ static void take_name(struct node *n, const char *hostname)
 void rename_take_facts(struct node *n, const struct facts *facts)
 {
     n->facts = *facts;
-    if (!is_zero(n->work.rehearsed_id))
+    if (!sodium_is_zero(n->work.rehearsed_id, FACTS_ID_BYTES))
         memcpy(n->facts.machine_id, n->work.rehearsed_id, sizeof n->facts.machine_id);
     take_name(n, facts->hostname);
 }

@@ -237,14 +237,6 @@ static void show_conflict(const struct node *n, struct node_status *out)
     }
 }
 
-/* Whether the address is that of an endpoint, ADDRESS:PORT or [ADDRESS]:PORT. */
-static bool is_at(const char *endpoint, const char *address)
-{
-    size_t n = strlen(address), bracket = endpoint[0] == '[';
-    return n && strncmp(endpoint + bracket, address, n) == 0 &&
-           endpoint[bracket + n] == (bracket ? ']' : ':');
-}
-
 /* A Node and a control plane stay at the address under which they began: a host that has another one now is
  * cut off, however alive its agent is. */
 static void show_moved(const struct node *n, struct node_status *out)
@@ -252,12 +244,14 @@ static void show_moved(const struct node *n, struct node_status *out)
     const struct member *master = n->committed ? node_member(n, &n->acting.id) : NULL;
     if (!master || !n->work.joined[0] || !n->address[0])
         return;
+    char built_at[STEP_ADDRESS_BYTES];
+    address_of_endpoint(n->record.endpoint, built_at);
     const char *at = master->self ? n->address : master->profile.address;
     bool led =
         master->self ? strcmp(n->masters.plane_at, at) == 0 || masters_plane_moved(n) : n->way.led[0] != '\0';
     if (n->master.number || !peer_id_equal(&master->id, &n->decided.founder) || led)
         return; /* each host's own rule leads to it, or will in a moment */
-    if ((master->self || (is_here(master) && master->has_profile && at[0])) && !is_at(n->record.endpoint, at))
+    if ((master->self || (is_here(master) && master->has_profile && at[0])) && strcmp(built_at, at) != 0)
         say_error(out, MATTER_MOVED,
                   "give the master its address again, and a fixed one; where that cannot be, as on another "
                   "network, recreate it: on each host: `sudo kpeer leave --force`; when all have left: `sudo "

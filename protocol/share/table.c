@@ -37,20 +37,16 @@ void table_post(struct share *s, struct pack_writer *w, const struct peer_id *to
     pack_writer_fini(w);
 }
 
+/* An entry begins with its digest, in memory as in a message. */
+static int by_digest(const void *a, const void *b)
+{
+    return memcmp(a, b, CONTENT_DIGEST_BYTES);
+}
+
 const struct entry *table_entry(const struct partner *p, const struct content_digest *d)
 {
-    size_t from = 0, to = p->count;
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        int order = content_compare(d, &p->entry[middle].digest);
-        if (order == 0)
-            return &p->entry[middle];
-        if (order < 0)
-            to = middle;
-        else
-            from = middle + 1;
-    }
-    return NULL;
+    size_t at;
+    return mem_search(d, p->entry, p->count, sizeof *p->entry, by_digest, &at) ? &p->entry[at] : NULL;
 }
 
 /* ---- what the others tell ---- */
@@ -76,9 +72,8 @@ static bool read_entries(struct partner *p, const uint8_t *bytes, size_t count, 
 static void read_lists(const uint8_t *bytes, struct content_item list[static SHARE_LISTS])
 {
     for (size_t i = 0; i < SHARE_LISTS; i++, bytes += LIST_BYTES) {
-        const uint8_t *size = bytes + CONTENT_DIGEST_BYTES;
         memcpy(list[i].digest.b, bytes, CONTENT_DIGEST_BYTES);
-        list[i].size = (uint64_t)size[0] << 24 | (uint64_t)size[1] << 16 | (uint64_t)size[2] << 8 | size[3];
+        list[i].size = mem_get_be(bytes + CONTENT_DIGEST_BYTES, 4);
         if (list[i].size > LIST_MAX)
             list[i].size = 0;
     }
@@ -112,11 +107,6 @@ void table_take(struct share *s, struct partner *p, struct pack_reader *r, uint6
 
 /* ---- what we tell ---- */
 
-static int by_digest(const void *a, const void *b)
-{
-    return memcmp(a, b, CONTENT_DIGEST_BYTES);
-}
-
 static uint8_t *add_entry(uint8_t *at, const struct content_digest *d, enum holding holding)
 {
     memcpy(at, d->b, CONTENT_DIGEST_BYTES);
@@ -148,8 +138,7 @@ static void put_lists(const struct share *s, struct pack_writer *w)
     for (size_t i = 0; i < SHARE_LISTS; i++) {
         uint8_t *at = bytes + i * LIST_BYTES;
         memcpy(at, s->list[i].digest.b, CONTENT_DIGEST_BYTES);
-        for (size_t k = 0; k < 4; k++)
-            at[CONTENT_DIGEST_BYTES + k] = (uint8_t)(s->list[i].size >> (8 * (3 - k)));
+        mem_put_be(at + CONTENT_DIGEST_BYTES, 4, s->list[i].size);
     }
     pack_put_bin(w, bytes, sizeof bytes);
 }

@@ -55,6 +55,12 @@ static inline bool peer_id_equal(const struct peer_id *a, const struct peer_id *
     return memcmp(a->b, b->b, sizeof a->b) == 0;
 }
 
+/* For mem_search, in arrays of ids and of structs that begin with one. */
+static inline int peer_id_order(const void *a, const void *b)
+{
+    return peer_id_compare(a, b);
+}
+
 bool peer_id_is_zero(const struct peer_id *a);
 /* 32 hex digits and a NUL. */
 void peer_id_text(const struct peer_id *id, char out[static PEER_ID_TEXT]);

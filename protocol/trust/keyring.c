@@ -135,7 +135,7 @@ void keyring_pack(struct pack_writer *w, const struct keyring *ring)
 static int unpack_key(struct pack_reader *r, struct keyring *ring, uint32_t start, bool *stored,
                       struct err *err)
 {
-    uint8_t raw[KEYTEXT_RAW_BYTES] = {0}, group[GROUP_ID_BYTES], ours[GROUP_ID_BYTES];
+    uint8_t raw[KEYTEXT_RAW_BYTES] = {0};
     struct secret *key = NULL;
     pack_array(r, 3, 3);
     pack_bin_copy(r, raw, sizeof raw);
@@ -146,9 +146,7 @@ static int unpack_key(struct pack_reader *r, struct keyring *ring, uint32_t star
     if (rc)
         return rc;
     uint32_t epoch = secret_epoch(key);
-    secret_group_id(key, group);
-    secret_group_id(ring->key[0].secret, ours);
-    if (memcmp(group, ours, sizeof group) != 0) {
+    if (!secret_same_group(key, ring->key[0].secret)) {
         secret_free(key);
         return err_set(err, KPEER_EINVAL, "a stored key is from another group");
     }

@@ -18,19 +18,15 @@
 
 void keytext_pack(const struct secret *key, uint8_t raw[static KEYTEXT_RAW_BYTES])
 {
-    uint32_t epoch = secret_epoch(key);
     memcpy(raw, secret_bytes(key), GROUP_KEY_BYTES);
     secret_group_id(key, raw + GROUP_KEY_BYTES);
-    for (int i = 0; i < 4; i++)
-        raw[GROUP_KEY_BYTES + GROUP_ID_BYTES + i] = (uint8_t)(epoch >> (24 - 8 * i));
+    mem_put_be(raw + GROUP_KEY_BYTES + GROUP_ID_BYTES, 4, secret_epoch(key));
 }
 
 int keytext_unpack(const uint8_t raw[static KEYTEXT_RAW_BYTES], struct secret **out, struct err *err)
 {
     uint8_t own[GROUP_ID_BYTES];
-    uint32_t epoch = 0;
-    for (int i = 0; i < 4; i++)
-        epoch = epoch << 8 | raw[GROUP_KEY_BYTES + GROUP_ID_BYTES + i];
+    uint32_t epoch = (uint32_t)mem_get_be(raw + GROUP_KEY_BYTES + GROUP_ID_BYTES, 4);
     struct secret *key = secret_later(raw, raw + GROUP_KEY_BYTES, epoch);
     if (!key)
         return err_set(err, KPEER_ENOMEM, "out of guarded memory");

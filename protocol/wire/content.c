@@ -27,8 +27,7 @@ static void put_items(struct pack_writer *w, const void *value)
     for (size_t i = 0; i < note->count; i++) {
         uint8_t *at = bytes + i * ITEM_BYTES;
         memcpy(at, note->item[i].digest.b, CONTENT_DIGEST_BYTES);
-        for (size_t k = 0; k < 8; k++)
-            at[CONTENT_DIGEST_BYTES + k] = (uint8_t)(note->item[i].size >> (8 * (7 - k)));
+        mem_put_be(at + CONTENT_DIGEST_BYTES, 8, note->item[i].size);
     }
     pack_put_bin(w, bytes, note->count * ITEM_BYTES);
 }
@@ -45,9 +44,7 @@ static void read_items(struct pack_reader *r, void *value)
         const uint8_t *at = bytes + i * ITEM_BYTES;
         struct content_item *item = &note->item[i];
         memcpy(item->digest.b, at, CONTENT_DIGEST_BYTES);
-        item->size = 0;
-        for (size_t k = 0; k < 8; k++)
-            item->size = item->size << 8 | at[CONTENT_DIGEST_BYTES + k];
+        item->size = mem_get_be(at + CONTENT_DIGEST_BYTES, 8);
         if (item->size > CONTENT_SIZE_MAX)
             pack_fail(r, KPEER_EINVAL, "a content is larger than any file");
     }

@@ -8,14 +8,13 @@
 
 #include "protocol/base/address.h"
 
+#define DIGITS       "0123456789"
+#define LOWER_DIGITS "abcdefghijklmnopqrstuvwxyz" DIGITS
+#define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZ" LOWER_DIGITS
+
 static bool is_lower_or_digit(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
-}
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
 }
 
 /* RFC 1123: labels of a-z, 0-9 and inner hyphens, joined by dots. */
@@ -52,13 +51,7 @@ bool field_address(const char *s)
 /* The kernel allows more in a name; what is beyond this has no place in a configuration. */
 bool field_interface(const char *s)
 {
-    if (!*s || *s == '.' || *s == '-')
-        return false;
-    for (; *s; s++) {
-        if (!is_lower_or_digit(*s) && !(*s >= 'A' && *s <= 'Z') && *s != '_' && *s != '.' && *s != '-')
-            return false;
-    }
-    return true;
+    return *s && *s != '.' && *s != '-' && !s[strspn(s, ALPHANUMERIC "_.-")];
 }
 
 bool field_endpoint(const char *s)
@@ -84,20 +77,12 @@ bool field_version(const char *s)
     for (int part = 0; part < 3; part++) {
         if (part && *s++ != '.')
             return false;
-        if (!is_digit(*s) || (*s == '0' && is_digit(s[1])))
+        size_t digits = strspn(s, DIGITS);
+        if (digits == 0 || (*s == '0' && digits > 1))
             return false;
-        while (is_digit(*s))
-            s++;
+        s += digits;
     }
-    if (!*s)
-        return true;
-    if (*s != '-' && *s != '+')
-        return false;
-    for (s++; *s; s++) {
-        if (!is_lower_or_digit(*s) && !(*s >= 'A' && *s <= 'Z') && !strchr(".-+", *s))
-            return false;
-    }
-    return s[-1] != '-' && s[-1] != '+' && s[-1] != '.';
+    return !*s || (strchr("-+", *s) && !s[strspn(s, ALPHANUMERIC ".-+")] && !strchr(".-+", s[strlen(s) - 1]));
 }
 
 static bool hex_ok(const char *s, size_t digits)
@@ -113,11 +98,7 @@ bool field_hash(const char *s)
 /* kubeadm's pattern: [a-z0-9]{6}\.[a-z0-9]{16} */
 bool field_token(const char *s)
 {
-    for (int i = 0; i < 23; i++) {
-        if (i == 6 ? s[i] != '.' : !is_lower_or_digit(s[i]))
-            return false;
-    }
-    return s[23] == 0;
+    return strspn(s, LOWER_DIGITS) == 6 && s[6] == '.' && strspn(s + 7, LOWER_DIGITS) == 16 && !s[23];
 }
 
 bool field_cluster_id(const char *s)

@@ -28,12 +28,9 @@ static const char fault_text[] = "a text is not plain UTF-8";
  */
 static const char *head_wide(const uint8_t *at, size_t left, size_t width, uint64_t below, struct head *h)
 {
-    uint64_t number = 0;
-
     if (left < 1 + width)
         return fault_short;
-    for (size_t i = 1; i <= width; i++)
-        number = number << 8 | at[i];
+    uint64_t number = mem_get_be(at + 1, width);
     if (number < below)
         return fault_form;
     h->bytes = 1 + width;
