@@ -14,35 +14,22 @@ void gossip_fini(struct gossip *g)
     memset(g, 0, sizeof *g);
 }
 
-static int compare_item(const struct gossip_item *a, const struct peer_id *owner, enum statement_kind kind,
-                        const struct peer_id *subject)
+static int compare_items(const void *left, const void *right)
 {
-    int c = peer_id_compare(&a->owner, owner);
+    const struct gossip_item *a = left, *b = right;
+    int c = peer_id_compare(&a->owner, &b->owner);
     if (c == 0)
-        c = (int)a->kind - (int)kind;
-    return c ? c : peer_id_compare(&a->subject, subject);
-}
-
-/* The index of the first item that is not before the key. */
-static size_t lower_bound(const struct gossip *g, const struct peer_id *owner, enum statement_kind kind,
-                          const struct peer_id *subject)
-{
-    size_t lo = 0, hi = g->count;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        if (compare_item(&g->item[mid], owner, kind, subject) < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return lo;
+        c = (int)a->kind - (int)b->kind;
+    return c ? c : peer_id_compare(&a->subject, &b->subject);
 }
 
 const struct gossip_item *gossip_find(const struct gossip *g, const struct peer_id *owner,
                                       enum statement_kind kind, const struct peer_id *subject)
 {
-    size_t i = lower_bound(g, owner, kind, subject);
-    return i < g->count && compare_item(&g->item[i], owner, kind, subject) == 0 ? &g->item[i] : NULL;
+    struct gossip_item key = {
+        .owner = *owner, .kind = kind, .subject = subject ? *subject : (struct peer_id){{0}}};
+    size_t i;
+    return mem_search(&key, g->item, g->count, sizeof key, compare_items, &i) ? &g->item[i] : NULL;
 }
 
 bool gossip_knows(const struct gossip *g, const struct statement *s)
@@ -57,8 +44,7 @@ static uint64_t hash_of(const struct statement *s)
     uint8_t tail[9] = {(uint8_t)s->kind};
     uint64_t v = 0;
     crypto_generichash_state st;
-    for (int i = 0; i < 8; i++)
-        tail[1 + i] = (uint8_t)(s->version >> (56 - 8 * i));
+    mem_put_be(tail + 1, 8, s->version);
     crypto_generichash_init(&st, NULL, 0, sizeof h);
     crypto_generichash_update(&st, s->owner.b, sizeof s->owner.b);
     crypto_generichash_update(&st, s->subject.b, sizeof s->subject.b);
@@ -85,18 +71,23 @@ static int make_room(struct gossip *g)
 
 int gossip_put(struct gossip *g, const struct statement *s)
 {
-    size_t i = lower_bound(g, &s->owner, s->kind, &s->subject);
-    bool there = i < g->count && compare_item(&g->item[i], &s->owner, s->kind, &s->subject) == 0;
-    if (there &&
-        (FAULT(OLDER_STATEMENT_TAKEN) ? g->item[i].version == s->version : g->item[i].version >= s->version))
+    struct gossip_item item = {
+        .owner = s->owner, .kind = s->kind, .subject = s->subject, .version = s->version};
+    size_t i;
+    if (gossip_knows(g, s))
         return 0;
+    bool there = mem_search(&item, g->item, g->count, sizeof item, compare_items, &i);
     int rc = there ? 0 : make_room(g);
     if (rc)
         return rc;
-    uint8_t *wire = malloc(s->wire_bytes);
-    if (!wire)
+    item.wire = malloc(s->wire_bytes);
+    if (!item.wire)
         return KPEER_ENOMEM;
-    memcpy(wire, s->wire, s->wire_bytes);
+    memcpy(item.wire, s->wire, s->wire_bytes);
+    item.wire_bytes = s->wire_bytes;
+    item.payload = item.wire + (s->payload - s->wire);
+    item.payload_bytes = s->payload_bytes;
+    item.hash = hash_of(s);
     if (there) {
         g->digest ^= g->item[i].hash;
         free(g->item[i].wire);
@@ -104,43 +95,24 @@ int gossip_put(struct gossip *g, const struct statement *s)
         memmove(&g->item[i + 1], &g->item[i], (g->count - i) * sizeof *g->item);
         g->count++;
     }
-    g->item[i] = (struct gossip_item){.owner = s->owner,
-                                      .kind = s->kind,
-                                      .subject = s->subject,
-                                      .version = s->version,
-                                      .hash = hash_of(s),
-                                      .wire = wire,
-                                      .wire_bytes = s->wire_bytes};
-    g->digest ^= g->item[i].hash;
+    g->item[i] = item;
+    g->digest ^= item.hash;
     return 1;
 }
+
+static const struct schema_field summary_fields[] = {
+    SCHEMA_FIELD(gossip_item, owner.b),
+    SCHEMA_FIELD(gossip_item, kind, .max = STATEMENT_KIND_MAX),
+    SCHEMA_FIELD(gossip_item, subject.b),
+    SCHEMA_FIELD(gossip_item, version),
+};
+static const struct schema summary_schema = SCHEMA(gossip_item, summary_fields);
 
 void gossip_summary_pack(const struct gossip *g, struct pack_writer *w)
 {
     pack_put_array(w, g->count);
-    for (size_t i = 0; i < g->count; i++) {
-        pack_put_array(w, 4);
-        pack_put_bin(w, g->item[i].owner.b, PEER_ID_BYTES);
-        pack_put_uint(w, g->item[i].kind);
-        pack_put_bin(w, g->item[i].subject.b, PEER_ID_BYTES);
-        pack_put_uint(w, g->item[i].version);
-    }
-}
-
-struct key {
-    struct peer_id owner;
-    enum statement_kind kind;
-    struct peer_id subject;
-    uint64_t version;
-};
-
-static void read_key(struct pack_reader *r, struct key *k, enum statement_kind highest)
-{
-    pack_array(r, 4, 4);
-    pack_bin_copy(r, k->owner.b, sizeof k->owner.b);
-    k->kind = (enum statement_kind)pack_uint(r, highest);
-    pack_bin_copy(r, k->subject.b, sizeof k->subject.b);
-    k->version = pack_uint(r, UINT64_MAX);
+    for (size_t i = 0; i < g->count; i++)
+        schema_put(w, &summary_schema, &g->item[i]);
 }
 
 /* Both sides are in the same order, so one pass over both finds every difference; a summary out of order is a
@@ -148,22 +120,21 @@ static void read_key(struct pack_reader *r, struct key *k, enum statement_kind h
 void gossip_compare(const struct gossip *g, struct pack_reader *r,
                     void (*lacks)(void *ctx, const struct gossip_item *item), void *ctx, bool *ahead)
 {
-    struct key k, last = {0};
+    struct gossip_item k = {0}, last = {0};
     size_t mine = 0;
     uint32_t n = pack_array(r, 0, GOSSIP_ITEMS_MAX);
     *ahead = false;
     for (uint32_t i = 0; i < n && !pack_bad(r); i++) {
-        read_key(r, &k, g->further ? STATEMENT_KIND_MAX : STATEMENT_KEY);
-        if (i > 0 &&
-            compare_item(
-                &(struct gossip_item){.owner = last.owner, .kind = last.kind, .subject = last.subject},
-                &k.owner, k.kind, &k.subject) >= 0)
+        schema_read(r, &summary_schema, &k);
+        if (!g->further && k.kind > STATEMENT_KEY)
+            pack_fail(r, KPEER_EINVAL, "unknown kind of statement");
+        if (i > 0 && compare_items(&last, &k) >= 0)
             pack_fail(r, KPEER_EINVAL, "summary out of order");
         if (pack_bad(r))
             return;
-        while (mine < g->count && compare_item(&g->item[mine], &k.owner, k.kind, &k.subject) < 0)
+        while (mine < g->count && compare_items(&g->item[mine], &k) < 0)
             lacks(ctx, &g->item[mine++]);
-        if (mine < g->count && compare_item(&g->item[mine], &k.owner, k.kind, &k.subject) == 0) {
+        if (mine < g->count && compare_items(&g->item[mine], &k) == 0) {
             if (g->item[mine].version > k.version)
                 lacks(ctx, &g->item[mine]);
             else if (g->item[mine].version < k.version)

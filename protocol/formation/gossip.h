@@ -25,6 +25,8 @@ struct gossip_item {
     uint64_t hash; /* its share of the digest */
     uint8_t *wire; /* owned */
     size_t wire_bytes;
+    const uint8_t *payload; /* within `wire` */
+    size_t payload_bytes;
 };
 
 struct gossip {
@@ -42,6 +44,7 @@ void gossip_fini(struct gossip *g);
 int gossip_put(struct gossip *g, const struct statement *s);
 /* True if this version, or a newer one, is there already: then its signature need not be checked at all. */
 bool gossip_knows(const struct gossip *g, const struct statement *s);
+/* A `subject` of NULL stands for none. */
 const struct gossip_item *gossip_find(const struct gossip *g, const struct peer_id *owner,
                                       enum statement_kind kind, const struct peer_id *subject);
 

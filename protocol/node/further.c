@@ -99,24 +99,11 @@ static void push_statement(struct node *n, const struct gossip_item *item, const
 void further_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
                    const uint8_t *payload, size_t bytes)
 {
-    static const struct peer_id nobody;
-    cleanup_free uint8_t *wire = NULL;
-    size_t wire_bytes = 0;
-    struct statement s;
-    uint64_t version = n->boot << 32 | ++n->statement_count;
-    int rc = statement_encode(n->me, n->group_id, kind, subject, version, payload, bytes, &wire, &wire_bytes,
-                              NULL);
-    if (rc == 0)
-        rc = statement_decode(wire, wire_bytes, n->group_id, false, &s, NULL);
-    if (rc == 0)
-        rc = gossip_put(&n->further.gossip, &s);
-    if (rc < 0)
-        n->no_memory = true;
-    if (rc != 1)
+    const struct gossip_item *item = net_state(n, kind, subject, payload, bytes);
+    if (!item)
         return;
     note_change(n);
-    push_statement(n, gossip_find(&n->further.gossip, &n->me->id, kind, subject ? subject : &nobody), NULL,
-                   MEMBERS_MAX);
+    push_statement(n, item, NULL, MEMBERS_MAX);
 }
 
 void further_publish(struct node *n, enum statement_kind kind, const struct schema *schema, const void *value)
@@ -170,10 +157,8 @@ static void take_statement(struct node *n, const struct member *from, const uint
         rc = judge_statement(n, &s);
     if (rc == 0)
         rc = gossip_put(&n->further.gossip, &s);
-    if (rc == KPEER_ENOMEM)
-        n->no_memory = true;
     if (rc < 0) {
-        n->dropped[rc == KPEER_EAUTH ? DROP_FORGED : rc == KPEER_EINVAL ? DROP_MALFORMED : DROP_LIMIT]++;
+        net_drop_statement(n, rc);
         return;
     }
     note_change(n);
@@ -181,8 +166,9 @@ static void take_statement(struct node *n, const struct member *from, const uint
         masters_ballot(n, &s);
     else if (s.kind == STATEMENT_MASTERS_WISH)
         masters_wish_told(n, &s);
-    else if (s.kind == STATEMENT_MASTER_GRANT)
-        masters_grant(n, &s);
+    else if (s.kind == STATEMENT_MASTER_GRANT && peer_id_equal(&s.subject, &n->me->id) &&
+             peer_id_equal(&s.owner, &n->acting.id))
+        masters_hear_grant(n);
     else if (s.kind == STATEMENT_HEALTH)
         health_heard(n);
     if (n->alive_count > SMALL_GROUP)

@@ -55,8 +55,7 @@ static bool may_join(struct node *n)
  * to one start: another one may know it from memory, or from others' memory, when it was served long ago. */
 uint32_t work_acting_start(const struct node *n)
 {
-    static const struct peer_id nobody;
-    const struct gossip_item *said = gossip_find(&n->gossip, &n->acting.id, STATEMENT_PROFILE, &nobody);
+    const struct gossip_item *said = gossip_find(&n->gossip, &n->acting.id, STATEMENT_PROFILE, NULL);
     return said ? (uint32_t)(said->version >> 32) : 0;
 }
 

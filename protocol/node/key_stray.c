@@ -16,11 +16,9 @@ static const struct gossip_item *find_key(const struct node *n, const struct pee
     uint32_t newest = 0;
     for (size_t i = 0; i < n->gossip.count; i++) {
         const struct gossip_item *it = &n->gossip.item[i];
-        struct statement s;
         struct rekey k;
         if (it->kind != STATEMENT_KEY || !peer_id_equal(&it->subject, id) ||
-            statement_decode(it->wire, it->wire_bytes, n->group_id, false, &s, NULL) != 0 ||
-            rekey_decode(s.payload, s.payload_bytes, &k) != 0 || (best && k.epoch <= newest))
+            rekey_decode(it->payload, it->payload_bytes, &k) != 0 || (best && k.epoch <= newest))
             continue;
         best = it;
         newest = k.epoch;

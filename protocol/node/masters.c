@@ -355,22 +355,14 @@ int masters_propose(struct node *n, const struct master_list *next)
 
 /* ---- who acts ---- */
 
-/* What the new one had told us before we knew that it acts. */
-static void hear_grant(struct node *n, const struct peer_id *who)
+void masters_hear_grant(struct node *n)
 {
-    const struct gossip_item *item = gossip_find(&n->further.gossip, who, STATEMENT_MASTER_GRANT, &n->me->id);
-    struct statement s;
-    if (!item)
-        item = gossip_find(&n->gossip, who, STATEMENT_GRANT, &n->me->id);
-    if (item && statement_decode(item->wire, item->wire_bytes, n->group_id, false, &s, NULL) == 0)
-        masters_grant(n, &s);
-}
-
-void masters_grant(struct node *n, const struct statement *s)
-{
+    const struct peer_id *who = &n->acting.id, *me = &n->me->id;
+    const struct gossip_item *item = gossip_find(&n->further.gossip, who, STATEMENT_MASTER_GRANT, me);
     struct grant g;
-    if (peer_id_equal(&s->subject, &n->me->id) && peer_id_equal(&s->owner, &n->acting.id) &&
-        grant_decode(s->payload, s->payload_bytes, &g) == 0 && peer_id_equal(&g.subject, &s->subject))
+    if (!item)
+        item = gossip_find(&n->gossip, who, STATEMENT_GRANT, me);
+    if (item && grant_decode(item->payload, item->payload_bytes, &g) == 0 && peer_id_equal(&g.subject, me))
         work_grant(n, &g);
 }
 
@@ -384,7 +376,7 @@ static void follow_leader(struct node *n)
     n->acting.id = *leader;
     mem_copy_text(n->acting.name, sizeof n->acting.name, node_name_of(n, leader));
     out_text(out_event(n, EVENT_MASTERS_CHANGED, leader), "%s acts for the cluster", n->acting.name);
-    hear_grant(n, leader);
+    masters_hear_grant(n); /* what it had told us before we knew that it acts */
 }
 
 static void masters_tick(struct node *n)

@@ -161,7 +161,8 @@ bool masters_are_final(const struct node *n);
 int masters_propose(struct node *n, const struct master_list *next);
 void masters_told(struct node *n, const uint8_t *proof, size_t bytes);
 void masters_ballot(struct node *n, const struct statement *s);
-void masters_grant(struct node *n, const struct statement *s);
+/* Takes what the master that acts has last granted this host. */
+void masters_hear_grant(struct node *n);
 void masters_message(struct node *n, struct member *from, enum message type, struct pack_reader *r);
 void masters_persist(struct node *n);
 /* This host has another address than its control plane, and is surely the same host. */

@@ -110,9 +110,8 @@ static const struct peer_id *choose_master(const struct node *n)
 
 static void lead_to_master(struct node *n, const struct peer_id *to)
 {
-    static const struct peer_id nobody;
     struct way *w = &n->way;
-    const struct gossip_item *profile = gossip_find(&n->gossip, to, STATEMENT_PROFILE, &nobody);
+    const struct gossip_item *profile = gossip_find(&n->gossip, to, STATEMENT_PROFILE, NULL);
     cleanup_free uint8_t *blob = NULL;
     size_t bytes = 0;
     if (!profile)

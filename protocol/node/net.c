@@ -124,7 +124,7 @@ static int keep_statement(struct node *n, const struct statement *s, bool stored
     return rc < 0 ? rc : 0;
 }
 
-static void drop_statement(struct node *n, int rc)
+void net_drop_statement(struct node *n, int rc)
 {
     if (rc == KPEER_ENOMEM)
         n->no_memory = true;
@@ -141,7 +141,7 @@ static void take_back(struct node *n, const struct statement *s)
     else if (rc == 0)
         net_outbid(n, s->version >> 32);
     if (rc < 0)
-        drop_statement(n, rc);
+        net_drop_statement(n, rc);
 }
 
 /* Only the control plane grants, and rotates the key: nobody else may fill the others' memory with words to
@@ -161,7 +161,7 @@ void net_take(struct node *n, const uint8_t *wire, size_t bytes, bool stored)
     if (rc == 0 && s.kind >= STATEMENT_FURTHER)
         rc = KPEER_EINVAL; /* an older agent would refuse all that comes with it */
     if (rc) {
-        drop_statement(n, rc);
+        net_drop_statement(n, rc);
         return;
     }
     if (gossip_knows(&n->gossip, &s))
@@ -178,7 +178,7 @@ void net_take(struct node *n, const uint8_t *wire, size_t bytes, bool stored)
     if (rc == 0)
         rc = keep_statement(n, &s, stored);
     if (rc) {
-        drop_statement(n, rc);
+        net_drop_statement(n, rc);
         return;
     }
     if (!stored && n->alive_count > SMALL_GROUP)

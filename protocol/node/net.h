@@ -59,6 +59,8 @@ enum message {
 };
 
 void net_message(struct node *n, const struct node_event *ev, struct member *m);
+/* Counts a statement that was refused with this code. */
+void net_drop_statement(struct node *n, int rc);
 void net_take(struct node *n, const uint8_t *wire, size_t bytes, bool stored);
 /* False for what an earlier start of a peer said. A later start makes what the earlier one said count no
  * more. */

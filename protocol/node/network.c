@@ -13,13 +13,10 @@ enum stated { STATED_NOTHING, STATED_DEFAULT, STATED_OTHER };
 
 static enum stated stated_by(const struct node *n, const struct peer_id *id)
 {
-    static const struct peer_id nobody;
-    const struct gossip_item *item = gossip_find(&n->further.gossip, id, STATEMENT_NETWORK, &nobody);
-    struct statement s;
+    const struct gossip_item *item = gossip_find(&n->further.gossip, id, STATEMENT_NETWORK, NULL);
     struct pack_reader r;
 
-    if (!item || statement_decode(item->wire, item->wire_bytes, n->group_id, false, &s, NULL) != 0 ||
-        pack_open(&r, s.payload, s.payload_bytes, PACK_DEPTH_MAX, NULL) != 0)
+    if (!item || pack_open(&r, item->payload, item->payload_bytes, PACK_DEPTH_MAX, NULL) != 0)
         return STATED_NOTHING;
     pack_array(&r, 1, FIELDS_MAX);
     return pack_bool(&r) && !pack_bad(&r) ? STATED_OTHER : STATED_DEFAULT;

@@ -96,26 +96,29 @@ void net_push(struct node *n, const struct gossip_item *item, bool record)
             send_items(n, n->member[i], &item, item ? 1 : 0, record);
 }
 
-bool net_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
-               const uint8_t *payload, size_t bytes)
+const struct gossip_item *net_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
+                                    const uint8_t *payload, size_t bytes)
 {
     cleanup_free uint8_t *wire = NULL;
     size_t wire_bytes = 0;
     struct statement s;
+    struct gossip *g = kind >= STATEMENT_FURTHER ? &n->further.gossip : &n->gossip;
     uint64_t version = n->boot << 32 | ++n->statement_count;
-    n->formation_stale = true;
-    net_stir(n);
+    if (!g->further) {
+        n->formation_stale = true;
+        net_stir(n);
+    }
     if (bytes == 0 || statement_encode(n->me, n->group_id, kind, subject, version, payload, bytes, &wire,
                                        &wire_bytes, NULL) != 0) {
         n->no_memory = true;
-        return false;
+        return NULL;
     }
     int rc = statement_decode(wire, wire_bytes, n->group_id, false, &s, NULL);
     if (rc == 0)
-        rc = gossip_put(&n->gossip, &s);
+        rc = gossip_put(g, &s);
     if (rc == KPEER_ENOMEM)
         n->no_memory = true;
-    return rc == 1;
+    return rc == 1 ? gossip_find(g, &n->me->id, kind, subject) : NULL;
 }
 
 /* In a large group a vote for another one goes to that one alone, and the others pull it in time: else all
@@ -132,10 +135,9 @@ static bool is_vote(const struct node *n, const struct peer_id *owner, enum stat
 static void publish_statement(struct node *n, enum statement_kind kind, const struct peer_id *subject,
                               const struct peer_id *waiting, const uint8_t *payload, size_t bytes)
 {
-    static const struct peer_id nobody;
-    if (!net_state(n, kind, subject, payload, bytes))
+    const struct gossip_item *item = net_state(n, kind, subject, payload, bytes);
+    if (!item)
         return;
-    const struct gossip_item *item = gossip_find(&n->gossip, &n->me->id, kind, subject ? subject : &nobody);
     const struct member *m = waiting ? node_member(n, waiting) : NULL;
     bool direct = m && net_reachable(m), alone = direct && is_vote(n, &n->me->id, kind);
     if (alone || (direct && !is_told(m)))
@@ -284,8 +286,7 @@ static void add_to_batch(void *ctx, const struct gossip_item *item)
 
 static void add_own(struct batch *b, enum statement_kind kind)
 {
-    static const struct peer_id nobody;
-    const struct gossip_item *item = gossip_find(&b->n->gossip, &b->n->me->id, kind, &nobody);
+    const struct gossip_item *item = gossip_find(&b->n->gossip, &b->n->me->id, kind, NULL);
     if (item)
         add_to_batch(b, item);
 }

@@ -39,9 +39,9 @@ void net_post(struct node *n, struct pack_writer *w, const struct member *to);
 void net_publish_profile(struct node *n);
 void net_publish_ballot(struct node *n);
 void net_publish_grant(struct node *n, struct member *m);
-/* Signs a statement and keeps it, without telling anybody yet. False when out of memory. */
-bool net_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
-               const uint8_t *payload, size_t bytes);
+/* Signs a statement and keeps it, without telling anybody yet. NULL: it was not kept. */
+const struct gossip_item *net_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
+                                    const uint8_t *payload, size_t bytes);
 /* Tells all of our own statements of a kind. */
 void net_push_kind(struct node *n, enum statement_kind kind);
 void net_ask_lease(struct node *n);
