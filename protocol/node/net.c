@@ -407,43 +407,13 @@ static void on_news(struct node *n, struct member *m, enum message type, struct 
         on_push(n, m, r);
 }
 
-/* Who takes which message, and in which mode; in others it is dropped. */
 static const struct {
     unsigned modes;
     void (*take)(struct node *n, struct member *m, enum message type, struct pack_reader *r);
 } messages[MSG_COUNT] = {
-    [MSG_PULL] = {ALWAYS, on_news},
-    [MSG_PUSH] = {ALWAYS, on_news},
-    [MSG_LEASE_ASK] = {FORMING, on_lease},
-    [MSG_LEASE_GRANT] = {FORMING, on_lease},
-    [MSG_PROBE] = {ALWAYS, on_probe},
-    [MSG_PROBE_ACK] = {ALWAYS, on_probe},
-    [MSG_CONFIG_ASK] = {MEMBER, on_config},
-    [MSG_CONFIG_GIVE] = {MEMBER, on_config},
-    [MSG_SURVEY_ASK] = {FORMING | MEMBER, survey_message},
-    [MSG_SURVEY_READY] = {FORMING | MEMBER, survey_message},
-    [MSG_SURVEY_GO] = {FORMING | MEMBER, survey_message},
-    [MSG_SURVEY_TELL] = {FORMING | MEMBER, survey_message},
-    [MSG_SURVEY_END] = {FORMING | MEMBER, survey_message},
-    [MSG_VERIFY_ASK] = {MEMBER, verify_message},
-    [MSG_VERIFY_TELL] = {MEMBER, verify_message},
-    [MSG_BACKUP_TELL] = {MEMBER, backup_message},
-    [MSG_BACKUP_KEPT] = {MEMBER, backup_message},
-    [MSG_MASTER] = {MEMBER, succeed_message},
-    [MSG_SHARE_ASK] = {MEMBER, unseal_message},
-    [MSG_SHARE_GIVE] = {MEMBER, unseal_message},
-    [MSG_UPGRADE_ORDER] = {MEMBER, upgrade_message},
-    [MSG_UPGRADE_NEWS] = {MEMBER, upgrade_message},
-    [MSG_FURTHER] = {ALWAYS, further_message},
-    [MSG_ACT_ASK] = {MEMBER | LEAVING, masters_message},
-    [MSG_ACT_GRANT] = {MEMBER | LEAVING, masters_message},
-    [MSG_MASTERS_ORDER] = {MEMBER, masters_order_message},
-    [MSG_MASTERS_NEWS] = {MEMBER, masters_order_message},
-    [MSG_APPS_ORDER] = {MEMBER, apps_message},
-    [MSG_APPS_REPORT] = {MEMBER, apps_message},
-    [MSG_RESTORING] = {MEMBER, succeed_message},
-    [MSG_VOLUMES_ASK] = {MEMBER, volumes_message},
-    [MSG_VOLUMES_TELL] = {MEMBER, volumes_message},
+#define MESSAGE(number, type, modes, take) [type] = {modes, take},
+#include "protocol/node/messages.def"
+#undef MESSAGE
 };
 
 void net_message(struct node *n, const struct node_event *ev, struct member *m)

@@ -23,38 +23,9 @@ enum drop {
  * rest.
  */
 enum message {
-    MSG_PULL = 1,
-    MSG_PUSH = 2,
-    MSG_LEASE_ASK = 3,
-    MSG_LEASE_GRANT = 4,
-    MSG_PROBE = 5,
-    MSG_PROBE_ACK = 6,
-    MSG_CONFIG_ASK = 7,
-    MSG_CONFIG_GIVE = 8,
-    MSG_SURVEY_ASK = 9,
-    MSG_SURVEY_READY = 10,
-    MSG_SURVEY_GO = 11,
-    MSG_SURVEY_TELL = 12,
-    MSG_SURVEY_END = 13,
-    MSG_VERIFY_ASK = 14,
-    MSG_VERIFY_TELL = 15,
-    MSG_BACKUP_TELL = 16,
-    MSG_BACKUP_KEPT = 17,
-    MSG_MASTER = 18,
-    MSG_SHARE_ASK = 19,
-    MSG_SHARE_GIVE = 20,
-    MSG_UPGRADE_ORDER = 21,
-    MSG_UPGRADE_NEWS = 22,
-    MSG_FURTHER = 23,
-    MSG_ACT_ASK = 24,
-    MSG_ACT_GRANT = 25,
-    MSG_MASTERS_ORDER = 26,
-    MSG_MASTERS_NEWS = 27,
-    MSG_APPS_ORDER = 28,
-    MSG_APPS_REPORT = 29,
-    MSG_RESTORING = 30,
-    MSG_VOLUMES_ASK = 31,
-    MSG_VOLUMES_TELL = 32,
+#define MESSAGE(number, type, ...) type = (number),
+#include "protocol/node/messages.def"
+#undef MESSAGE
     MSG_COUNT
 };
 

@@ -282,51 +282,9 @@ enum action_kind {
 };
 
 enum event_kind {
-    EVENT_AGENT_STARTED,
-    EVENT_MEMBER_DISCOVERED,
-    EVENT_MEMBER_ALIVE,
-    EVENT_MEMBER_SUSPECT,
-    EVENT_MEMBER_FAILED,
-    EVENT_MEMBER_LEFT,
-    EVENT_ADDRESS_PROVEN,
-    EVENT_ADDRESS_LOST,
-    EVENT_ELECTORATE_BOUND,
-    EVENT_ELECTORATE_CONSTITUTED,
-    EVENT_ELECTORATE_RELEASED,
-    EVENT_ELECTION_STARTED,
-    EVENT_ELECTED, /* of `peer`: by this host, which voted for it, or by the group */
-    EVENT_LEASE_LOST,
-    EVENT_INIT_STARTED,
-    EVENT_INIT_FINISHED,
-    EVENT_RECORD_COMMITTED,
-    EVENT_TICKET_ISSUED,
-    EVENT_TICKET_OPENED,
-    EVENT_JOIN_STARTED,
-    EVENT_JOIN_FINISHED,
-    EVENT_NODE_READY,
-    EVENT_STEP_STARTED,
-    EVENT_STEP_PROGRESS,
-    EVENT_STEP_FINISHED,
-    EVENT_STEP_FAILED,
-    EVENT_CONFLICT,
-    EVENT_PHASE,
-    EVENT_BLOCKED,
-    EVENT_RENAMED,
-    EVENT_LEFT,
-    EVENT_KEY_ROTATED,
-    EVENT_KEY_CLOSED,
-    EVENT_EVICTED,
-    EVENT_CONSOLE_SERVED,     /* the admin kubeconfig went to a member */
-    EVENT_CONSOLE_REFUSED,    /* or did not, since it has no right to it */
-    EVENT_VERIFY_STARTED,     /* a test pod is tried, for a member */
-    EVENT_MASTER,             /* the cluster was restored: this member is its master now */
-    EVENT_BACKUP_OPENED,      /* this host gave the member its share of a backup's key */
-    EVENT_MASTERS_CHANGED,    /* a member became a master or is none any more, or another one acts */
-    EVENT_HEALTH_LOST,        /* this host's Node is not well any more … */
-    EVENT_HEALTH_BACK,        /* … and well again */
-    EVENT_INVITED,            /* this and the next two are the agent's, not the core's */
-    EVENT_KEY_GIVEN,          /* to a guest */
-    EVENT_INVITATION_SPOILED, /* by too many tries */
+#define EVENT(kind, word) kind,
+#include "protocol/node/events.def"
+#undef EVENT
     EVENT_KIND_COUNT
 };
 const char *event_word(enum event_kind kind); /* "member-discovered" */

@@ -185,8 +185,8 @@ def check_key_examples(tables, page, there, faults):
 
 def check_messages(tree, faults):
     """The numbers and names of the messages between members: in the source and in docs/dev/protocol.md."""
-    source = (tree / "protocol/node/net.h").read_text(encoding="utf-8")
-    wanted = {f"{number} {name.lower().replace('_', '-')}" for name, number in re.findall(r"\bMSG_(\w+) = (\d+)", source)}
+    source = (tree / "protocol/node/messages.def").read_text(encoding="utf-8")
+    wanted = {f"{number} {name.lower().replace('_', '-')}" for number, name in re.findall(r"(\d+), MSG_(\w+)", source)}
     text = (tree / "docs/dev/protocol.md").read_text(encoding="utf-8").partition("\n## Messages")[2].partition("\n## ")[0]
     there = {" ".join(row) for row in re.findall(r"^\| (\d+) \| (\S+) ", text, flags=re.M)}
     check_set("docs/dev/protocol.md", "Messages", there, wanted, faults)
