@@ -42,8 +42,8 @@ static void look_in(struct apps *a, uint64_t at_ms)
 
 static bool is_served(const struct node *n, const struct member *m)
 {
-    return (m->self || node_lives(m)) && m->has_profile && !m->evicted && m->profile.address[0] &&
-           m->profile.leave_nonce == 0 && strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
+    return node_in_cluster(n, m) && (m->self || node_lives(m)) && m->profile.address[0] &&
+           m->profile.leave_nonce == 0;
 }
 
 /* Its Node is at the address from which it speaks, and its pod has answered from here. */

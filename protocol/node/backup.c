@@ -38,8 +38,7 @@ static bool has_own_pod(const struct node *n, const struct member *m)
 /* A host of this cluster whose Node runs pods: this master itself has reached the one that it made there. */
 static bool may_hold(const struct node *n, const struct member *m)
 {
-    return !m->self && m->state == STATE_ALIVE && m->has_profile && !m->evicted &&
-           strcmp(m->profile.cluster_id, n->record.cluster_id) == 0 && has_own_pod(n, m);
+    return !m->self && m->state == STATE_ALIVE && node_in_cluster(n, m) && has_own_pod(n, m);
 }
 
 /* A majority of them opens it. One that is alone could do so by itself, which is as good as the admin
@@ -147,45 +146,29 @@ static void copy_one(struct node *n)
     b->step = out_run(n, &part_backup, &s, &n->me->id, 0);
 }
 
-/* To a user of another member. */
-static void tell_errand(struct node *n, const struct step_result *r)
-{
-    char text[256];
-    snprintf(text, sizeof text, "backed up on %s: %.1f MB%s%.140s", n->cfg.name,
-             (double)r->backup.bytes / 1e6, r->text[0] ? "; warning: " : "", r->text);
-    n->backup.request = 0;
-    out_reply(n, ERRAND_REQUEST, r->code, r->code ? r->text : text, r->hint);
-}
-
 static void answer_user(struct node *n, const struct step_result *r)
 {
-    if (!n->backup.request)
-        return;
-    if (n->backup.request == UPGRADE_REQUEST) {
-        n->backup.request = 0;
-        upgrade_backed_up(n, r);
-        return;
-    }
-    if (n->backup.request == ERRAND_REQUEST) {
-        tell_errand(n, r);
+    uint64_t request = n->backup.request;
+    char text[256];
+    n->backup.request = 0;
+    if (request == ERRAND_REQUEST && r->code == 0) { /* a user of another member gets only a text */
+        snprintf(text, sizeof text, "backed up on %s: %.1f MB%s%.140s", n->cfg.name,
+                 (double)r->backup.bytes / 1e6, r->text[0] ? "; warning: " : "", r->text);
+        out_reply(n, request, 0, text, r->hint);
         return;
     }
-    const struct step_backup *kept = r->code ? NULL : out_copy(n, &r->backup, sizeof r->backup);
+    bool for_user = request && request != UPGRADE_REQUEST;
+    const struct step_backup *kept = r->code || !for_user ? NULL : out_copy(n, &r->backup, sizeof r->backup);
     const uint8_t *key = kept && n->backup.with_key ? out_copy(n, n->backup.key, SHARES_KEY_BYTES) : NULL;
-    struct action *a = out_reply(n, n->backup.request, r->code, r->text, r->hint);
+    struct action *a = out_reply(n, request, r->code, r->text, r->hint);
     a->backup = kept;
     a->bytes = key;
     a->n = key ? SHARES_KEY_BYTES : 0;
-    n->backup.request = 0;
 }
 
-/* False: another one runs, as the user was told. */
-static bool is_free(struct node *n, uint64_t request)
+static bool is_busy(const struct node *n)
 {
-    if (!n->backup.step && !n->master.step && !unseal_is_busy(n))
-        return true;
-    out_reply(n, request, KPEER_ESTATE, "a backup is being taken or read", "try again in a moment");
-    return false;
+    return n->backup.step || n->master.step || unseal_is_busy(n);
 }
 
 void backup_request(struct node *n, uint64_t request, bool with_key)
@@ -202,7 +185,9 @@ void backup_request(struct node *n, uint64_t request, bool with_key)
     } else if (n->backup.step && !n->backup.request && !n->backup.queued) {
         n->backup.queued = request; /* the running one may lack the user's latest changes */
         n->backup.queued_with_key = with_key;
-    } else if (is_free(n, request)) {
+    } else if (is_busy(n)) {
+        out_reply(n, request, KPEER_ESTATE, "a backup is being taken or read", "try again in a moment");
+    } else {
         n->backup.with_key = with_key;
         if (!take_one(n, request))
             out_reply(n, request, KPEER_ELIMIT, "too many operations are in progress; try again", "");
@@ -211,12 +196,12 @@ void backup_request(struct node *n, uint64_t request, bool with_key)
 
 bool backup_for_upgrade(struct node *n)
 {
-    return !n->backup.step && !n->master.step && !unseal_is_busy(n) && take_one(n, UPGRADE_REQUEST);
+    return !is_busy(n) && take_one(n, UPGRADE_REQUEST);
 }
 
 void backup_now(struct node *n)
 {
-    if (!n->backup.step && !n->master.step && !unseal_is_busy(n))
+    if (!is_busy(n))
         (void)take_one(n, 0);
 }
 
@@ -282,8 +267,7 @@ void backup_message(struct node *n, struct member *m, enum message type, struct 
 
 bool backup_is_kept_by(const struct node *n, const struct member *m)
 {
-    return !m->self && node_lives(m) && m->job.backup_s &&
-           strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
+    return !m->self && node_lives(m) && m->job.backup_s && node_has_joined(n, m);
 }
 
 /* ---- results ---- */

@@ -19,9 +19,7 @@ static bool is_acting(const struct node *n)
 
 static bool is_node(const struct node *n, const struct member *m)
 {
-    return m->has_profile && !m->evicted && m->state != STATE_LEFT && view_shows(n, m) &&
-           m->profile.address[0] && m->profile.leave_nonce == 0 &&
-           strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
+    return node_in_cluster(n, m) && view_shows(n, m) && m->profile.address[0] && m->profile.leave_nonce == 0;
 }
 
 static size_t put_hosts(const struct node *n, struct pack_writer *w, bool failed)

@@ -101,12 +101,14 @@ void former_show(const struct node *n, struct node_status *out)
     if (!former_is_missed(n))
         return;
     const char *address = n->cfg.former.home.address;
-    snprintf(out->error, sizeof out->error,
-             "this disk was the master's at %s, or is a copy of it, and that master is unreachable", address);
-    snprintf(out->hint, sizeof out->hint,
+    char hint[ERR_HINT_BYTES];
+    snprintf(hint, sizeof hint,
              "if this is a copy: switch the master on; if this is the master: give it the address %s again; "
              "if that cluster is gone: `sudo kpeer leave --force`, then `sudo kpeer up`",
              address);
+    status_error(out, MATTER_FORMER, hint,
+                 "this disk was the master's at %s, or is a copy of it, and that master is unreachable",
+                 address);
 }
 
 const struct part part_former = {.tick = former_tick, .wake = former_wake, .evicted = true};

@@ -532,16 +532,15 @@ void key_show(const struct node *n, struct node_status *out)
 {
     if (!n->keys.evicted || n->work.leaving != LEAVE_NONE)
         return;
-    if (n->keys.forgotten) {
-        snprintf(out->error, sizeof out->error,
-                 "this host was declared permanently gone: the master %s has forgotten it", n->acting.name);
-        snprintf(out->hint, sizeof out->hint, "`sudo kpeer leave --force`, then `sudo kpeer up`");
-        return;
-    }
-    snprintf(out->error, sizeof out->error, "this host was evicted from the group by its master %s",
-             n->acting.name);
-    snprintf(out->hint, sizeof out->hint,
-             "to revert this host: `sudo kpeer leave --force`; to rejoin it needs the group's current key");
+    if (n->keys.forgotten)
+        status_error(out, MATTER_EVICTED, "`sudo kpeer leave --force`, then `sudo kpeer up`",
+                     "this host was declared permanently gone: the master %s has forgotten it",
+                     n->acting.name);
+    else
+        status_error(
+            out, MATTER_EVICTED,
+            "to revert this host: `sudo kpeer leave --force`; to rejoin it needs the group's current key",
+            "this host was evicted from the group by its master %s", n->acting.name);
 }
 
 const struct part part_key = {

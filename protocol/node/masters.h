@@ -213,6 +213,7 @@ void masters_order_message(struct node *n, struct member *m, enum message type, 
 /* `from` is NULL where this host's own user asked before it acted. */
 void masters_errand_do(struct node *n, const struct member *from, const struct masters_order *o,
                        struct masters_news *out);
-void masters_errand_end(struct node *n, int code, const char *text, const char *hint);
+/* Makes it the final answer to an order. */
+void masters_news_end(struct masters_news *news, int code, const char *text, const char *hint);
 
 #endif

@@ -7,17 +7,12 @@
 
 #define LIMIT_MS 900000 /* a backup takes no longer */
 
-static void end_errand(struct masters_news *news, int code, const char *text, const char *hint)
+void masters_news_end(struct masters_news *news, int code, const char *text, const char *hint)
 {
     news->done = true;
     news->code = code;
     mem_clip_text(news->text, sizeof news->text, text);
     mem_clip_text(news->hint, sizeof news->hint, hint);
-}
-
-void masters_errand_end(struct node *n, int code, const char *text, const char *hint)
-{
-    end_errand(&n->masters_errand.news, code, text, hint);
 }
 
 static void begin_errand(struct node *n, const struct masters_order *o)
@@ -44,7 +39,7 @@ static bool is_busy(const struct node *n, uint64_t number)
 /* Whoever may have the admin kubeconfig could do as much with that. */
 static bool may_order(const struct node *n, const struct member *from)
 {
-    return strcmp(from->profile.cluster_id, n->record.cluster_id) == 0 && serve_may_be_console(n, from);
+    return node_has_joined(n, from) && serve_may_be_console(n, from);
 }
 
 void masters_errand_do(struct node *n, const struct member *from, const struct masters_order *o,
@@ -53,12 +48,12 @@ void masters_errand_do(struct node *n, const struct member *from, const struct m
     struct masters_errand *e = &n->masters_errand;
     *out = (struct masters_news){0};
     if (from && !may_order(n, from)) {
-        end_errand(out, KPEER_EREFUSED,
-                   "the master takes this only from hosts that may have the admin kubeconfig",
-                   "run the same command on the master");
+        masters_news_end(out, KPEER_EREFUSED,
+                         "the master takes this only from hosts that may have the admin kubeconfig",
+                         "run the same command on the master");
     } else if (is_busy(n, o->number)) {
-        end_errand(out, KPEER_ESTATE, "the master is busy with another member's request",
-                   "try again in a minute");
+        masters_news_end(out, KPEER_ESTATE, "the master is busy with another member's request",
+                         "try again in a minute");
     } else {
         if (e->number != o->number) {
             *e = (struct masters_errand){.number = o->number, .begun_ms = n->now_ms};

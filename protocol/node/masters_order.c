@@ -37,14 +37,12 @@ static void set_wanted(struct node *n, uint8_t wanted, struct masters_news *out)
     struct master_list next;
     *out = (struct masters_news){.done = true};
     if (wanted != l->wanted && masters_are_final(n)) {
-        out->code = KPEER_ELIMIT;
-        mem_copy_text(out->text, sizeof out->text, MASTERS_FINAL);
+        masters_news_end(out, KPEER_ELIMIT, MASTERS_FINAL, "");
         return;
     }
     if (wanted != l->wanted && (!masters_wanting(l, wanted, &next) || masters_propose(n, &next) != 0)) {
-        out->code = KPEER_ESTATE;
-        mem_copy_text(out->text, sizeof out->text, "another change of the masters is in progress");
-        mem_copy_text(out->hint, sizeof out->hint, "try again in a moment");
+        masters_news_end(out, KPEER_ESTATE, "another change of the masters is in progress",
+                         "try again in a moment");
         return;
     }
     l = &n->masters.list;
@@ -184,9 +182,9 @@ static void begin_promotion(struct node *n, struct masters_task *t)
     t->news = (struct masters_news){0};
     t->copies = false;
     if (!health_node_works(n, n->self) || !n->address[0] || !n->cfg.upkeep) {
-        t->news = (struct masters_news){.done = true, .code = KPEER_ESTATE};
-        mem_copy_text(t->news.text, sizeof t->news.text,
-                      n->cfg.upkeep ? "it is not ready" : "it keeps no backups, from which a master is made");
+        masters_news_end(
+            &t->news, KPEER_ESTATE,
+            n->cfg.upkeep ? "it is not ready" : "it keeps no backups, from which a master is made", "");
     } else if (has_plane(n)) {
         if (!t->demote_step)
             t->demote_step = run_with_planes(n, STEP_DEMOTE, NULL);
@@ -268,9 +266,7 @@ static void masters_task_result(struct node *n, const struct running *run, const
         memcpy(n->masters.plane_at, t->address, sizeof n->masters.plane_at);
         masters_persist(n);
     }
-    t->news = (struct masters_news){.done = true, .code = r->code};
-    mem_clip_text(t->news.text, sizeof t->news.text, r->text);
-    memcpy(t->news.hint, r->hint, sizeof t->news.hint);
+    masters_news_end(&t->news, r->code, r->text, r->hint);
     if (asker)
         post_news(n, asker, t->order.number, &t->news);
 }
@@ -326,8 +322,7 @@ static void on_order(struct node *n, struct member *m, struct pack_reader *r)
     } else if (o.kind == MASTERS_ASK && node_is_acting(n)) {
         masters_plan_word(n, &news);
         post_news(n, m, o.number, &news);
-    } else if (o.kind == MASTERS_WANT && node_is_acting(n) &&
-               strcmp(m->profile.cluster_id, n->record.cluster_id) == 0) {
+    } else if (o.kind == MASTERS_WANT && node_is_acting(n) && node_has_joined(n, m)) {
         set_wanted(n, o.wanted, &news);
         post_news(n, m, o.number, &news);
     } else if (o.kind > MASTERS_ASK && node_is_acting(n)) {

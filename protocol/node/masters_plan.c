@@ -26,17 +26,13 @@
 
 /* ---- who is fit, and who is gone ---- */
 
-static bool in_cluster(const struct node *n, const struct member *m)
-{
-    return m->has_profile && !m->evicted && strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
-}
-
 /* What a control plane is made from holds the cluster's keys: it goes to those alone who may have its
  * kubeconfig. */
 static bool is_fit(const struct node *n, const struct member *m)
 {
-    return !m->self && m->state == STATE_ALIVE && m->further && in_cluster(n, m) && !masters_has(n, &m->id) &&
-           health_node_works(n, m) && check_fit_for_master(&m->profile) && serve_may_be_console(n, m) &&
+    return !m->self && m->state == STATE_ALIVE && m->further && node_in_cluster(n, m) &&
+           !masters_has(n, &m->id) && health_node_works(n, m) && check_fit_for_master(&m->profile) &&
+           serve_may_be_console(n, m) &&
            strcmp(m->profile.facts.kubernetes_version, n->facts.kubernetes_version) == 0;
 }
 
@@ -400,7 +396,7 @@ static void explain_unfit(const struct node *n, const struct member *m, char *ou
     if (m->self || m->state != STATE_ALIVE || m->evicted || !m->has_profile || masters_has(n, &m->id) ||
         is_fit(n, m))
         return;
-    if (!in_cluster(n, m) || !health_node_works(n, m))
+    if (!node_in_cluster(n, m) || !health_node_works(n, m))
         snprintf(out, room, "%s is not ready", m->name);
     else if (!m->further)
         snprintf(out, room, "%s has an older kpeer", m->name);
@@ -447,9 +443,8 @@ void masters_plan_word(const struct node *n, struct masters_news *out)
     if (n->masters.list.count >= n->masters.list.wanted)
         return;
     if (masters_are_final(n)) {
-        out->code = KPEER_ELIMIT;
-        mem_copy_text(out->text, sizeof out->text, MASTERS_FINAL);
-        mem_copy_text(out->hint, sizeof out->hint, "to start over, on a worker: `sudo kpeer restore`");
+        masters_news_end(out, KPEER_ELIMIT, MASTERS_FINAL,
+                         "to start over, on a worker: `sudo kpeer restore`");
     } else if (who) {
         snprintf(out->text, sizeof out->text, "%s becomes one%s%s", who->name, p->said[0] ? ": " : "",
                  p->said);

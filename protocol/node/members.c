@@ -128,6 +128,16 @@ uint64_t node_pause_ms(const struct node *n, uint64_t ms)
     return ms * n->alive_count / 32;
 }
 
+bool node_has_joined(const struct node *n, const struct member *m)
+{
+    return m->has_profile && n->committed && strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
+}
+
+bool node_in_cluster(const struct node *n, const struct member *m)
+{
+    return node_has_joined(n, m) && !m->evicted && m->state != STATE_LEFT;
+}
+
 bool node_is_acting(const struct node *n)
 {
     return n->committed && peer_id_equal(&n->acting.id, &n->me->id) && masters_act(n, n->now_ms);

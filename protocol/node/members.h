@@ -120,6 +120,10 @@ void node_check_group(struct node *n);
 void node_set_state(struct node *n, struct member *m, enum member_state state);
 /* Draws from a new profile what formation needs of it. */
 void node_profile_taken(struct node *n, struct member *m);
+/* Its profile names the cluster of this host. */
+bool node_has_joined(const struct node *n, const struct member *m);
+/* … and it has neither left nor been evicted. */
+bool node_in_cluster(const struct node *n, const struct member *m);
 bool node_is_acting(const struct node *n);
 /* A pause of `ms` in a group of 32, in proportion for others: the more there are the more each one hears. */
 uint64_t node_pause_ms(const struct node *n, uint64_t ms);

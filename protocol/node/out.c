@@ -118,12 +118,12 @@ struct action *out_progress(struct node *n, const char *name, const char *text)
 
 struct action *out_reply(struct node *n, uint64_t request, int code, const char *text, const char *hint)
 {
-    if (request == 0)
+    if (request == ERRAND_REQUEST)
+        masters_news_end(&n->masters_errand.news, code, text, hint);
+    else if (request == UPGRADE_REQUEST)
+        upgrade_backed_up(n, code, text, hint);
+    if (request == 0 || request == ERRAND_REQUEST || request == UPGRADE_REQUEST)
         return &n->spare;
-    if (request == ERRAND_REQUEST) {
-        masters_errand_end(n, code, text, hint);
-        return &n->spare;
-    }
     struct action *a = out_action(n, ACT_REPLY);
     a->request = request;
     a->code = code;

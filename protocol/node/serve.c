@@ -37,11 +37,6 @@ static uint32_t run_for_member(struct node *n, struct step *s, const struct memb
     return side_steps(n) < SIDE_MAX ? out_run(n, &part_serve, s, &m->id, 0) : 0;
 }
 
-static bool in_our_cluster(const struct node *n, const struct member *m)
-{
-    return strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
-}
-
 /* Another host, now gone or here under another identity, may have left a Node of this name. */
 static bool name_was_used(const struct node *n, const struct member *m)
 {
@@ -95,7 +90,7 @@ static void serve_ticket(struct node *n, struct member *m)
     struct step s = {0};
     if (!asks_us(n, m) || m->profile.ticket_nonce == 0 || m->profile.ticket_nonce == j->served_nonce ||
         j->mint_step || j->stale_step || j->revoke_step ||
-        (m->profile.cluster_id[0] && !in_our_cluster(n, m)))
+        (m->profile.cluster_id[0] && !node_has_joined(n, m)))
         return;
     if (side_steps(n) >= SIDE_MAX)
         return; /* the names of all need no look before it is this one's turn */
@@ -103,7 +98,7 @@ static void serve_ticket(struct node *n, struct member *m)
         refuse_ticket(m, "a member of this name is in the cluster already; give this host another name");
         return;
     }
-    enum network_support support = in_our_cluster(n, m) ? NETWORK_SUPPORTED : network_support_of(n, m);
+    enum network_support support = node_has_joined(n, m) ? NETWORK_SUPPORTED : network_support_of(n, m);
     if (support == NETWORK_TOO_OLD) {
         char text[sizeof j->grant.refused];
         snprintf(text, sizeof text, "this cluster does not use Flannel, which needs a newer kpeer on %.63s",
@@ -113,7 +108,7 @@ static void serve_ticket(struct node *n, struct member *m)
     if (support != NETWORK_SUPPORTED)
         return;
     /* A member's kubelet needs another certificate for the Node that it is. */
-    if (!in_our_cluster(n, m) && !j->stale_gone && name_was_used(n, m)) {
+    if (!node_has_joined(n, m) && !j->stale_gone && name_was_used(n, m)) {
         s.kind = STEP_DELETE_NODE;
         memcpy(s.node_name, m->profile.name, sizeof s.node_name);
         j->stale_step = run_for_member(n, &s, m);
@@ -138,7 +133,7 @@ static void serve_revocation(struct node *n, struct member *m)
     struct job *j = &m->job;
     struct step s = {.kind = STEP_TOKEN_REVOKE};
     bool asks_again = m->profile.ticket_nonce && m->profile.ticket_nonce != j->served_nonce;
-    bool used = in_our_cluster(n, m) && m->profile.ticket_nonce != j->served_nonce;
+    bool used = node_has_joined(n, m) && m->profile.ticket_nonce != j->served_nonce;
     j->joins &= !used;
     if (j->token_until_ms == 0 || j->revoke_step || FAULT(TOKEN_NOT_REVOKED) ||
         (!used && !asks_again && !is_out(m) && n->now_ms < j->token_until_ms))
@@ -157,7 +152,7 @@ static void serve_reach(struct node *n, struct member *m)
         out_cancel(n, j->reach_step);
         j->reach_step = 0;
     }
-    if (pod[0] == '\0' || !in_our_cluster(n, m) || j->reach_step || strcmp(pod, j->reached) == 0)
+    if (pod[0] == '\0' || !node_has_joined(n, m) || j->reach_step || strcmp(pod, j->reached) == 0)
         return;
     memcpy(s.pod_address, pod, sizeof s.pod_address);
     memcpy(j->reaching, pod, sizeof j->reaching);
@@ -286,7 +281,7 @@ static void serve_tick(struct node *n)
 static uint64_t answered_nonce(const struct node *n, const struct member *m)
 {
     bool again = m->profile.ticket_nonce && asks_us(n, m) &&
-                 (!m->profile.cluster_id[0] || in_our_cluster(n, m)) &&
+                 (!m->profile.cluster_id[0] || node_has_joined(n, m)) &&
                  strcmp(m->profile.name, m->job.mint_name) == 0;
     return again ? m->profile.ticket_nonce : m->job.mint_nonce;
 }
@@ -454,7 +449,7 @@ void serve_kubeconfig(struct node *n, uint64_t request, const struct peer_id *as
             (void)serve_ask_master(n, request);
         return;
     }
-    if (asker && (!m || !m->has_profile || !in_our_cluster(n, m) || is_asked(n, asker, request)))
+    if (asker && (!m || !node_has_joined(n, m) || is_asked(n, asker, request)))
         return;
     if (asker && !serve_may_be_console(n, m)) {
         out_event(n, EVENT_CONSOLE_REFUSED, asker);

@@ -199,11 +199,7 @@ static void waiting_for(const struct node *n, struct node_status *out)
 
 /* ---- errors ---- */
 
-static void say_error(struct node_status *out, enum matter matter, const char *hint, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
-
-/* The first one stays. */
-static void say_error(struct node_status *out, enum matter matter, const char *hint, const char *fmt, ...)
+void status_error(struct node_status *out, enum matter matter, const char *hint, const char *fmt, ...)
 {
     va_list ap;
     if (out->error[0])
@@ -228,7 +224,7 @@ static void show_conflict(const struct node *n, struct node_status *out)
             strcmp(m->profile.cluster_id, n->other.cluster_id) != 0)
             continue;
         out->other = &n->other;
-        say_error(
+        status_error(
             out, MATTER_CLUSTERS, "to see which hosts must leave: `sudo kpeer why`",
             "two clusters in one group: %.8s, whose master is %s at %s, and %.8s, whose master is %s at %s",
             ours->cluster_id, master, ours->endpoint, n->other.cluster_id, n->other.founder_name,
@@ -252,17 +248,18 @@ static void show_moved(const struct node *n, struct node_status *out)
     if (n->master.number || !peer_id_equal(&master->id, &n->decided.founder) || led)
         return; /* each host's own rule leads to it, or will in a moment */
     if ((master->self || (is_here(master) && master->has_profile && at[0])) && strcmp(built_at, at) != 0)
-        say_error(out, MATTER_MOVED,
-                  "give the master its address again, and a fixed one; where that cannot be, as on another "
-                  "network, recreate it: on each host: `sudo kpeer leave --force`; when all have left: `sudo "
-                  "kpeer up`",
-                  "the master %s is at %s now, but the cluster's endpoint is %s", n->acting.name, at,
-                  n->record.endpoint);
+        status_error(
+            out, MATTER_MOVED,
+            "give the master its address again, and a fixed one; where that cannot be, as on another "
+            "network, recreate it: on each host: `sudo kpeer leave --force`; when all have left: `sudo "
+            "kpeer up`",
+            "the master %s is at %s now, but the cluster's endpoint is %s", n->acting.name, at,
+            n->record.endpoint);
     else if (!master->self && !home_has_moved(n) && n->work.proved &&
              strcmp(n->work.proven_address, n->address) != 0)
-        say_error(out, MATTER_MOVED,
-                  "give it that address again; or: `sudo kpeer leave`, then `sudo kpeer up`",
-                  "this host is at %s now, but its Node is at %s", n->address, n->work.proven_address);
+        status_error(out, MATTER_MOVED,
+                     "give it that address again; or: `sudo kpeer leave`, then `sudo kpeer up`",
+                     "this host is at %s now, but its Node is at %s", n->address, n->work.proven_address);
 }
 
 /* Nothing is guessed then: what there is goes on, and nothing can be changed. */
@@ -273,24 +270,24 @@ static void show_masters(const struct node *n, struct node_status *out)
     if (!n->committed || !n->work.joined[0] || l->number == 0 || here >= masters_majority(l))
         return;
     if (l->count == 1) {
-        say_error(out, MATTER_MASTER,
-                  "switch it on; if it is permanently lost, on a worker: `sudo kpeer restore`",
-                  "the master is unreachable"); /* short: `members` has it in each row */
+        status_error(out, MATTER_MASTER,
+                     "switch it on; if it is permanently lost, on a worker: `sudo kpeer restore`",
+                     "the master is unreachable"); /* short: `members` has it in each row */
         return;
     }
-    say_error(out, MATTER_MASTER,
-              "switch the others on; if they are permanently lost, on a worker: `sudo kpeer restore`",
-              "%zu of the %u masters %s reachable, which is not a majority: the API does not answer", here,
-              l->count, here == 1 ? "is" : "are");
+    status_error(out, MATTER_MASTER,
+                 "switch the others on; if they are permanently lost, on a worker: `sudo kpeer restore`",
+                 "%zu of the %u masters %s reachable, which is not a majority: the API does not answer", here,
+                 l->count, here == 1 ? "is" : "are");
 }
 
 /* Nothing is taken away that etcd still counts on. */
 static void show_former_master(const struct node *n, struct node_status *out)
 {
     if (n->masters.demote_error[0] && !masters_has(n, &n->me->id))
-        say_error(out, MATTER_MASTER, "kpeer retries; are the masters well? on one of them: `sudo kpeer why`",
-                  "this host is no longer a master, and keeps its control plane: %.180s",
-                  n->masters.demote_error);
+        status_error(
+            out, MATTER_MASTER, "kpeer retries; are the masters well? on one of them: `sudo kpeer why`",
+            "this host is no longer a master, and keeps its control plane: %.180s", n->masters.demote_error);
 }
 
 static void show_lost(const struct node *n, struct node_status *out)
@@ -300,14 +297,14 @@ static void show_lost(const struct node *n, struct node_status *out)
         return;
     snprintf(hint, sizeof hint, "give %s its address %s again; check with: `ip address show %s`",
              n->lost_interface, n->lost_address, n->lost_interface);
-    say_error(out, MATTER_ADDRESS, hint, "this host has lost its address %s on %s", n->lost_address,
-              n->lost_interface);
+    status_error(out, MATTER_ADDRESS, hint, "this host has lost its address %s on %s", n->lost_address,
+                 n->lost_interface);
 }
 
 static void show_twin(const struct node *n, struct node_status *out)
 {
     if (home_has_twin(n))
-        say_error(
+        status_error(
             out, MATTER_TWIN,
             "switch the copy off, and give it new hardware addresses in its hypervisor before it starts "
             "again",
@@ -319,28 +316,21 @@ static void show_twin(const struct node *n, struct node_status *out)
 static void show_full(const struct node *n, struct node_status *out)
 {
     if (n->member_count == MEMBERS_MAX && n->alive_count < MEMBERS_MAX)
-        say_error(out, MATTER_FULL,
-                  "on all hosts: `sudo systemctl stop kpeer`; then on each: remove agent/members from its "
-                  "state directory (/var/lib/kpeer), `sudo kpeer up`",
-                  "%d members are known, those that are gone included: no other host is let in", MEMBERS_MAX);
-}
-
-static void show_replaced(const struct node *n, struct node_status *out)
-{
-    char text[sizeof out->error];
-    if (succeed_error(n, text, sizeof text))
-        say_error(out, MATTER_REPLACED, "`sudo kpeer leave --force`; then, to be a worker: `sudo kpeer up`",
-                  "%s", text);
+        status_error(out, MATTER_FULL,
+                     "on all hosts: `sudo systemctl stop kpeer`; then on each: remove agent/members from its "
+                     "state directory (/var/lib/kpeer), `sudo kpeer up`",
+                     "%d members are known, those that are gone included: no other host is let in",
+                     MEMBERS_MAX);
 }
 
 static void show_backup(const struct node *n, struct node_status *out)
 {
     if (backup_is_alone(n))
-        say_error(out, MATTER_BACKUP,
-                  "see why on another member: `kpeer events --since 1h`; until then: `sudo kpeer backup "
-                  "FILE`, and take FILE away from here",
-                  "no other member has had a copy of the cluster's backup for %d hours",
-                  BACKUP_ALONE_MS / 3600000);
+        status_error(out, MATTER_BACKUP,
+                     "see why on another member: `kpeer events --since 1h`; until then: `sudo kpeer backup "
+                     "FILE`, and take FILE away from here",
+                     "no other member has had a copy of the cluster's backup for %d hours",
+                     BACKUP_ALONE_MS / 3600000);
 }
 
 static void show_step_error(const struct node *n, struct node_status *out)
@@ -348,13 +338,13 @@ static void show_step_error(const struct node *n, struct node_status *out)
     const struct work *w = &n->work;
     bool expired = w->told_kind == STEP_NONE && w->told_code == KPEER_ETIMEOUT; /* its ticket */
     if (w->error[0])
-        say_error(out, expired ? MATTER_TICKET : MATTER_STEP, w->hint, "%s", w->error);
+        status_error(out, expired ? MATTER_TICKET : MATTER_STEP, w->hint, "%s", w->error);
 }
 
 static void show_health(const struct node *n, struct node_status *out)
 {
     if (health_is_lost(&n->health))
-        say_error(out, MATTER_HEALTH, n->health.hint, "%s", n->health.error);
+        status_error(out, MATTER_HEALTH, n->health.hint, "%s", n->health.error);
 }
 
 void status_own_error(const struct node *n, struct node_status *out)
@@ -362,8 +352,6 @@ void status_own_error(const struct node *n, struct node_status *out)
     const struct work *w = &n->work;
     /* Where others are heard, what is wrong with the network is not this host's matter. */
     bool alone = !w->joined[0] && n->alive_count == 1;
-    const char *why, *hint;
-    char text[sizeof out->error];
     /* Why a Node is not well any more is also why it cannot be proven. */
     if (!health_is_lost(&n->health) || (w->ready_told && health_spares_node(&n->health)))
         show_step_error(n, out);
@@ -373,16 +361,16 @@ void status_own_error(const struct node *n, struct node_status *out)
     show_moved(n, out);
     show_lost(n, out);
     if (w->shut[0] && alone && n->cfg.expect != 1)
-        say_error(out, MATTER_FIREWALL, w->shut_hint, "no other host is found, and %s", w->shut);
+        status_error(out, MATTER_FIREWALL, w->shut_hint, "no other host is found, and %s", w->shut);
     if (w->rival[0] && alone)
-        say_error(out, MATTER_ADDRESS, w->rival_hint, "%s", w->rival);
-    show_replaced(n, out);
+        status_error(out, MATTER_ADDRESS, w->rival_hint, "%s", w->rival);
+    succeed_show_error(n, out);
     if (!health_spares_node(&n->health))
         show_health(n, out);
-    if (upkeep_error(n, text, sizeof text)[0])
-        say_error(out, MATTER_CERTIFICATES, n->upkeep.hint, "%s", text);
-    if (upgrade_error(n, &why, &hint))
-        say_error(out, MATTER_UPGRADE, hint, "the upgrade stopped: %s", why);
+    upkeep_show_error(n, out);
+    if (n->upgrade_run.error[0])
+        status_error(out, MATTER_UPGRADE, n->upgrade_run.hint, "the upgrade stopped: %s",
+                     n->upgrade_run.error);
     show_backup(n, out);
     show_health(n, out); /* a fault of Services or DNS comes last, so that it hides no other */
 }
@@ -411,15 +399,10 @@ void status_trouble(const struct node *n, struct node_status *out)
     if (network_is_awaited(n))
         out->warning = (struct finding){FINDING_WARN, "pod-network", PROBE_NO_NETWORK, PROBE_INSTALL_NETWORK};
     key_show(n, out);
-    if (out->error[0])
-        out->wrong = MATTER_EVICTED;
-    else
-        former_show(n, out);
-    if (out->error[0] && !out->wrong)
-        out->wrong = MATTER_FORMER;
+    former_show(n, out);
     status_own_error(n, out);
     if (w->blocked[0])
-        say_error(out, MATTER_CHECK, w->blocked_hint, "%s", w->blocked);
+        status_error(out, MATTER_CHECK, w->blocked_hint, "%s", w->blocked);
     show_conflict(n, out);
     show_full(n, out);
 }

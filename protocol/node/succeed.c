@@ -113,8 +113,8 @@ const struct member *succeed_rival(const struct node *n)
 static void take_rival(struct node *n, const struct member *m)
 {
     struct master *o = &n->master;
-    bool ours = m->has_profile && !m->evicted && strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
-    if (!ours || masters_live(n) || (o->restores && peer_id_compare(&n->me->id, &m->id) < 0))
+    if (!node_has_joined(n, m) || m->evicted || masters_live(n) ||
+        (o->restores && peer_id_compare(&n->me->id, &m->id) < 0))
         return;
     o->rival = m->id;
     o->rival_ms = n->now_ms;
@@ -309,13 +309,12 @@ static uint64_t succeed_wake(struct node *n)
 }
 
 /* The founder comes back: what it has is the cluster as it was when it was lost. */
-bool succeed_error(const struct node *n, char *text, size_t room)
+void succeed_show_error(const struct node *n, struct node_status *out)
 {
-    if (!n->master.number || !n->work.founding[0] || n->masters.plane == PLANE_GONE || node_is_acting(n))
-        return false;
-    snprintf(text, room, "the cluster was restored on %s: the control plane on this host is out of date",
-             n->acting.name);
-    return true;
+    if (n->master.number && n->work.founding[0] && n->masters.plane != PLANE_GONE && !node_is_acting(n))
+        status_error(
+            out, MATTER_REPLACED, "`sudo kpeer leave --force`; then, to be a worker: `sudo kpeer up`",
+            "the cluster was restored on %s: the control plane on this host is out of date", n->acting.name);
 }
 
 const struct part part_succeed = {

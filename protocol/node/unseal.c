@@ -194,8 +194,7 @@ static int may_give(const struct node *n, const struct member *m)
 {
     const struct member *rival = succeed_rival(n);
     bool lives = node_is_acting(n) || masters_live(n);
-    bool ours = m->has_profile && !m->evicted && strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
-    if (lives || !ours)
+    if (lives || !node_has_joined(n, m) || m->evicted)
         return KPEER_EREFUSED;
     if (rival && rival != m)
         return KPEER_ESTATE;

@@ -139,6 +139,8 @@ void upgrade_ask_news(struct node *n, const struct upgrade_news *news);
 
 void upgrade_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
 void upgrade_post_order(struct node *n, const struct member *to, const struct upgrade_order *order);
+/* The final answer to an order. */
+struct upgrade_news upgrade_news_end(int code, const char *text, const char *hint);
 /* Somebody, perhaps this host itself, asks for something, or tells how something goes. */
 void upgrade_ordered(struct node *n, struct member *m, const struct upgrade_order *order);
 void upgrade_told(struct node *n, struct member *m, uint64_t number, const struct upgrade_news *news);
@@ -146,7 +148,6 @@ void upgrade_tell(struct node *n, struct member *to, uint64_t number, const stru
 
 /* ---- upgrade_hosts.c ---- */
 
-bool upgrade_takes_part(const struct node *n, const struct member *m);
 /* Has all hosts do something, or the one of this name. */
 void upgrade_order_all(struct node *n, enum upgrade_kind kind, const char *version, const char *name);
 void upgrade_run_news(struct node *n, struct member *m, const struct upgrade_news *news);
@@ -155,7 +156,7 @@ void upgrade_hosts_tick(struct node *n);
 /* ---- upgrade_run.c ---- */
 
 void upgrade_run_ordered(struct node *n, struct member *asker, const struct upgrade_order *order);
-void upgrade_backed_up(struct node *n, const struct step_result *s);
+void upgrade_backed_up(struct node *n, int code, const char *text, const char *hint);
 void upgrade_say(struct node *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Reports a line of progress from a host's step. */
 void upgrade_say_of(struct node *n, const char *host, const char *line);
@@ -168,7 +169,5 @@ void upgrade_blame(struct upgrade_news *why, const char *host, const char *cause
 void upgrade_go_on(struct node *n);
 /* The host at hand broke off. */
 void upgrade_host_failed(struct node *n, const struct upgrade_news *why);
-/* Why the last one broke off; false: it did not. */
-bool upgrade_error(const struct node *n, const char **text, const char **hint);
 
 #endif

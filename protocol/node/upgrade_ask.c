@@ -28,9 +28,7 @@ static void answer_user(struct node *n, const struct upgrade_news *news)
 
 static void give_up(struct node *n, int code, const char *text, const char *hint)
 {
-    struct upgrade_news news = {.done = true, .code = code};
-    mem_clip_text(news.text, sizeof news.text, text);
-    mem_clip_text(news.hint, sizeof news.hint, hint);
+    struct upgrade_news news = upgrade_news_end(code, text, hint);
     answer_user(n, &news);
 }
 

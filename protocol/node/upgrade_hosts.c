@@ -10,12 +10,6 @@
 #define SILENT_MS 600000 /* a host that went down may come back */
 #define LATE_MS   10000  /* … and is told to be missed */
 
-bool upgrade_takes_part(const struct node *n, const struct member *m)
-{
-    return m->has_profile && m->state != STATE_LEFT && !m->evicted &&
-           strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
-}
-
 void upgrade_order_all(struct node *n, enum upgrade_kind kind, const char *version, const char *name)
 {
     struct upgrade_run *r = &n->upgrade_run;
@@ -24,7 +18,7 @@ void upgrade_order_all(struct node *n, enum upgrade_kind kind, const char *versi
     r->again_ms = n->now_ms;
     for (size_t i = 0; i < n->member_count; i++) {
         struct member *m = n->member[i];
-        bool asked = upgrade_takes_part(n, m) && (!name || strcmp(m->profile.name, name) == 0);
+        bool asked = node_in_cluster(n, m) && (!name || strcmp(m->profile.name, name) == 0);
         if (asked && kind == UPGRADE_FETCH)
             asked = upgrade_lacks(r->nodes, m->profile.name, version);
         bool can_align = kind != UPGRADE_GREET && m->upgrade.can_align;

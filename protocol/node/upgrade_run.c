@@ -77,9 +77,7 @@ void upgrade_finish(struct node *n, int code, const char *text, const char *hint
     bool touched = r->stage >= UPGRADE_DRAINS && r->stage <= UPGRADE_RETURNS;
     free(r->nodes_blob);
     r->nodes_blob = NULL;
-    r->news = (struct upgrade_news){.done = true, .code = code};
-    mem_clip_text(r->news.text, sizeof r->news.text, text);
-    mem_clip_text(r->news.hint, sizeof r->news.hint, hint);
+    r->news = upgrade_news_end(code, text, hint);
     if (code)
         advise_resuming(r, hint);
     if (code == 0 && r->nodes && nodes_encode(r->nodes, &r->nodes_blob, &r->news.nodes_bytes, NULL) == 0)
@@ -116,7 +114,7 @@ static void upgrade_run_free(struct node *n)
 static const struct member *member_named(const struct node *n, const char *name)
 {
     for (size_t i = 0; i < n->member_count; i++)
-        if (upgrade_takes_part(n, n->member[i]) && strcmp(n->member[i]->profile.name, name) == 0)
+        if (node_in_cluster(n, n->member[i]) && strcmp(n->member[i]->profile.name, name) == 0)
             return n->member[i];
     return NULL;
 }
@@ -154,7 +152,7 @@ static void tell_claims(const struct node *n, char *out, size_t room)
     size_t used = 0;
     out[0] = '\0';
     for (size_t i = 0; i < n->member_count && used < room; i++)
-        if (upgrade_takes_part(n, n->member[i]) && n->member[i]->apps.claims[0])
+        if (node_in_cluster(n, n->member[i]) && n->member[i]->apps.claims[0])
             used += (size_t)snprintf(out + used, room - used, "%s%s (%s)",
                                      used ? ", " : "unavailable while their host is upgraded: ",
                                      n->member[i]->apps.claims, n->member[i]->profile.name);
@@ -346,14 +344,14 @@ static void upgrade_run_progress(struct node *n, uint32_t step, const char *text
         upgrade_say_of(n, host_at_hand(n), text);
 }
 
-void upgrade_backed_up(struct node *n, const struct step_result *s)
+void upgrade_backed_up(struct node *n, int code, const char *text, const char *hint)
 {
     struct upgrade_run *r = &n->upgrade_run;
     if (r->stage != UPGRADE_BACKS_UP)
         return;
     r->backup = false;
-    if (s->code)
-        upgrade_fail(n, s->code, s->hint, "%s: the backup failed: %s", n->cfg.name, s->text);
+    if (code)
+        upgrade_fail(n, code, hint, "%s: the backup failed: %s", n->cfg.name, text);
     else
         upgrade_go_on(n);
 }
@@ -376,8 +374,9 @@ static void begin_upgrade(struct node *n, const struct member *asker, const stru
 void upgrade_run_ordered(struct node *n, struct member *asker, const struct upgrade_order *order)
 {
     struct upgrade_run *r = &n->upgrade_run;
-    char text[sizeof r->news.text], form[STEP_VERSION_BYTES];
-    struct upgrade_news refusal = {.done = true, .code = KPEER_ESTATE};
+    char form[STEP_VERSION_BYTES];
+    struct upgrade_news refusal =
+        upgrade_news_end(KPEER_ESTATE, "", "wait for it to finish, then repeat this command");
     bool same = order->number == r->order.number && peer_id_equal(&r->asker, &asker->id);
     if (same) {
         tell_asker(n);
@@ -386,25 +385,20 @@ void upgrade_run_ordered(struct node *n, struct member *asker, const struct upgr
     } else if (n->plan.order.number && order->kind == UPGRADE_CLUSTER) {
         snprintf(refusal.text, sizeof refusal.text, "%s is being made a master",
                  node_name_of(n, &n->plan.who));
-        mem_copy_text(refusal.hint, sizeof refusal.hint, "wait for it to finish, then repeat this command");
         upgrade_tell(n, asker, order->number, &refusal);
     } else if (r->stage == UPGRADE_IDLE) {
         begin_upgrade(n, asker, order);
     } else if (strcmp(order->version, r->order.version) == 0 && order->kind == r->order.kind) {
         /* Typed again, perhaps elsewhere: from now on it is told there. */
-        memcpy(text, r->news.text, sizeof text);
-        mem_copy_text(r->news.text, sizeof r->news.text, "this upgrade is now shown on another terminal");
-        r->news.done = true;
-        r->news.code = KPEER_ESTATE;
+        struct upgrade_news shown = r->news;
+        r->news = upgrade_news_end(KPEER_ESTATE, "this upgrade is now shown on another terminal", "");
         tell_asker(n);
-        r->news = (struct upgrade_news){.done = false};
-        memcpy(r->news.text, text, sizeof text);
+        r->news = shown;
         r->asker = asker->id;
         r->order.number = order->number;
         tell_asker(n);
     } else {
         snprintf(refusal.text, sizeof refusal.text, "another upgrade is in progress: %.200s", r->news.text);
-        mem_copy_text(refusal.hint, sizeof refusal.hint, "wait for it to finish, then repeat this command");
         upgrade_tell(n, asker, order->number, &refusal);
     }
 }
@@ -442,13 +436,6 @@ static uint64_t upgrade_run_wake(struct node *n)
     if (r->task.number)
         return r->again_ms;
     return r->stage == UPGRADE_BACKS_UP && !r->backup ? n->now_ms + AGAIN_MS : UINT64_MAX;
-}
-
-bool upgrade_error(const struct node *n, const char **text, const char **hint)
-{
-    *text = n->upgrade_run.error;
-    *hint = n->upgrade_run.hint;
-    return n->upgrade_run.error[0];
 }
 
 const struct part part_upgrade_run = {.tick = upgrade_run_tick,

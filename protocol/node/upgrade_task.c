@@ -58,8 +58,7 @@ static void on_order(struct node *n, struct member *m, struct pack_reader *r)
     pack_str(r, order.version, sizeof order.version);
     if (is_of_program(order.kind))
         order.program = pack_bin(r, 1, PROGRAM_ORDER_MAX, &order.program_bytes);
-    bool in_cluster = m->has_profile && strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
-    if (!pack_bad(r) && order.number && in_cluster && !m->evicted)
+    if (!pack_bad(r) && order.number && node_has_joined(n, m) && !m->evicted)
         upgrade_ordered(n, m, &order);
 }
 
@@ -88,11 +87,12 @@ void upgrade_message(struct node *n, struct member *m, enum message type, struct
 
 /* ---- tasks ---- */
 
-static void set_news(struct upgrade_news *news, int code, const char *text, const char *hint)
+struct upgrade_news upgrade_news_end(int code, const char *text, const char *hint)
 {
-    *news = (struct upgrade_news){.done = true, .code = code};
-    mem_clip_text(news->text, sizeof news->text, text);
-    mem_clip_text(news->hint, sizeof news->hint, hint);
+    struct upgrade_news news = {.done = true, .code = code};
+    mem_clip_text(news.text, sizeof news.text, text);
+    mem_clip_text(news.hint, sizeof news.hint, hint);
+    return news;
 }
 
 static void check_fitness(struct node *n, struct upgrade_news *news)
@@ -101,12 +101,12 @@ static void check_fitness(struct node *n, struct upgrade_news *news)
     status_own_error(n, &now);
     bool of_apps = now.wrong == MATTER_HEALTH && health_spares_node(&n->health); /* an upgrade may fix it */
     if (now.error[0] && now.wrong != MATTER_UPGRADE && !of_apps)
-        set_news(news, KPEER_EPREFLIGHT, now.error, now.hint);
+        *news = upgrade_news_end(KPEER_EPREFLIGHT, now.error, now.hint);
     else if (!n->work.ready_told || n->work.leaving)
-        set_news(news, KPEER_ESTATE, "it is not ready",
-                 "to see what it is waiting for, there: `kpeer status`");
+        *news = upgrade_news_end(KPEER_ESTATE, "it is not ready",
+                                 "to see what it is waiting for, there: `kpeer status`");
     else
-        set_news(news, 0, "", "");
+        *news = upgrade_news_end(0, "", "");
 }
 
 /* The new agent is asked as the old one was. When it gets as far as the step, this host is heard and ready.
@@ -120,8 +120,8 @@ static void begin_program(struct node *n, struct upgrade_task *t)
     t->order.program = NULL; /* it lies in the message, which is gone after this */
     check_fitness(n, &t->news);
     if (t->news.code == 0 && n->upgrade_run.stage != UPGRADE_IDLE)
-        set_news(&t->news, KPEER_ESTATE, "Kubernetes is being upgraded",
-                 "wait for it to finish, then repeat this command");
+        t->news = upgrade_news_end(KPEER_ESTATE, "Kubernetes is being upgraded",
+                                   "wait for it to finish, then repeat this command");
     if (t->news.code && n->now_ms >= n->start_ms + most)
         return;
     t->step = t->news.code ? 0 : out_run(n, &part_upgrade_task, &s, &n->me->id, 0);
@@ -151,24 +151,24 @@ static void begin_configure(struct node *n, struct upgrade_task *t)
     s.blob = (const uint8_t *)t->order.version;
     s.blob_bytes = strlen(t->order.version);
     if (n->upgrade_run.stage != UPGRADE_IDLE || n->plan.order.number) {
-        set_news(&t->news, KPEER_ESTATE, "an upgrade or a change of masters is in progress",
-                 "wait for it to finish, then repeat this command");
+        t->news = upgrade_news_end(KPEER_ESTATE, "an upgrade or a change of masters is in progress",
+                                   "wait for it to finish, then repeat this command");
         return;
     }
     if (strncmp(t->order.version, CONFIG_TASK_AVOID, strlen(CONFIG_TASK_AVOID)) == 0) {
         if (strcmp(t->order.version + strlen(CONFIG_TASK_AVOID), n->way.led) == 0)
             masters_way_avoid(n);
-        set_news(&t->news, 0, "", "");
+        t->news = upgrade_news_end(0, "", "");
         return;
     }
     if (of_power && !name_power_target(n, t->order.version, &s)) {
-        set_news(&t->news, KPEER_ENOTFOUND, "there is no such member", "`kpeer members`");
+        t->news = upgrade_news_end(KPEER_ENOTFOUND, "there is no such member", "`kpeer members`");
         return;
     }
     if (n->address[0] && n->work.joined[0] && !n->work.leaving)
         t->step = out_run(n, &part_upgrade_task, &s, &n->me->id, 0);
     if (!t->step)
-        set_news(&t->news, KPEER_ESTATE, "it is not ready", "on that host: `sudo kpeer why`");
+        t->news = upgrade_news_end(KPEER_ESTATE, "it is not ready", "on that host: `sudo kpeer why`");
 }
 
 static void begin_task(struct node *n, struct upgrade_task *t)
@@ -262,7 +262,7 @@ static void upgrade_task_result(struct node *n, const struct running *run, const
     t->step = 0;
     if (r->have_facts) /* others learn which version is here */
         memcpy(n->facts.kubernetes_version, r->facts.kubernetes_version, sizeof n->facts.kubernetes_version);
-    set_news(&t->news, r->code, r->text, r->hint);
+    t->news = upgrade_news_end(r->code, r->text, r->hint);
     if (r->code == 0 && r->kind == STEP_PROGRAM_LOOK && r->blob_bytes < sizeof t->news.text)
         memcpy(t->news.text, r->blob_bytes ? r->blob : (const uint8_t *)"", r->blob_bytes);
     struct upgrade_news news = t->news;

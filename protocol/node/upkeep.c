@@ -2,7 +2,6 @@
  * Certificates that last: a control plane renews its own when less than a third of their life is left.
  * Elsewhere the kubeconfigs that were installed follow the master's.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "protocol/base/mem.h"
@@ -134,18 +133,17 @@ static uint64_t upkeep_wake(struct node *n)
 /* ---- what is shown ---- */
 
 /* Days are counted, since a date would need the calendar of whoever reads it. */
-const char *upkeep_error(const struct node *n, char *out, size_t room)
+void upkeep_show_error(const struct node *n, struct node_status *out)
 {
     const struct upkeep *u = &n->upkeep;
     int64_t left_s = (int64_t)u->until_s - n->wall_ms / 1000;
-    out[0] = '\0';
     if (u->code && u->until_s && left_s > 0)
-        snprintf(out, room, "the certificates expire in %lld days and cannot be renewed: %s",
-                 (long long)(left_s / 86400), u->error);
+        status_error(out, MATTER_CERTIFICATES, u->hint,
+                     "the certificates expire in %lld days and cannot be renewed: %s",
+                     (long long)(left_s / 86400), u->error);
     else if (u->code)
-        snprintf(out, room, "the certificates %s cannot be renewed: %s", u->until_s ? "have expired and" : "",
-                 u->error);
-    return out;
+        status_error(out, MATTER_CERTIFICATES, u->hint, "the certificates %s cannot be renewed: %s",
+                     u->until_s ? "have expired and" : "", u->error);
 }
 
 void upkeep_show(const struct node *n, struct node_status *out)

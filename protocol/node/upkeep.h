@@ -29,7 +29,6 @@ void upkeep_look_soon(struct node *n); /* a kubeconfig may be installed in a mom
 /* The master's kubeconfig has come, or an error instead. */
 void upkeep_kubeconfig(struct node *n, int code, const uint8_t *bytes, size_t bytes_n);
 void upkeep_show(const struct node *n, struct node_status *out);
-/* What is wrong with it; empty: nothing. */
-const char *upkeep_error(const struct node *n, char *out, size_t room);
+void upkeep_show_error(const struct node *n, struct node_status *out);
 
 #endif

@@ -10,12 +10,6 @@
 #define ACKNOWLEDGE_MS 5000
 #define LIST_MS        30000
 
-static bool is_in_cluster(const struct node *n, const struct member *m)
-{
-    return m->has_profile && !m->evicted && m->state != STATE_LEFT && n->committed &&
-           strcmp(m->profile.cluster_id, n->record.cluster_id) == 0;
-}
-
 static void set_answer(struct member *m, enum volumes_answer answer)
 {
     free(m->volumes.note);
@@ -76,7 +70,7 @@ void volumes_message(struct node *n, struct member *m, enum message type, struct
     uint64_t number = pack_uint(r, UINT64_MAX);
     const uint8_t *note = type == MSG_VOLUMES_TELL ? pack_bin(r, 0, APPS_VOLUME_NOTE_BYTES, &bytes) : NULL;
     bool recheck = type == MSG_VOLUMES_ASK && pack_bool(r);
-    if (pack_bad(r) || !is_in_cluster(n, m))
+    if (pack_bad(r) || !node_in_cluster(n, m))
         return;
     if (type == MSG_VOLUMES_TELL)
         take_answer(n, m, number, note, bytes);
@@ -106,7 +100,7 @@ void volumes_request(struct node *n, uint64_t request, bool recheck)
 static bool is_awaited(const struct node *n, const struct member *m)
 {
     uint64_t waited_ms = n->now_ms - n->volumes.began_ms;
-    if (!m->self && !(is_in_cluster(n, m) && node_lives(m)))
+    if (!m->self && !(node_in_cluster(n, m) && node_lives(m)))
         return false;
     return (m->volumes.answer == VOLUMES_SILENT && waited_ms < ACKNOWLEDGE_MS) ||
            (m->volumes.answer == VOLUMES_SLOW && waited_ms < LIST_MS);
@@ -143,7 +137,7 @@ static bool is_replaced(const struct node *n, const struct member *m)
 {
     for (size_t i = 0; i < n->member_count && !node_lives(m); i++) {
         const struct member *other = n->member[i];
-        if ((other->self || node_lives(other)) && is_in_cluster(n, other) &&
+        if ((other->self || node_lives(other)) && node_in_cluster(n, other) &&
             strcmp(other->profile.name, m->profile.name) == 0)
             return true;
     }
@@ -155,7 +149,7 @@ static void answer_users(struct node *n)
     struct volumes_report *report = out_alloc(n, sizeof *report + n->member_count * sizeof report->host[0]);
     for (size_t i = 0; i < n->member_count; i++) {
         struct member *m = n->member[i];
-        if (report && (m->self || (is_in_cluster(n, m) && !is_replaced(n, m))))
+        if (report && (m->self || (node_in_cluster(n, m) && !is_replaced(n, m))))
             report->host[report->count++] = describe_host(n, m);
         set_answer(m, VOLUMES_SILENT);
     }
