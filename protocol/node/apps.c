@@ -178,11 +178,8 @@ static void send_note(struct node *n, const struct member *to, enum message type
                       const uint8_t *joined, size_t bytes)
 {
     const struct apps_parts parts = apps_split(joined, bytes);
-    if (parts.volumes)
-        net_send(n, to, type, SEND_UINT(number), SEND_BIN(parts.note, parts.note_bytes),
-                 SEND_BIN(parts.volumes, parts.volumes_bytes));
-    else
-        net_send(n, to, type, SEND_UINT(number), SEND_BIN(parts.note, parts.note_bytes));
+    net_send(n, to, type, SEND_UINT(number), SEND_BIN(parts.note, parts.note_bytes),
+             parts.volumes ? SEND_BIN(parts.volumes, parts.volumes_bytes) : SEND_NOTHING);
 }
 
 static void give_order(struct node *n, struct member *m, const struct apps_host *h)

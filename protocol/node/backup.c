@@ -215,29 +215,17 @@ const uint8_t *backup_fresh_key(const struct node *n)
 
 static void tell_others(struct node *n)
 {
+    const struct step_backup *last = &n->backup.last;
     size_t count = 0;
     for (size_t i = 0; i < n->member_count && count < COPIES_MAX; i++) {
         const struct member *m = n->member[i];
-        struct pack_writer w;
         if (!may_hold(n, m) || !is_holder(&n->backup, m))
             continue;
         count++;
-        if (m->job.backup_s == n->backup.last.made_s || !net_reachable(m))
-            continue;
-        net_begin(n, &w, MSG_BACKUP_TELL, 3);
-        pack_put_uint(&w, n->backup.last.made_s);
-        pack_put_uint(&w, n->backup.last.bytes);
-        pack_put_bin(&w, n->backup.last.digest, sizeof n->backup.last.digest);
-        net_post(n, &w, m);
+        if (m->job.backup_s != last->made_s && net_reachable(m))
+            net_send(n, m, MSG_BACKUP_TELL, SEND_UINT(last->made_s), SEND_UINT(last->bytes),
+                     SEND_BIN(last->digest, sizeof last->digest));
     }
-}
-
-static void say_kept(struct node *n, const struct member *to)
-{
-    struct pack_writer w;
-    net_begin(n, &w, MSG_BACKUP_KEPT, 1);
-    pack_put_uint(&w, n->backup.last.made_s);
-    net_post(n, &w, to);
 }
 
 static void on_tell(struct node *n, const struct member *m, struct pack_reader *r)
@@ -249,7 +237,7 @@ static void on_tell(struct node *n, const struct member *m, struct pack_reader *
     if (pack_bad(r) || !peer_id_equal(&m->id, &n->acting.id) || !n->work.joined[0] || !n->cfg.upkeep)
         return;
     if (memcmp(&b->last, &told, sizeof told) == 0)
-        say_kept(n, m);
+        net_send(n, m, MSG_BACKUP_KEPT, SEND_UINT(b->last.made_s));
     else
         b->offered = told;
 }
@@ -310,7 +298,7 @@ static void end_copy(struct node *n, const struct step_result *r)
     b->last = b->copying;
     for (size_t i = 0; i < n->member_count; i++) /* who has none is told where to restore one */
         if (!n->member[i]->self && net_reachable(n->member[i]))
-            say_kept(n, n->member[i]);
+            net_send(n, n->member[i], MSG_BACKUP_KEPT, SEND_UINT(b->last.made_s));
 }
 
 static void backup_result(struct node *n, const struct running *run, const struct step_result *r)

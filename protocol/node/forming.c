@@ -130,4 +130,4 @@ static uint64_t forming_wake(struct node *n)
 
 const struct part part_forming = {.tick = forming_tick, .wake = forming_wake, .evicted = true};
 
-const struct part part_forming_end = {.tick = forming_end, .wake = part_never};
+const struct part part_forming_end = {.tick = forming_end};

@@ -186,4 +186,4 @@ static void home_tick(struct node *n)
     }
 }
 
-const struct part part_home = {.tick = home_tick, .wake = part_never};
+const struct part part_home = {.tick = home_tick};

@@ -19,6 +19,20 @@ static bool comes_before(const struct node *n, const struct member *m)
     return theirs != mine ? theirs : peer_id_compare(&m->id, &n->me->id) < 0;
 }
 
+bool work_block(struct node *n, const struct check_fault *fault, bool green)
+{
+    if (strcmp(fault->text, n->work.blocked) == 0)
+        return false;
+    memcpy(n->work.blocked, fault->text, sizeof n->work.blocked);
+    memcpy(n->work.blocked_hint, fault->hint, sizeof n->work.blocked_hint);
+    if (!green) {
+        struct action *a = out_event(n, EVENT_BLOCKED, NULL);
+        out_text(a, "%s", fault->text);
+        memcpy(a->hint, fault->hint, sizeof a->hint);
+    }
+    return true;
+}
+
 /* Checks ourselves against the cluster that is there, before we ask to be let in. */
 static bool may_join(struct node *n)
 {
@@ -37,16 +51,9 @@ static bool may_join(struct node *n)
                                                 peer_id_equal(&m->id, &n->acting.id)};
     }
     bool green = check_newcomer(host, count, &n->record, &fault) && network_check(n, &fault);
-    if (strcmp(fault.text, n->work.blocked) != 0) {
-        memcpy(n->work.blocked, fault.text, sizeof n->work.blocked);
-        memcpy(n->work.blocked_hint, fault.hint, sizeof n->work.blocked_hint);
+    if (work_block(n, &fault, green)) {
         n->work.blocked_host[0] = n->me->id;
         n->work.blocked_count = 1;
-        if (!green) {
-            struct action *a = out_event(n, EVENT_BLOCKED, NULL);
-            out_text(a, "%s", fault.text);
-            memcpy(a->hint, fault.hint, sizeof a->hint);
-        }
     }
     return green && !n->network.unanswered;
 }

@@ -56,12 +56,7 @@ int key_load(struct node *n, const struct stored *s, struct err *err)
     struct pack_reader r;
     if (!s->bytes)
         return 0;
-    int rc = pack_open(&r, s->bytes, s->n, 4, err);
-    if (rc)
-        return err_wrap(err, "stored keys");
-    pack_array(&r, 4, 4);
-    if (pack_uint(&r, UINT32_MAX) != KEYS_VERSION)
-        pack_fail(&r, KPEER_EVERSION, "version");
+    node_open_stored(&r, s, 4, KEYS_VERSION);
     bool evicted = pack_bool(&r);
     uint32_t count = pack_array(&r, 0, GOSSIP_ITEMS_MAX);
     for (uint32_t i = 0; i < count && !pack_bad(&r); i++) {
@@ -70,8 +65,7 @@ int key_load(struct node *n, const struct stored *s, struct err *err)
         if (!pack_bad(&r))
             load_wire(n, wire, bytes);
     }
-    if (!pack_bad(&r))
-        rc = keyring_unpack(&r, &n->keys.ring, err);
+    int rc = pack_bad(&r) ? 0 : keyring_unpack(&r, &n->keys.ring, err);
     n->keys.evicted = evicted;
     if (rc == 0)
         rc = pack_close(&r, err);

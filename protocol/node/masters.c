@@ -129,19 +129,14 @@ int masters_load(struct node *n, const struct stored *s, struct err *err)
         masters_begin(n);
     if (!s->bytes || !n->committed)
         return 0;
-    int rc = pack_open(&r, s->bytes, s->n, 4, err);
-    if (rc)
-        return err_wrap(err, "stored masters");
-    pack_array(&r, 6, 6);
-    if (pack_uint(&r, UINT32_MAX) != STORE_VERSION)
-        pack_fail(&r, KPEER_EVERSION, "version");
+    node_open_stored(&r, s, 6, STORE_VERSION);
     m->plane = (enum plane_state)pack_uint(&r, PLANE_GONE);
     pack_str(&r, m->plane_at, sizeof m->plane_at);
     bool holds = pack_uint(&r, UINT32_MAX) == m->base.succession;
     struct master_ballot mine = {0};
     schema_read(&r, &master_ballot_schema, &mine);
     const uint8_t *proof = pack_nil(&r) ? NULL : pack_bin(&r, 1, MASTERS_PROOF_MAX, &bytes);
-    rc = pack_close(&r, err);
+    int rc = pack_close(&r, err);
     if (rc == 0 && holds)
         rc = masters_read(&m->base, proof, bytes, &m->list, err);
     if (rc)

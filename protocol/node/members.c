@@ -210,19 +210,12 @@ void node_check_group(struct node *n)
     }
     n->work.group_digest = check_config_digest(host, count);
     bool green = check_group(host, count, n->formation.constituted, &fault) && network_check(n, &fault);
-    if (strcmp(fault.text, n->work.blocked) == 0)
+    if (!work_block(n, &fault, green))
         return;
     n->formation_stale = true;
-    memcpy(n->work.blocked, fault.text, sizeof n->work.blocked);
-    memcpy(n->work.blocked_hint, fault.hint, sizeof n->work.blocked_hint);
     n->work.blocked_count = 0;
     for (size_t i = 0; i < fault.host_count && i < CHECK_NAMED_MAX && i < STATUS_HOSTS_MAX; i++)
         n->work.blocked_host[n->work.blocked_count++] = *id[fault.host[i]];
-    if (green)
-        return;
-    struct action *a = out_event(n, EVENT_BLOCKED, NULL);
-    out_text(a, "%s", fault.text);
-    mem_copy_text(a->hint, sizeof a->hint, fault.hint);
 }
 
 /* Who is alive and not known yet may be in a cluster already: a moment is given to learn that. */

@@ -59,12 +59,6 @@ static const struct part *const parts[] = {
     &part_store,         /* the list of members */
 };
 
-uint64_t part_never(struct node *n)
-{
-    (void)n;
-    return UINT64_MAX;
-}
-
 /* ---- construction ---- */
 
 /* What the stored record says is wrong with it, or with the key. */
@@ -391,7 +385,8 @@ static uint64_t next_wake(struct node *n)
 {
     uint64_t next = UINT64_MAX;
     for (size_t i = 0; i < COUNT_OF(parts); i++) {
-        uint64_t at = parts[i]->evicted || !n->keys.evicted ? parts[i]->wake(n) : UINT64_MAX;
+        uint64_t at =
+            parts[i]->wake && (parts[i]->evicted || !n->keys.evicted) ? parts[i]->wake(n) : UINT64_MAX;
         next = at < next ? at : next;
     }
     return next > n->now_ms ? next : n->now_ms + 1;

@@ -15,15 +15,12 @@ struct step_result;
 
 struct part {
     void (*tick)(struct node *n);     /* at the end of each step of the core … */
-    uint64_t (*wake)(struct node *n); /* … and when it wants the next one: never is an answer, too */
+    uint64_t (*wake)(struct node *n); /* … and when it wants the next one; NULL: never */
     bool evicted;                     /* it goes on on a host that was evicted */
     void (*free)(struct node *n);     /* NULL: it holds no memory */
     /* How an executor's step goes that it began, and how that ended. NULL: it begins none. */
     void (*progress)(struct node *n, uint32_t step, const char *text);
     void (*result)(struct node *n, const struct running *run, const struct step_result *r);
 };
-
-/* For those without a time of their own. */
-uint64_t part_never(struct node *n);
 
 #endif

@@ -24,6 +24,7 @@ struct net_field {
 #define SEND_INT(value)       ((struct net_field){.kind = NET_INT, .number = (uint64_t)(value)})
 #define SEND_BOOL(value)      ((struct net_field){.kind = NET_BOOL, .number = (value)})
 #define SEND_TEXT(text)       ((struct net_field){.kind = NET_TEXT, .bytes = (text)})
+#define SEND_NOTHING          ((struct net_field){.kind = NET_END}) /* in place of the last field */
 #define SEND_BIN(start, size) ((struct net_field){.kind = NET_BIN, .bytes = (start), .number = (size)})
 
 /* Sends a message of `type` with these fields beyond the common ones; `to` may be NULL. */

@@ -27,6 +27,16 @@ void node_persist(struct node *n, enum store_key key, struct pack_writer *w)
     a->n = bytes_n;
 }
 
+void node_open_stored(struct pack_reader *r, const struct stored *s, uint32_t fields, uint32_t version)
+{
+    (void)pack_open(r, s->bytes, s->n, 4, NULL);
+    uint32_t found = pack_array(r, 1, 16); /* another version may have other fields */
+    if (pack_uint(r, UINT32_MAX) != version)
+        pack_fail(r, KPEER_EVERSION, "version");
+    if (found != fields)
+        pack_fail(r, KPEER_EINVAL, "fields");
+}
+
 void node_persist_promises(struct node *n)
 {
     struct pack_writer w;
@@ -48,14 +58,7 @@ int node_load_promises(struct node *n, const struct stored *s, struct err *err)
     struct pack_reader r;
     if (!s->bytes)
         return 0;
-    int rc = pack_open(&r, s->bytes, s->n, 4, err);
-    if (rc)
-        return err_wrap(err, "stored promises");
-    uint32_t fields = pack_array(&r, 1, 16);
-    if (pack_uint(&r, UINT32_MAX) != PROMISES_VERSION)
-        pack_fail(&r, KPEER_EVERSION, "version");
-    if (fields != PROMISES_FIELDS)
-        pack_fail(&r, KPEER_EINVAL, "fields");
+    node_open_stored(&r, s, PROMISES_FIELDS, PROMISES_VERSION);
     n->boot = pack_uint(&r, UINT32_MAX);
     n->formation.constituted = pack_bool(&r);
     schema_read(&r, &ballot_schema, &n->formation.mine);
@@ -64,10 +67,9 @@ int node_load_promises(struct node *n, const struct stored *s, struct err *err)
     pack_str(&r, n->work.joined, sizeof n->work.joined);
     n->way.unsure = n->work.joined[0];
     work_leave_load(n, pack_uint(&r, WORK_LEAVE_STORED_MAX));
-    rc = pack_close(&r, err);
     if (FAULT(PROMISES_FORGOTTEN))
         memset(&n->formation.mine, 0, sizeof n->formation.mine);
-    return rc ? err_wrap(err, "stored promises") : 0;
+    return pack_close(&r, err) ? err_wrap(err, "stored promises") : 0;
 }
 
 void node_put_statements(const struct node *n, struct pack_writer *w, enum statement_kind kind)
@@ -97,12 +99,7 @@ int node_load_members(struct node *n, const struct stored *s, struct err *err)
     struct pack_reader r;
     if (!s->bytes)
         return 0;
-    int rc = pack_open(&r, s->bytes, s->n, 4, err);
-    if (rc)
-        return err_wrap(err, "stored members");
-    pack_array(&r, 2, 2);
-    if (pack_uint(&r, UINT32_MAX) != MEMBERS_VERSION)
-        pack_fail(&r, KPEER_EVERSION, "version");
+    node_open_stored(&r, s, 2, MEMBERS_VERSION);
     uint32_t count = pack_array(&r, 0, GOSSIP_ITEMS_MAX);
     for (uint32_t i = 0; i < count && !pack_bad(&r); i++) {
         size_t bytes = 0;
@@ -110,8 +107,7 @@ int node_load_members(struct node *n, const struct stored *s, struct err *err)
         if (!pack_bad(&r))
             net_take(n, wire, bytes, true);
     }
-    rc = pack_close(&r, err);
-    return rc ? err_wrap(err, "stored members") : 0;
+    return pack_close(&r, err) ? err_wrap(err, "stored members") : 0;
 }
 
 /* Stored before anybody is told, and before anything is done with it. */

@@ -10,6 +10,9 @@ extern const struct part part_store;
 
 int node_load_promises(struct node *n, const struct stored *s, struct err *err);
 int node_load_members(struct node *n, const struct stored *s, struct err *err);
+/* Stored state is an array of `fields` values, of which the first is its version. The reader keeps any fault.
+ */
+void node_open_stored(struct pack_reader *r, const struct stored *s, uint32_t fields, uint32_t version);
 void node_persist(struct node *n, enum store_key key, struct pack_writer *w);
 /* Writes all statements of a kind that we keep. */
 void node_put_statements(const struct node *n, struct pack_writer *w, enum statement_kind kind);

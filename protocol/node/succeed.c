@@ -186,13 +186,9 @@ static void end_restore(struct node *n, const struct step_result *r)
 
 static void say_restoring(struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct pack_writer w;
-        if (!net_reachable(n->member[i]))
-            continue;
-        net_begin(n, &w, MSG_RESTORING, 0);
-        net_post(n, &w, n->member[i]);
-    }
+    for (size_t i = 0; i < n->member_count; i++)
+        if (net_reachable(n->member[i]))
+            net_send(n, n->member[i], MSG_RESTORING, SEND_NOTHING);
 }
 
 /* Of two that were restored at once, out of each other's sight, the one with the lower id stays. */

@@ -27,11 +27,6 @@ static void forget_request(struct node *n)
     o->step = 0;
 }
 
-static void unseal_free(struct node *n)
-{
-    forget_request(n);
-}
-
 static struct action *end_request(struct node *n, int code, const char *text, const char *hint)
 {
     struct action *a = out_reply(n, n->unseal.ask.request, code, text, hint);
@@ -247,9 +242,7 @@ static void tell_wait(struct node *n)
     if (o->waits)
         return;
     o->waits = true;
-    struct action *a = out_event(n, EVENT_STEP_PROGRESS, NULL);
-    mem_copy_text(a->name, sizeof a->name, step_word(STEP_BACKUP_OPEN));
-    out_text(a,
+    out_text(out_progress(n, step_word(STEP_BACKUP_OPEN), ""),
              "waiting until no host has seen the master for two minutes, since it may only be starting "
              "again: up to %u s",
              left_ms / 1000 + 1);
@@ -307,5 +300,8 @@ static uint64_t unseal_wake(struct node *n)
     return n->unseal.list ? question_wake(&n->unseal.ask) : UINT64_MAX;
 }
 
-const struct part part_unseal = {
-    .tick = unseal_tick, .wake = unseal_wake, .evicted = true, .free = unseal_free, .result = unseal_result};
+const struct part part_unseal = {.tick = unseal_tick,
+                                 .wake = unseal_wake,
+                                 .evicted = true,
+                                 .free = forget_request,
+                                 .result = unseal_result};

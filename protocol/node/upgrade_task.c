@@ -22,16 +22,10 @@ static bool is_of_program(enum upgrade_kind kind)
 
 void upgrade_post_order(struct node *n, const struct member *to, const struct upgrade_order *order)
 {
-    struct pack_writer w;
-    if (!net_reachable(to))
-        return;
-    net_begin(n, &w, MSG_UPGRADE_ORDER, order->program ? 4 : 3);
-    pack_put_uint(&w, order->number);
-    pack_put_uint(&w, order->kind);
-    pack_put_str(&w, order->version);
-    if (order->program)
-        pack_put_bin(&w, order->program, order->program_bytes);
-    net_post(n, &w, to);
+    if (net_reachable(to))
+        net_send(n, to, MSG_UPGRADE_ORDER, SEND_UINT(order->number), SEND_UINT(order->kind),
+                 SEND_TEXT(order->version),
+                 order->program ? SEND_BIN(order->program, order->program_bytes) : SEND_NOTHING);
 }
 
 void upgrade_tell(struct node *n, struct member *to, uint64_t number, const struct upgrade_news *news)

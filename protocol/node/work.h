@@ -9,6 +9,7 @@
 #ifndef KPEER_NODE_WORK_H
 #define KPEER_NODE_WORK_H
 
+#include "protocol/check/check.h"
 #include "protocol/formation/statement.h"
 #include "protocol/node/node.h"
 #include "protocol/node/part.h"
@@ -137,6 +138,8 @@ void work_result(struct node *n, const struct running *run, const struct step_re
 
 uint32_t work_acting_start(const struct node *n);
 void work_ask_ticket(struct node *n);
+/* Notes what the check of the group has found, and reports it unless it is `green`. False: it is no news. */
+bool work_block(struct node *n, const struct check_fault *fault, bool green);
 void work_grant(struct node *n, const struct grant *g);
 void work_use_ticket(struct node *n, struct step *s);
 

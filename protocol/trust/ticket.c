@@ -18,14 +18,10 @@ int ticket_seal(const struct ticket *t, const uint8_t box_pk[static BOX_PK_BYTES
                 const uint8_t seed[static 32], uint8_t out[static TICKET_BOX_MAX], uint16_t *out_bytes)
 {
     uint8_t plain[PLAIN_MAX];
-    struct pack_writer w;
-    pack_writer_into(&w, plain, sizeof plain);
-    schema_put(&w, &schema, t);
-    int rc = pack_writer_end(&w, NULL);
+    size_t n = schema_encode_into(&schema, t, plain, sizeof plain);
+    int rc = n ? seal_box(box_pk, seed, plain, n, out) : KPEER_ELIMIT;
     if (rc == 0)
-        rc = seal_box(box_pk, seed, plain, w.used, out);
-    if (rc == 0)
-        *out_bytes = (uint16_t)(w.used + SEAL_BOX_OVERHEAD_BYTES);
+        *out_bytes = (uint16_t)(n + SEAL_BOX_OVERHEAD_BYTES);
     sodium_memzero(plain, sizeof plain);
     return rc;
 }
