@@ -16,7 +16,7 @@ static void put(struct gossip *g, uint8_t owner, enum statement_kind kind, uint6
 {
     struct statement s = {.kind = kind, .owner = {{owner}}, .version = version};
     uint8_t wire[3] = {owner, (uint8_t)kind, (uint8_t)version};
-    s.wire = wire;
+    s.wire = s.payload = wire;
     s.wire_bytes = sizeof wire;
     if (kind == STATEMENT_GRANT)
         s.subject = (struct peer_id){{9}};
@@ -60,6 +60,7 @@ static void lacks(void *ctx, const struct gossip_item *item)
                           .owner = item->owner,
                           .subject = item->subject,
                           .version = item->version,
+                          .payload = item->payload,
                           .wire = item->wire,
                           .wire_bytes = item->wire_bytes};
     assert_int_equal(gossip_put(ctx, &s), 1); /* never something that is there already */
@@ -139,7 +140,8 @@ static void test_there_is_a_limit(void **state)
 {
     struct gossip g = {0};
     uint8_t wire[1] = {0};
-    struct statement s = {.kind = STATEMENT_PROFILE, .version = 1, .wire = wire, .wire_bytes = 1};
+    struct statement s = {
+        .kind = STATEMENT_PROFILE, .version = 1, .payload = wire, .wire = wire, .wire_bytes = 1};
     for (uint32_t i = 0; i <= GOSSIP_ITEMS_MAX; i++) {
         memcpy(s.owner.b, &i, sizeof i);
         assert_int_equal(gossip_put(&g, &s), i < GOSSIP_ITEMS_MAX ? 1 : KPEER_ELIMIT);
