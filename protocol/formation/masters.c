@@ -167,43 +167,47 @@ static const struct schema_field change_fields[] = {
 };
 static const struct schema change_schema = SCHEMA(master_change, change_fields);
 
-static void unpack_change(struct pack_reader *r, uint32_t number, struct master_change *c)
+/* Goes through the changes of a proof. An empty proof has none. */
+struct proof {
+    struct pack_reader r;
+    uint32_t count;
+    struct master_change change; /* the one that was read last */
+};
+
+static void open_proof(struct proof *p, const uint8_t *bytes, size_t n)
 {
-    *c = (struct master_change){.list.number = number};
-    schema_read(r, &change_schema, c);
+    *p = (struct proof){.count = 0};
+    if (n == 0 || pack_open(&p->r, bytes, n, 5, NULL) != 0)
+        return;
+    pack_field(&p->r, "proof of the masters");
+    pack_array(&p->r, 2, 2);
+    if (pack_uint(&p->r, UINT32_MAX) != PROOF_VERSION)
+        pack_fail(&p->r, KPEER_EVERSION, "version");
+    p->count = pack_array(&p->r, 1, CHANGES_MAX);
 }
 
-static int open_proof(struct pack_reader *r, const uint8_t *bytes, size_t n, uint32_t *count, struct err *err)
+/* False at the end, and at a fault, which the reader keeps. */
+static bool next_change(struct proof *p)
 {
-    int rc = pack_open(r, bytes, n, 5, err);
-    if (rc)
-        return rc;
-    pack_field(r, "proof of the masters");
-    pack_array(r, 2, 2);
-    if (pack_uint(r, UINT32_MAX) != PROOF_VERSION)
-        pack_fail(r, KPEER_EVERSION, "version");
-    *count = pack_array(r, 1, CHANGES_MAX);
-    return 0;
+    uint32_t number = p->change.list.number;
+    if (number == p->count)
+        return false;
+    p->change = (struct master_change){.list.number = number + 1};
+    schema_read(&p->r, &change_schema, &p->change);
+    return !pack_bad(&p->r);
 }
 
 int masters_read(const struct master_base *base, const uint8_t *bytes, size_t n, struct master_list *newest,
                  struct err *err)
 {
-    struct pack_reader r;
+    struct proof p;
     struct master_list l;
-    struct master_change c;
-    uint32_t count = 0;
+    int rc = 0;
     masters_first(base, &l);
-    int rc = n ? open_proof(&r, bytes, n, &count, err) : 0;
-    for (uint32_t i = 0; rc == 0 && i < count; i++) {
-        unpack_change(&r, i + 1, &c);
-        if (pack_bad(&r))
-            break;
-        rc = masters_check(base, &l, &c, err);
-        l = c.list;
-    }
-    if (rc == 0 && n)
-        rc = pack_close(&r, err);
+    for (open_proof(&p, bytes, n); rc == 0 && next_change(&p); l = p.change.list)
+        rc = masters_check(base, &l, &p.change, err);
+    if (rc == 0)
+        rc = pack_close(&p.r, err);
     if (rc == 0)
         *newest = l;
     return rc;
@@ -211,57 +215,39 @@ int masters_read(const struct master_base *base, const uint8_t *bytes, size_t n,
 
 bool masters_goes_on(const uint8_t *bytes, size_t n, const struct master_list *known)
 {
-    struct pack_reader r;
-    struct master_change c;
-    uint32_t count = 0;
-    if (known->number == 0)
-        return true;
-    if (n == 0 || open_proof(&r, bytes, n, &count, NULL) != 0 || count < known->number)
-        return false;
-    for (uint32_t i = 0; i < known->number; i++)
-        unpack_change(&r, i + 1, &c);
-    return !pack_bad(&r) && masters_equal(&c.list, known);
+    struct proof p;
+    for (open_proof(&p, bytes, n); next_change(&p);)
+        if (p.change.list.number == known->number)
+            return masters_equal(&p.change.list, known);
+    return known->number == 0;
 }
 
 bool masters_name(const uint8_t *bytes, size_t n, const struct peer_id *id)
 {
-    struct pack_reader r;
-    struct master_change c;
-    uint32_t count = 0;
-    if (n == 0 || open_proof(&r, bytes, n, &count, NULL) != 0)
-        return false;
-    for (uint32_t i = 0; i < count; i++) {
-        unpack_change(&r, i + 1, &c);
-        if (pack_bad(&r))
-            return false;
-        if (masters_index(&c.list, id) >= 0)
+    struct proof p;
+    for (open_proof(&p, bytes, n); next_change(&p);)
+        if (masters_index(&p.change.list, id) >= 0)
             return true;
-    }
     return false;
 }
 
 int masters_append(const uint8_t *bytes, size_t n, const struct master_change *c, uint8_t **out,
                    size_t *out_bytes, struct err *err)
 {
-    struct pack_reader r;
+    struct proof p;
     struct pack_writer w;
-    uint32_t count = 0;
     size_t raw_n = 0;
-    int rc = n ? open_proof(&r, bytes, n, &count, err) : 0;
-    if (rc)
-        return rc;
+    open_proof(&p, bytes, n);
+    if (pack_bad(&p.r))
+        return pack_close(&p.r, err);
     pack_writer_init(&w, MASTERS_PROOF_MAX);
     pack_put_array(&w, 2);
     pack_put_uint(&w, PROOF_VERSION);
-    pack_put_array(&w, count + 1);
-    for (uint32_t i = 0; i < count; i++) {
-        const uint8_t *raw = pack_raw(&r, &raw_n);
+    pack_put_array(&w, p.count + 1);
+    for (uint32_t i = 0; i < p.count; i++) {
+        const uint8_t *raw = pack_raw(&p.r, &raw_n);
         pack_put_raw(&w, raw, raw_n);
     }
     schema_put(&w, &change_schema, c);
-    rc = n ? pack_close(&r, err) : 0;
-    if (rc == 0)
-        rc = pack_writer_take(&w, out, out_bytes, err);
-    pack_writer_fini(&w);
-    return rc;
+    return pack_writer_take(&w, out, out_bytes, err);
 }
