@@ -203,7 +203,8 @@ void masters_request(struct node *n, uint64_t request, uint32_t wanted);
 void masters_ask_for(struct node *n, uint64_t request, enum masters_order_kind kind,
                      const struct peer_id *who);
 void masters_post_order(struct node *n, const struct member *to, const struct masters_order *o);
-void masters_order_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+void masters_on_order(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+void masters_on_news(struct node *n, struct member *m, enum message type, struct pack_reader *r);
 
 /* ---- masters_errand.c ---- */
 

@@ -301,8 +301,9 @@ static void take_away_stray(struct node *n)
 
 /* ---- messages and the tick ---- */
 
-static void on_order(struct node *n, struct member *m, struct pack_reader *r)
+void masters_on_order(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
+    (void)type;
     struct masters_order o = {.number = pack_uint(r, UINT64_MAX)};
     struct masters_news news;
     size_t key_bytes = 0;
@@ -331,8 +332,9 @@ static void on_order(struct node *n, struct member *m, struct pack_reader *r)
     }
 }
 
-static void on_news(struct node *n, const struct member *m, struct pack_reader *r)
+void masters_on_news(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
+    (void)type;
     struct masters_news news = {0};
     uint64_t number = pack_uint(r, UINT64_MAX);
     news.done = pack_bool(r);
@@ -347,14 +349,6 @@ static void on_news(struct node *n, const struct member *m, struct pack_reader *
         n->masters.word.news = news;
     else
         masters_plan_news(n, m, number, &news);
-}
-
-void masters_order_message(struct node *n, struct member *m, enum message type, struct pack_reader *r)
-{
-    if (type == MSG_MASTERS_ORDER)
-        on_order(n, m, r);
-    else
-        on_news(n, m, r);
 }
 
 static void masters_order_tick(struct node *n)

@@ -215,8 +215,10 @@ static void take_record(struct node *n, const struct member *from, const uint8_t
 
 /* ---- messages that come in ---- */
 
-static void on_pull(struct node *n, struct member *m, struct pack_reader *r)
+static void on_pull(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
+    (void)type;
+    n->is_news = true;
     bool has_record = pack_bool(r);
     bool ahead = net_give(n, m, r, has_record);
     if (pack_bad(r))
@@ -225,8 +227,10 @@ static void on_pull(struct node *n, struct member *m, struct pack_reader *r)
         net_pull(n, m);
 }
 
-static void on_push(struct node *n, struct member *m, struct pack_reader *r)
+static void on_push(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
+    (void)type;
+    n->is_news = true;
     struct pack_reader whole = *r; /* nothing is taken before all of it was read once without a fault */
     uint32_t count = pack_array(&whole, 0, NET_ITEMS_MAX);
     size_t bytes = 0;
@@ -396,15 +400,6 @@ static struct member *read_head(struct node *n, const struct node_event *ev, str
         return NULL;
     }
     return m;
-}
-
-static void on_news(struct node *n, struct member *m, enum message type, struct pack_reader *r)
-{
-    n->is_news = true;
-    if (type == MSG_PULL)
-        on_pull(n, m, r);
-    else
-        on_push(n, m, r);
 }
 
 static const struct {

@@ -196,8 +196,9 @@ static int may_give(const struct node *n, const struct member *m)
     return n->now_ms < n->master.heard_ms + SILENT_MS ? KPEER_ETIMEOUT : 0;
 }
 
-static void on_ask(struct node *n, const struct member *m, struct pack_reader *r)
+void unseal_on_ask(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
+    (void)type;
     uint8_t box[SHARES_BOX_BYTES], share[SHARES_SHARE_BYTES], seed[32];
     uint64_t number = pack_uint(r, UINT64_MAX);
     pack_bin_copy(r, box, sizeof box);
@@ -248,8 +249,9 @@ static void tell_wait(struct node *n)
              left_ms / 1000 + 1);
 }
 
-static void on_give(struct node *n, const struct member *m, struct pack_reader *r)
+void unseal_on_give(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
+    (void)type;
     struct unseal *o = &n->unseal;
     uint8_t share[SHARES_SHARE_BYTES];
     size_t box_n = 0;
@@ -273,14 +275,6 @@ static void on_give(struct node *n, const struct member *m, struct pack_reader *
              : code == KPEER_ETIMEOUT ? "saw the master a moment ago"
              : code == KPEER_ESTATE   ? "helps another member that restores the cluster"
                                       : "has no share of its key any more");
-}
-
-void unseal_message(struct node *n, struct member *m, enum message type, struct pack_reader *r)
-{
-    if (type == MSG_SHARE_ASK)
-        on_ask(n, m, r);
-    else
-        on_give(n, m, r);
 }
 
 static void unseal_tick(struct node *n)

@@ -29,7 +29,8 @@ extern const struct part part_unseal;
 /* `key`: the user has it; NULL: the members who share it are asked. */
 void unseal_request(struct node *n, uint64_t request, const struct step_backup *which, bool restores,
                     const uint8_t *key);
-void unseal_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+void unseal_on_ask(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+void unseal_on_give(struct node *n, struct member *m, enum message type, struct pack_reader *r);
 bool unseal_is_busy(const struct node *n);
 
 #endif

@@ -137,7 +137,8 @@ void upgrade_ask_news(struct node *n, const struct upgrade_news *news);
 
 /* ---- upgrade_task.c ---- */
 
-void upgrade_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+void upgrade_on_order(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+void upgrade_on_news(struct node *n, struct member *m, enum message type, struct pack_reader *r);
 void upgrade_post_order(struct node *n, const struct member *to, const struct upgrade_order *order);
 /* The final answer to an order. */
 struct upgrade_news upgrade_news_end(int code, const char *text, const char *hint);

@@ -45,8 +45,9 @@ void upgrade_told(struct node *n, struct member *m, uint64_t number, const struc
         upgrade_run_news(n, m, news);
 }
 
-static void on_order(struct node *n, struct member *m, struct pack_reader *r)
+void upgrade_on_order(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
+    (void)type;
     struct upgrade_order order = {.number = pack_uint(r, UINT64_MAX)};
     order.kind = (enum upgrade_kind)pack_uint(r, 255);
     pack_str(r, order.version, sizeof order.version);
@@ -56,8 +57,9 @@ static void on_order(struct node *n, struct member *m, struct pack_reader *r)
         upgrade_ordered(n, m, &order);
 }
 
-static void on_news(struct node *n, struct member *m, struct pack_reader *r)
+void upgrade_on_news(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
+    (void)type;
     struct upgrade_news news = {.done = false};
     uint64_t number = pack_uint(r, UINT64_MAX);
     news.done = pack_bool(r);
@@ -69,14 +71,6 @@ static void on_news(struct node *n, struct member *m, struct pack_reader *r)
         news.nodes = NULL;
     if (!pack_bad(r))
         upgrade_told(n, m, number, &news);
-}
-
-void upgrade_message(struct node *n, struct member *m, enum message type, struct pack_reader *r)
-{
-    if (type == MSG_UPGRADE_ORDER)
-        on_order(n, m, r);
-    else
-        on_news(n, m, r);
 }
 
 /* ---- tasks ---- */
