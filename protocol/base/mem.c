@@ -10,6 +10,14 @@ void mem_free_secret(void *p, size_t n)
     free(p);
 }
 
+void *mem_grow(void *array, size_t count, size_t *room, size_t size)
+{
+    size_t more = *room ? 2 * *room : 16;
+    if (count == *room && (array = realloc(array, more * size)))
+        *room = more;
+    return array;
+}
+
 int mem_copy_text(char *dst, size_t dst_bytes, const char *src)
 {
     size_t n = strlen(src);

@@ -42,6 +42,10 @@ static inline bool mem_put(void *field, const void *now, size_t bytes)
     return true;
 }
 
+/* Room for one more element in an array that has `count` of `*room`. Returns the array, which may have moved,
+ * or NULL when out of memory; it is then unchanged. */
+void *mem_grow(void *array, size_t count, size_t *room, size_t size);
+
 /* Binary search in a sorted array, as bsearch. *at is where the key is, or where it belongs. */
 static inline bool mem_search(const void *key, const void *array, size_t count, size_t size,
                               int (*compare)(const void *key, const void *element), size_t *at)

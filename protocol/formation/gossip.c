@@ -54,21 +54,6 @@ static uint64_t hash_of(const struct statement *s)
     return v;
 }
 
-static int make_room(struct gossip *g)
-{
-    if (g->count < g->room)
-        return 0;
-    if (g->count >= GOSSIP_ITEMS_MAX)
-        return KPEER_ELIMIT;
-    size_t room = g->room ? 2 * g->room : 32;
-    struct gossip_item *item = realloc(g->item, room * sizeof *item);
-    if (!item)
-        return KPEER_ENOMEM;
-    g->item = item;
-    g->room = room;
-    return 0;
-}
-
 int gossip_put(struct gossip *g, const struct statement *s)
 {
     struct gossip_item item = {
@@ -77,9 +62,12 @@ int gossip_put(struct gossip *g, const struct statement *s)
     if (gossip_knows(g, s))
         return 0;
     bool there = mem_search(&item, g->item, g->count, sizeof item, compare_items, &i);
-    int rc = there ? 0 : make_room(g);
-    if (rc)
-        return rc;
+    if (!there && g->count == GOSSIP_ITEMS_MAX)
+        return KPEER_ELIMIT;
+    struct gossip_item *items = there ? g->item : mem_grow(g->item, g->count, &g->room, sizeof item);
+    if (!items)
+        return KPEER_ENOMEM;
+    g->item = items;
     item.wire = malloc(s->wire_bytes);
     if (!item.wire)
         return KPEER_ENOMEM;

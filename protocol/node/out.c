@@ -26,16 +26,12 @@ void out_free(struct node *n)
 struct action *out_action(struct node *n, enum action_kind kind)
 {
     /* Without memory the caller writes to a spare and the step fails as a whole. */
-    if (n->action_count == n->action_room) {
-        size_t room = n->action_room ? 2 * n->action_room : 16;
-        struct action *list = realloc(n->action, room * sizeof *list);
-        if (!list) {
-            n->no_memory = true;
-            return &n->spare;
-        }
-        n->action = list;
-        n->action_room = room;
+    struct action *list = mem_grow(n->action, n->action_count, &n->action_room, sizeof *list);
+    if (!list) {
+        n->no_memory = true;
+        return &n->spare;
     }
+    n->action = list;
     struct action *a = &n->action[n->action_count++];
     memset(a, 0, sizeof *a);
     a->kind = kind;
@@ -44,17 +40,13 @@ struct action *out_action(struct node *n, enum action_kind kind)
 
 bool out_own(struct node *n, void *p, size_t bytes_n)
 {
-    if (n->owned_count == n->owned_room) {
-        size_t room = n->owned_room ? 2 * n->owned_room : 16;
-        void *owned = realloc(n->owned, room * sizeof *n->owned);
-        if (!owned) {
-            n->no_memory = true;
-            mem_free_secret(p, bytes_n);
-            return false;
-        }
-        n->owned = owned;
-        n->owned_room = room;
+    void *owned = mem_grow(n->owned, n->owned_count, &n->owned_room, sizeof *n->owned);
+    if (!owned) {
+        n->no_memory = true;
+        mem_free_secret(p, bytes_n);
+        return false;
     }
+    n->owned = owned;
     n->owned[n->owned_count].p = p;
     n->owned[n->owned_count++].n = bytes_n;
     return true;

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #define FIELDS_MAX 16
-#define FIRST_ROOM 8
 
 void volume_list_fini(struct volume_list *list)
 {
@@ -20,14 +19,11 @@ void volume_note_fini(struct volume_note *note)
 
 struct volume *volume_add(struct volume_list *list, const struct volume *volume)
 {
-    if (list->count == list->room) {
-        size_t room = list->room ? 2 * list->room : FIRST_ROOM;
-        struct volume *larger = room <= VOLUME_LIST_MAX ? realloc(list->item, room * sizeof *larger) : NULL;
-        if (!larger)
-            return NULL;
-        list->item = larger;
-        list->room = room;
-    }
+    struct volume *item =
+        list->count < VOLUME_LIST_MAX ? mem_grow(list->item, list->count, &list->room, sizeof *item) : NULL;
+    if (!item)
+        return NULL;
+    list->item = item;
     list->item[list->count] = *volume;
     return &list->item[list->count++];
 }
