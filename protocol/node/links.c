@@ -44,18 +44,17 @@ struct ring {
     bool near[MEMBERS_MAX];   /* to me */
 };
 
+static int order_places(const void *a, const void *b)
+{
+    return (*(const uint64_t *)a > *(const uint64_t *)b) - (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
 /* The first one at this place or after it. */
 static size_t ring_find(const struct ring *r, uint64_t place)
 {
-    size_t lo = 0, hi = r->count;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        if (r->at[mid] < place)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return lo % r->count;
+    size_t at;
+    (void)mem_search(&place, r->at, r->count, sizeof place, order_places, &at);
+    return at % r->count;
 }
 
 /* One chooses those whom it finds half of the ring ahead, a quarter, an eighth … and the next one: few are

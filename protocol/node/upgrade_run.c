@@ -251,12 +251,11 @@ void upgrade_go_on(struct node *n)
     struct upgrade_run *r = &n->upgrade_run;
     switch (r->stage) {
     case UPGRADE_IDLE:
+    case UPGRADE_LOOKS:
         break;
     case UPGRADE_GREETS:
         r->stage = UPGRADE_LOOKS;
         begin_look(n);
-        break;
-    case UPGRADE_LOOKS:
         break;
     case UPGRADE_FETCHES:
         if (r->fetched < r->nodes->way_count) {
@@ -274,10 +273,8 @@ void upgrade_go_on(struct node *n)
         upgrade_order_all(n, UPGRADE_HOST, r->nodes->way[r->next.way], r->nodes->node[r->next.node].name);
         break;
     case UPGRADE_CHANGES:
-        r->stage = UPGRADE_RETURNS;
-        run_for_host(n, STEP_UPGRADE_CLOSE);
-        break;
     case UPGRADE_RETURNS:
+        r->stage = UPGRADE_RETURNS;
         run_for_host(n, STEP_UPGRADE_CLOSE);
         break;
     case UPGRADE_ALIGNS:
