@@ -217,6 +217,23 @@ static void test_a_push_carries_none(void **state)
     world_free(w);
 }
 
+static void test_a_full_store_does_not_stop_the_agent(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, 2);
+    struct node *n = w->peer[0].node;
+    struct statement other = {
+        .kind = NEXT, .version = 1, .payload = text, .wire = text, .wire_bytes = sizeof text};
+    for (uint64_t i = 0; n->further.gossip.count < GOSSIP_ITEMS_MAX; i++) {
+        mem_put_be(other.subject.b, 8, i);
+        assert_int_equal(gossip_put(&n->further.gossip, &other), 1);
+    }
+    further_state(n, NEXT, NULL, text, sizeof text);
+    assert_false(has(w, 0, 0));
+    assert_false(n->no_memory);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +245,7 @@ int main(void)
         cmocka_unit_test(test_an_older_agent_is_left_alone),
         cmocka_unit_test(test_what_follows_known_fields_is_passed_over),
         cmocka_unit_test(test_a_push_carries_none),
+        cmocka_unit_test(test_a_full_store_does_not_stop_the_agent),
     };
     return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }
