@@ -42,7 +42,7 @@ struct exec_ctx {
     unsigned minor;         /* of Kubernetes, that the group has chosen; 0: none */
     unsigned newest;        /* minor version that works with the runtime here; 0: not known */
     bool upgrades;          /* Kubernetes' packages change though a cluster is on this host */
-    bool other_network;     /* the pod network is not kpeer's Flannel; ask cni_is_flannel (network/cni.h) */
+    bool other_network;     /* the pod network is not kpeer's Flannel; ask cni_of (network/cni.h) */
     bool api_down;          /* retries have run out, and no request has succeeded since (api/api.h) */
     const char *kubeconfig; /* for kubectl; NULL: this host's own */
     /* Tells something worth showing; set by the executor, a collector in tests. */

@@ -178,6 +178,39 @@ static void test_another_network_keeps_its_files(void **state)
     assert_null(world_read(&w, FOLDER FLANNEL_FILE));
 }
 
+/* Callers use every function with either plugin. */
+static void test_both_plugins(void **state)
+{
+    const struct parse_node node = {.network_ip = "192.0.2.1",
+                                    .network_taint = "node.cilium.io/agent-not-ready"};
+    struct cni_tunnel tunnel;
+    struct parse_images images;
+    struct cni_fault fault;
+    bool only_with_peers;
+    char *manifest = NULL;
+
+    cni_tunnel(&w.ctx, &tunnel);
+    assert_string_equal(tunnel.traffic, "UDP 8472 (Flannel's VXLAN)");
+    assert_int_equal(cni_images(&w.ctx, &images, NULL), 0);
+    assert_int_equal(images.count, 2);
+    assert_non_null(cni_find_loss(&w.ctx, &node, &only_with_peers));
+    assert_true(cni_of(&w.ctx)->verify_node(&w.ctx, &node, "192.0.2.1", &fault));
+    assert_false(cni_of(&w.ctx)->verify_node(&w.ctx, &node, "192.0.2.2", &fault));
+    assert_string_equal(fault.check, "flannel");
+
+    w.ctx.other_network = true;
+    cni_tunnel(&w.ctx, &tunnel);
+    assert_int_equal(tunnel.port | tunnel.survey_port, 0);
+    assert_int_equal(cni_images(&w.ctx, &images, NULL), 0);
+    assert_int_equal(images.count, 0);
+    assert_int_equal(cni_manifest(&w.ctx, &(struct step){0}, &manifest, NULL), 0);
+    assert_null(manifest);
+    assert_null(cni_find_loss(&w.ctx, &node, &only_with_peers));
+    assert_false(cni_is_bridge_stale(&w.ctx));
+    assert_false(cni_of(&w.ctx)->verify_node(&w.ctx, &node, "192.0.2.1", &fault));
+    assert_non_null(strstr(fault.text, "node.cilium.io/agent-not-ready"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -185,6 +218,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_moved_and_back, setup, teardown),
         cmocka_unit_test_setup_teardown(test_members, setup, teardown),
         cmocka_unit_test_setup_teardown(test_claimed, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_both_plugins, setup, teardown),
         cmocka_unit_test_setup_teardown(test_whose_network, setup, teardown),
         cmocka_unit_test_setup_teardown(test_another_network_keeps_its_files, setup, teardown),
     };

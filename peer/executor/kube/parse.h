@@ -34,14 +34,8 @@ struct parse_node {
     char machine_id[PARSE_UUID_BYTES];
     char internal_ip[STEP_ADDRESS_BYTES]; /* the first */
     size_t internal_ips;                  /* how many there are */
-    union {
-        char network_ip[STEP_ADDRESS_BYTES]; /* cni_builtin's annotation public-ip, else its public-ipv6 */
-        char flannel_ip[STEP_ADDRESS_BYTES];
-    };
-    union {
-        char network_backend[16]; /* its backend-type: "vxlan" */
-        char flannel_backend[16];
-    };
+    char network_ip[STEP_ADDRESS_BYTES];  /* cni_builtin's annotation public-ip, else its public-ipv6 */
+    char network_backend[16];             /* its backend-type: "vxlan" */
     char pod_cidr[STEP_CIDR_BYTES];
     char ready_reason[200]; /* the Ready condition's message while it is not True */
     char role_taint[64];    /* that keeps the users' pods away from a master, by its key; empty: none does */

@@ -134,7 +134,4 @@ void cni_first_file(const struct exec_ctx *ctx, char out[static CNI_NAME_BYTES])
 /* Whether CNI_BRIDGE belongs to a network that kpeer does not manage. */
 bool cni_other_has_bridge(const struct exec_ctx *ctx);
 
-/* Older callers: see cni_old.h. */
-#include "peer/executor/network/cni_old.h"
-
 #endif
