@@ -299,13 +299,13 @@ static void test_init_fails(void **state)
 /* The text is that of app/discovery/token/token.go in kubeadm. */
 static void test_a_long_cause_is_kept_whole(void **state)
 {
-#define CAUSE                                                                                                \
-    "couldn't validate the identity of the API Server: could not find a JWS signature in the cluster-info "  \
-    "ConfigMap for token ID \"abcdef\""
+#define CAUSE "could not find a JWS signature in the cluster-info ConfigMap for token ID \"abcdef\""
     make_ca();
-    put_file("/fail", "error execution phase preflight: " CAUSE "\n", 0644);
+    put_file("/fail",
+             "error execution phase preflight: couldn't validate the identity of the API Server: " CAUSE "\n",
+             0644);
     assert_int_equal(kube_init(&ctx, &step, &result, &err), KPEER_EAUTH);
-    assert_non_null(strstr(err.text, CAUSE ": kubeadm init exited with status 1"));
+    assert_ptr_equal(strstr(err.text, CAUSE ": kubeadm init exited with status 1"), err.text);
     put_file("/fail",
              "error execution phase preflight: couldn't validate the identity of the API Server: failed to "
              "request the "

@@ -143,13 +143,15 @@ static void last_line(const char *text, const char *needle, char *cause, size_t 
             snprintf(cause, room, "%.*s", (int)room - 1, l.line);
 }
 
-/* Without the phase, which is told of elsewhere: members hear the first words of an error alone. */
+/* Without the phase, which is told of elsewhere, and without the words before every error of discovery:
+ * members hear the first words of an error alone. */
 static const char *without_phase(const char *cause)
 {
-    static const char before[] = "error execution phase ";
     cause = skip_error_mark(cause);
-    const char *end = strncmp(cause, before, sizeof before - 1) == 0 ? strstr(cause, ": ") : NULL;
-    return end ? end + 2 : cause;
+    const char *end = text_after(cause, "error execution phase ") ? strstr(cause, ": ") : NULL;
+    cause = end ? end + 2 : cause;
+    end = text_after(cause, "couldn't validate the identity of the API Server: ");
+    return end ? end : cause;
 }
 
 /* Secrets are hidden before the text is cut to fit: half of one would not be known for what it is. */
