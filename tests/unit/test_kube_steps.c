@@ -281,6 +281,20 @@ static void test_init_with_etcd_on_its_own_disk(void **state)
     assert_null(strstr(get_file("/calls"), "DirAvailable"));
 }
 
+static void test_text_files(void **state)
+{
+    cleanup_tree struct yamltree tree = {0};
+    assert_null(files_text(&ctx, "/new/directory/a.yaml", 64));
+    assert_null(yamltree_find(&tree, "a/1"));
+    assert_int_equal(files_put(&ctx, "/new/directory/a.yaml", "a: [b, c]\n", 0600, &err), 0);
+    cleanup_text char *text = files_text(&ctx, "/new/directory/a.yaml", 64);
+    assert_string_equal(text, "a: [b, c]\n");
+    assert_null(files_text(&ctx, "/new/directory/a.yaml", 4));
+    assert_int_equal(files_load(&ctx, "/new/directory/a.yaml", &tree, &err), 0);
+    assert_string_equal(yamltree_find(&tree, "a/1"), "c");
+    assert_null(yamltree_find(&tree, "a"));
+}
+
 static void test_init_fails(void **state)
 {
     make_ca();
@@ -554,6 +568,7 @@ int main(void)
         STEP_TEST(test_docker_beside_containerd),
         STEP_TEST(test_init_with_other_ca),
         STEP_TEST(test_init_with_etcd_on_its_own_disk),
+        STEP_TEST(test_text_files),
         STEP_TEST(test_init_fails),
         STEP_TEST(test_a_long_cause_is_kept_whole),
         STEP_TEST(test_init_is_on_disk),
