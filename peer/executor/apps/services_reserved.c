@@ -8,6 +8,7 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/created.h"
 #include "peer/executor/apps/services.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/network/cni.h"
 #include "protocol/base/mem.h"
 
@@ -92,9 +93,8 @@ int services_guard_reserved(struct exec_ctx *ctx, struct err *err)
     int rc = api_list(ctx, &policies, items, err);
     if (rc != 0)
         return api_classify(err->text, NULL) == API_NOT_FOUND ? 0 : rc;
-    for (size_t i = 0; i < json_array_size(items); i++)
-        if (strcmp(apps_name(json_array_get(items, i)), POLICY_NAME) == 0)
-            return 0;
+    if (yamljson_find(items, "metadata.name", POLICY_NAME))
+        return 0;
     rc = created_before(ctx, "port-policy", "the ValidatingAdmissionPolicy " POLICY_NAME, &deleted, err);
     if (rc != 0 || deleted)
         return rc;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/executor/apps/apps.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/custom/changes.h"
@@ -213,14 +214,12 @@ static int await_proxies(struct exec_ctx *ctx, struct err *err)
 int plane_reconfigure_proxy(struct exec_ctx *ctx, const struct step *step, const json_t *custom,
                             struct err *err)
 {
-    static const char *const find[] = {
-        "get", "daemonset", "kube-proxy", "-n", "kube-system", "--ignore-not-found", "-o", "name", NULL};
     static const char *const restart[] = {"rollout", "restart",     "daemonset", "kube-proxy",
                                           "-n",      "kube-system", NULL};
-    cleanup_result struct spawn_result res = {0};
     cleanup_text char *document = NULL;
-    int rc = api_request(ctx, find, QUERY_MS, &res, err);
-    if (rc || !res.out_bytes)
+    bool found = false;
+    int rc = apps_find_daemonset(ctx, "kube-system", "kube-proxy", &found, err);
+    if (rc || !found)
         return rc;
     rc = merge_document(ctx, step, custom, &document, err);
     if (rc == 0)

@@ -50,11 +50,9 @@ bool files_exists(const struct exec_ctx *ctx, const char *path)
     return lstat(exec_at(ctx, path), &st) == 0;
 }
 
-static int private_dir(const struct exec_ctx *ctx, char *dir, size_t room, struct err *err)
+static int private_dir(const struct exec_ctx *ctx, struct err *err)
 {
-    int rc = exec_path(ctx, FILES_PRIVATE_DIR, dir, room, err);
-    if (rc != 0)
-        return rc;
+    const char *dir = exec_at(ctx, FILES_PRIVATE_DIR);
     struct stat st;
     if (mkdir(dir, 0700) < 0 && errno != EEXIST)
         return err_errno(err, errno, "cannot make %s", dir);
@@ -68,12 +66,12 @@ static int private_dir(const struct exec_ctx *ctx, char *dir, size_t room, struc
 int files_private_write(const struct exec_ctx *ctx, const char *name, const char *bytes, size_t n,
                         struct files_private *doc, struct err *err)
 {
-    char dir[FILES_PATH_BYTES];
-    int rc = private_dir(ctx, dir, sizeof dir, err);
+    int rc = private_dir(ctx, err);
     if (rc != 0)
         return rc;
     char path[FILES_PATH_BYTES];
-    int length = snprintf(path, sizeof path, "%s/%s.%d.yaml", dir, name, (int)getpid());
+    int length =
+        snprintf(path, sizeof path, "%s/%s.%d.yaml", exec_at(ctx, FILES_PRIVATE_DIR), name, (int)getpid());
     if (length < 0 || (size_t)length >= sizeof path)
         return err_set(err, KPEER_ELIMIT, "the path of the document %s is too long", name);
     unlink(path);
@@ -111,10 +109,9 @@ void files_private_remove(struct files_private *doc)
 
 void files_private_sweep(const struct exec_ctx *ctx)
 {
-    char dir[FILES_PATH_BYTES];
-    if (!files_exists(ctx, FILES_PRIVATE_DIR) || private_dir(ctx, dir, sizeof dir, NULL) != 0)
+    if (!files_exists(ctx, FILES_PRIVATE_DIR) || private_dir(ctx, NULL) != 0)
         return;
-    cleanup_list struct file_list left = file_list(dir, "*");
+    cleanup_list struct file_list left = file_list(exec_at(ctx, FILES_PRIVATE_DIR), "*");
     for (size_t i = 0; i < left.count; i++) {
         struct stat st;
         if (lstat(left.of[i].path, &st) < 0 || !S_ISREG(st.st_mode))

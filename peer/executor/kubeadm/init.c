@@ -90,6 +90,16 @@ static int check_ca(const struct exec_ctx *ctx, const char *hash, struct err *er
     return rc;
 }
 
+static struct document_node describe_node(struct exec_ctx *ctx, const struct step *step, enum kubeadm_api api)
+{
+    return (struct document_node){.api = api,
+                                  .name = step->node_name,
+                                  .address = step->address,
+                                  .cri_socket = kubeadm_cri_socket(ctx),
+                                  .wait_s = WAIT_S,
+                                  .resolv_conf = host_resolv_conf(ctx)};
+}
+
 int kube_init_document(struct exec_ctx *ctx, const struct step *step, char **out, struct err *err)
 {
     struct kubeadm k;
@@ -104,12 +114,7 @@ int kube_init_document(struct exec_ctx *ctx, const struct step *step, char **out
     if (!ctx->dry_run)
         token_random(token);
     const struct document_init d = {
-        .node = {.api = k.api,
-                 .name = step->node_name,
-                 .address = step->address,
-                 .cri_socket = kubeadm_cri_socket(ctx),
-                 .wait_s = WAIT_S,
-                 .resolv_conf = host_resolv_conf(ctx)},
+        .node = describe_node(ctx, step, k.api),
         .token = {.token = token, .ttl_s = INIT_TOKEN_TTL_S, .description = "made by kpeer for init alone"},
         .kubernetes_version = step->kubernetes_version,
         .endpoint = step->endpoint,
@@ -228,12 +233,7 @@ int kube_join(struct exec_ctx *ctx, const struct step *step, struct step_result 
         discovery_write(ctx, record.endpoint, record.ca_hash, step->token, waits, &discovery, &why) != 0)
         exec_say(ctx, "discovery", -1, "%s: left to kubeadm", why.text);
     const struct document_join d = {
-        .node = {.api = k.api,
-                 .name = step->node_name,
-                 .address = step->address,
-                 .cri_socket = kubeadm_cri_socket(ctx),
-                 .wait_s = WAIT_S,
-                 .resolv_conf = host_resolv_conf(ctx)},
+        .node = describe_node(ctx, step, k.api),
         .token = ctx->dry_run ? DOCUMENTS_MASKED_TOKEN : step->token,
         .discovery = discovery.path,
         .endpoint = record.endpoint,

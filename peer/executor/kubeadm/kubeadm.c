@@ -94,12 +94,10 @@ static bool may_use_docker(struct exec_ctx *ctx)
 
 const char *kubeadm_cri_socket(struct exec_ctx *ctx)
 {
-    static const char *const sockets[] = {"/run/crio/crio.sock", "/run/cri-dockerd.sock",
-                                          "/run/containerd/containerd.sock"};
     static const char *const urls[] = {"unix:///run/crio/crio.sock", "unix:///run/cri-dockerd.sock",
                                        "unix:///run/containerd/containerd.sock"};
-    for (size_t i = 0; i < COUNT_OF(sockets); i++)
-        if (files_exists(ctx, sockets[i]))
+    for (size_t i = 0; i < COUNT_OF(urls); i++)
+        if (files_exists(ctx, text_after(urls[i], "unix://")))
             return i == 2 && may_use_docker(ctx) ? "" : urls[i];
     return "";
 }
@@ -132,36 +130,25 @@ int kubeadm_cgroup_driver(struct exec_ctx *ctx, const char **driver, struct err 
     return err_hint(err, "check its output: `sudo crictl --runtime-endpoint %s info`", socket);
 }
 
-static int put_words(const char **argv, size_t room, size_t *n, const char *const *words, struct err *err)
-{
-    for (; words && *words; words++) {
-        if (*n + 1 >= room)
-            return err_set(err, KPEER_ELIMIT, "too many arguments");
-        argv[(*n)++] = *words;
-    }
-    argv[*n] = NULL;
-    return 0;
-}
-
 int kubeadm_run_document(struct exec_ctx *ctx, const char *const *verbs, const char *name,
                          const char *document, const char *const *extra, struct err *err)
 {
     cleanup_private struct files_private doc = {0};
+    const char *const config[] = {"--config", ctx->dry_run ? name : doc.path, NULL};
+    const char *const *const parts[] = {verbs, config, extra};
     const char *argv[24] = {"kubeadm"};
     size_t n = 1;
-    int rc = 0;
+    for (size_t i = 0; i < COUNT_OF(parts); i++) {
+        for (const char *const *word = parts[i]; word && *word; word++) {
+            if (n + 1 == COUNT_OF(argv))
+                return err_set(err, KPEER_ELIMIT, "too many arguments");
+            argv[n++] = *word;
+        }
+    }
     if (ctx->dry_run)
         exec_say_document(ctx, name, document);
-    else
-        rc = files_private_write(ctx, name, document, strlen(document), &doc, err);
-    const char *config[] = {"--config", ctx->dry_run ? name : doc.path, NULL};
-    if (rc == 0)
-        rc = put_words(argv, COUNT_OF(argv), &n, verbs, err);
-    if (rc == 0)
-        rc = put_words(argv, COUNT_OF(argv), &n, config, err);
-    if (rc == 0)
-        rc = put_words(argv, COUNT_OF(argv), &n, extra, err);
-    return rc == 0 ? kubeadm_run(ctx, argv, 0, err) : rc;
+    int rc = ctx->dry_run ? 0 : files_private_write(ctx, name, document, strlen(document), &doc, err);
+    return rc ? rc : kubeadm_run(ctx, argv, 0, err);
 }
 
 /* kubeadm takes "all" alone, and ends where other names stand beside it. */

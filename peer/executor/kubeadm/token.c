@@ -1,10 +1,10 @@
 #include "peer/executor/kubeadm/token.h"
 
-#include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kubeadm/documents.h"
 #include "peer/executor/kube/kube.h"
@@ -28,12 +28,12 @@ static int run_once(struct exec_ctx *ctx, const void *run, struct spawn_result *
 static int run_token(struct exec_ctx *ctx, const char *const *argv, bool secret, struct spawn_result *res,
                      struct err *err)
 {
-    char kubeconfig[PATH_MAX]; /* a path of exec_at would not outlast the retries */
-    int rc = exec_path(ctx, KUBE_ADMIN, kubeconfig, sizeof kubeconfig, err);
+    /* a path of exec_at would not outlast the retries */
+    const char *kubeconfig = TEXTF("%s", exec_at(ctx, KUBE_ADMIN));
     const struct exec_run run = {
         .tool = TOOL_KUBEADM, .argv = argv, .kubeconfig = kubeconfig, .secret_output = secret, .quiet = true};
     const struct api_retry how = {.attempt = run_once, .arg = &run, .known_only = true, .done = API_EXISTS};
-    return rc ? rc : api_retry(ctx, &how, res, err);
+    return api_retry(ctx, &how, res, err);
 }
 
 /* kubeadm prints the token that it made: its output is a secret. */
@@ -53,7 +53,6 @@ int kube_token_mint(struct exec_ctx *ctx, const struct step *step, struct step_r
 {
     struct kubeadm k;
     char token[STEP_TOKEN_BYTES];
-    char purpose[STEP_NAME_BYTES + 32];
     cleanup_text char *document = NULL;
     size_t n = 0;
     int rc = kube_need_admin(ctx, err);
@@ -62,7 +61,7 @@ int kube_token_mint(struct exec_ctx *ctx, const struct step *step, struct step_r
     if (rc != 0)
         return rc;
     token_random(token);
-    snprintf(purpose, sizeof purpose, "made by kpeer for %s", step->node_name);
+    const char *purpose = TEXTF("made by kpeer for %s", step->node_name);
     const struct document_token d = {
         .token = ctx->dry_run ? DOCUMENTS_MASKED_TOKEN : token, .ttl_s = step->ttl_s, .description = purpose};
     rc = documents_token(k.api, &d, k.version, kubeadm_cri_socket(ctx), &document, &n, err);

@@ -1,5 +1,6 @@
 #include "peer/executor/network/rules.h"
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,28 +45,15 @@ static bool leads_to_ours(const char *rule)
 
 struct removal {
     FILE *out;
-    size_t count;  /* in all tables */
-    char **chains; /* of this table, deleted once every rule that leads to them is gone */
-    size_t chain_count;
+    size_t count;   /* in all tables */
+    json_t *chains; /* of this table, deleted once every rule that leads to them is gone */
 };
-
-static bool keep_chain(struct removal *r, const char *chain)
-{
-    char **more = reallocarray(r->chains, r->chain_count + 1, sizeof *more);
-    if (!more)
-        return false;
-    r->chains = more;
-    r->chains[r->chain_count] = strdup(chain);
-    return r->chains[r->chain_count] && ++r->chain_count;
-}
 
 static void end_table(struct removal *r)
 {
-    for (size_t i = 0; i < r->chain_count; i++) {
-        fprintf(r->out, "-X %s\n", r->chains[i]);
-        free(r->chains[i]);
-    }
-    r->chain_count = 0;
+    for (size_t i = 0; i < json_array_size(r->chains); i++)
+        fprintf(r->out, "-X %s\n", json_string_value(json_array_get(r->chains, i)));
+    json_array_clear(r->chains);
     fprintf(r->out, "COMMIT\n");
 }
 
@@ -80,7 +68,7 @@ static bool take_line(struct removal *r, const char *line)
     } else if (line[0] == ':' && chain_of(line + 1, chain) && is_ours(chain)) {
         fprintf(r->out, ":%s - [0:0]\n", chain);
         r->count++;
-        return keep_chain(r, chain);
+        return json_array_append_new(r->chains, json_string_nocheck(chain)) == 0;
     } else if (strncmp(line, "-A ", 3) == 0 && chain_of(line + 3, chain) && !is_ours(chain) &&
                leads_to_ours(line)) {
         fprintf(r->out, "-D %s\n", line + 3);
@@ -113,14 +101,11 @@ int rules_removal(const char *saved, size_t n, char **out, size_t *out_bytes, si
     size_t size = 0;
     if (n > RULES_MAX_BYTES)
         return err_set(err, KPEER_ELIMIT, "more packet filter rules than kpeer reads");
-    struct removal r = {.out = open_memstream(&bytes, &size)};
+    json_auto_t *chains = json_array();
+    struct removal r = {.out = open_memstream(&bytes, &size), .chains = chains};
     if (!r.out)
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    bool ok = take_all(&r, saved, n);
-    for (size_t i = 0; i < r.chain_count; i++) /* a table cut off before its COMMIT */
-        free(r.chains[i]);
-    free(r.chains);
-    ok = ok && !ferror(r.out);
+    bool ok = take_all(&r, saved, n) && !ferror(r.out);
     if (fclose(r.out) != 0 || !ok) {
         free(bytes);
         return err_set(err, KPEER_ENOMEM, "out of memory");

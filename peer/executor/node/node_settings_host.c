@@ -6,6 +6,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/node/node_settings.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/probe.h"
@@ -25,16 +26,6 @@ static void add_labels(json_t *request, const char (*texts)[LABEL_TEXT_BYTES], s
         json_object_set(request, are_taints ? "taints" : "labels", map);
 }
 
-static bool has_pending_taint(const json_t *node)
-{
-    const json_t *taints = json_object_get(json_object_get(node, "spec"), "taints");
-
-    for (size_t i = 0; i < json_array_size(taints); i++)
-        if (strcmp(apps_text(json_array_get(taints, i), "key", NULL), NODE_SETTINGS_TAINT) == 0)
-            return true;
-    return false;
-}
-
 json_t *node_settings_request(const struct executor_config *cfg, const json_t *node, int64_t now_s)
 {
     const char *present = apps_annotation(node, NODE_SETTINGS);
@@ -45,7 +36,8 @@ json_t *node_settings_request(const struct executor_config *cfg, const json_t *n
     add_labels(request, cfg->taints, cfg->taint_count, true);
     if (cfg->pods_on_masters != MASTER_PODS_AUTO)
         json_object_set_new(request, "pods", json_boolean(cfg->pods_on_masters == MASTER_PODS_YES));
-    if (json_object_size(request) == 0 && !present[0] && !has_pending_taint(node))
+    if (json_object_size(request) == 0 && !present[0] &&
+        !yamljson_find(yamljson_at(node, "spec.taints"), "key", NODE_SETTINGS_TAINT))
         return NULL;
     cleanup_free char *text = json_dumps(request, JSON_COMPACT | JSON_SORT_KEYS);
     if (!text || (is_marked && strcmp(text, present) == 0))
@@ -94,14 +86,7 @@ static bool is_worth_waiting(const json_t *node)
 
 static void add_warning(struct step_result *result, const char *detail, const char *next)
 {
-    if (result->finding_count == STEP_FINDINGS_MAX)
-        return;
-    struct finding *f = &result->findings[result->finding_count++];
-
-    f->level = FINDING_WARN;
-    mem_copy_text(f->check, sizeof f->check, probes[PROBE_NODE_SETTINGS].check);
-    mem_clip_text(f->detail, sizeof f->detail, detail);
-    mem_copy_text(f->next, sizeof f->next, next);
+    probe_add(result, probe_finding(PROBE_NODE_SETTINGS, FINDING_WARN, detail, next));
 }
 
 void node_settings_check(struct exec_ctx *ctx, const char *name, const struct web_answer *node,

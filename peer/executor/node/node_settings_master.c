@@ -6,6 +6,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/node/node_settings.h"
 #include "protocol/base/mem.h"
@@ -289,18 +290,10 @@ json_t *node_settings_plan(const json_t *node, json_t *record)
 /* The record of an earlier Node with the same name does not count. */
 static json_t *find_record(const json_t *records, const json_t *node)
 {
-    const char *uid = apps_text(node, "metadata", "uid", NULL);
+    const json_t *item = yamljson_find(records, "data.node", apps_text(node, "metadata", "uid", NULL));
+    json_auto_t *record = json_loads(apps_text(item, "data", "applied", NULL), 0, NULL);
 
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        const json_t *item = json_array_get(records, i);
-
-        if (strcmp(apps_text(item, "data", "node", NULL), uid) != 0)
-            continue;
-        json_auto_t *record = json_loads(apps_text(item, "data", "applied", NULL), 0, NULL);
-        if (json_is_object(record))
-            return json_incref(record);
-    }
-    return json_object();
+    return json_is_object(record) ? json_incref(record) : json_object();
 }
 
 /* The Node owns it, so that Kubernetes deletes both together. */
