@@ -9,6 +9,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
+#include "peer/executor/controlplane/plane.h"
 #include "peer/executor/floating/floating.h"
 #include "peer/executor/health/failover.h"
 #include "peer/executor/health/health.h"

@@ -15,6 +15,7 @@
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/etcd.h"
 #include "peer/executor/backup/parts.h"
+#include "peer/executor/controlplane/plane.h"
 #include "peer/executor/controlplane/way.h"
 #include "peer/executor/controlplane/aside.h"
 #include "peer/executor/kube/kube.h"

@@ -35,10 +35,6 @@ step_function adopt_step_open;
 step_function adopt_step_ca;
 step_function adopt_step_init;
 
-/* `kpeer config apply`: the command's own step, and a host's part. */
-step_function configure_stage;
-step_function configure_host;
-
 /* Removes what was opened. */
 void adopt_forget(struct exec_ctx *ctx);
 
@@ -50,21 +46,5 @@ void restore_forget(const struct exec_ctx *ctx);
 
 /* Leads this host to the control plane that a succession tells of. KPEER_EAUTH: it is not proven. */
 step_function backup_step_lead_to_successor;
-
-/* Makes this worker one more control plane of its cluster, beside those in step->blob. What fails is taken
- * back. */
-step_function backup_step_promote;
-
-/* Takes that away again; the Node goes on. KPEER_EREFUSED: step->blob names this host. */
-step_function backup_step_demote;
-
-/* On a control plane: whoever is not in step->blob leaves etcd. */
-step_function backup_step_tidy;
-
-/* The only control plane of the cluster, and its Node, at the address that this host has by now. */
-step_function backup_step_move;
-
-/* Leads this host to a master whose address is proven: step->blob, protocol/formation/masters.h. */
-step_function backup_step_lead_to_master;
 
 #endif

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/custom/changes.h"
 #include "peer/executor/custom/custom.h"

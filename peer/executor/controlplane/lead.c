@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/mastership.h"
+#include "peer/executor/controlplane/plane.h"
 #include "peer/executor/controlplane/way.h"
 #include "protocol/base/mem.h"
 #include "protocol/formation/lead.h"

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/etcd.h"
 #include "peer/executor/controlplane/plane.h"

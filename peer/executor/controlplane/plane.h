@@ -1,6 +1,7 @@
 /*
  * The parts of a control plane that is made on a host which is a worker: from what a backup has, by kubeadm's
- * phases. Restoring a cluster and adding a master share them. Used by this folder.
+ * phases. Restoring a cluster and adding a master share them. Used by the executor,
+ * this directory, backup/ and upgrade/.
  */
 #ifndef KPEER_PLANE_H
 #define KPEER_PLANE_H
@@ -11,6 +12,30 @@
 #include "peer/executor/backup/parts.h"
 #include "peer/executor/context.h"
 #include "protocol/base/err.h"
+
+/* ---- the steps ---- */
+
+/* Makes this worker one more control plane of its cluster, beside those in step->blob. What fails is taken
+ * back. */
+step_function backup_step_promote;
+
+/* Takes that away again; the Node goes on. KPEER_EREFUSED: step->blob names this host. */
+step_function backup_step_demote;
+
+/* On a control plane: whoever is not in step->blob leaves etcd. */
+step_function backup_step_tidy;
+
+/* The only control plane of the cluster, and its Node, at the address that this host has by now. */
+step_function backup_step_move;
+
+/* Leads this host to a master whose address is proven: step->blob, protocol/formation/masters.h. */
+step_function backup_step_lead_to_master;
+
+/* `kpeer config apply`: the command's own step, and a host's part. */
+step_function configure_stage;
+step_function configure_host;
+
+/* ---- their parts ---- */
 
 /* Whether there is one here, or a part of one. */
 bool plane_exists(const struct exec_ctx *ctx);
