@@ -57,6 +57,14 @@ int version_compare(const struct version *a, const struct version *b)
     return (a->patch > b->patch) - (a->patch < b->patch);
 }
 
+int version_order(const char *a, const char *b)
+{
+    struct version x = {0}, y = {0};
+    (void)version_parse(a, &x);
+    (void)version_parse(b, &y);
+    return version_compare(&x, &y);
+}
+
 bool wanted_normalise(const char *text, char *out, size_t out_bytes)
 {
     struct version v = {0};

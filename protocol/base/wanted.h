@@ -26,6 +26,8 @@ bool version_same_minor(const char *a, const char *b);
 
 /* Below, the same or above: negative, 0, positive. */
 int version_compare(const struct version *a, const struct version *b);
+/* The same for texts; one that is no version is below all. */
+int version_order(const char *a, const char *b);
 
 /* Brings what a person writes ("1.31", "v1.31.4", "stable") into the one form that is kept. False: it has
  * none of the forms, or does not fit. */

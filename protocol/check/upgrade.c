@@ -6,20 +6,11 @@
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
 
-/* Below, the same or above; text that is no version is below all. */
-static int compare_versions(const char *a, const char *b)
-{
-    struct version x = {0}, y = {0};
-    (void)version_parse(a, &x);
-    (void)version_parse(b, &y);
-    return version_compare(&x, &y);
-}
-
 /* One that was begun may have the new kubelet and lack the rest. */
 static bool has_version(const struct node_at *node, const char *version)
 {
-    return compare_versions(node->version, version) >= 0 &&
-           (!node->begun[0] || compare_versions(node->begun, version) > 0);
+    return version_order(node->version, version) >= 0 &&
+           (!node->begun[0] || version_order(node->begun, version) > 0);
 }
 
 static bool all_have(const struct nodes *nodes, const char *version)
@@ -100,6 +91,6 @@ void upgrade_done(struct nodes *nodes, const struct upgrade_next *next)
     struct node_at *node = &nodes->node[next->node];
     memcpy(node->version, nodes->way[next->way], sizeof node->version);
     node->begun[0] = '\0';
-    if (node->master && compare_versions(nodes->version, node->version) < 0)
+    if (node->master && version_order(nodes->version, node->version) < 0)
         memcpy(nodes->version, node->version, sizeof nodes->version);
 }

@@ -35,14 +35,6 @@ static bool is_version(const char *name)
     return wanted_is_exact(name) && strlen(name) < STEP_VERSION_BYTES;
 }
 
-static int compare_versions(const char *a, const char *b)
-{
-    struct version x = {0}, y = {0};
-    (void)version_parse(a, &x);
-    (void)version_parse(b, &y);
-    return version_compare(&x, &y);
-}
-
 /* ---- finding ---- */
 
 static int open_sources(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err)
@@ -336,8 +328,8 @@ void other_before(const struct exec_ctx *ctx, const char *version, char out[stat
     for (size_t i = 0; i < all.count; i++) {
         const char *name = all.of[i].name;
 
-        if (is_version(name) && compare_versions(name, version) < 0 &&
-            (!best[0] || compare_versions(name, best) > 0))
+        if (is_version(name) && version_order(name, version) < 0 &&
+            (!best[0] || version_order(name, best) > 0))
             mem_copy_text(best, sizeof best, name);
     }
     memcpy(out, best, sizeof best);
@@ -350,9 +342,9 @@ void other_prune(struct exec_ctx *ctx, const char *version)
     bool has_newer = false;
 
     for (size_t i = 0; i < all.count; i++)
-        has_newer |= is_version(all.of[i].name) && compare_versions(all.of[i].name, version) > 0;
+        has_newer |= is_version(all.of[i].name) && version_order(all.of[i].name, version) > 0;
     for (size_t i = 0; has_newer && i < all.count && !err.code; i++)
-        if (is_version(all.of[i].name) && compare_versions(all.of[i].name, version) < 0)
+        if (is_version(all.of[i].name) && version_order(all.of[i].name, version) < 0)
             (void)file_remove_tree(all.of[i].path, true, &err);
     if (!has_newer)
         (void)file_remove_tree(exec_at(ctx, OTHER_DIR), true, &err);
