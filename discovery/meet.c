@@ -46,7 +46,7 @@ static int judge_meeting(const struct meeting *m, struct address *from, struct e
     if (guest_claims(m->guest))
         return err_set(err, KPEER_ETIMEOUT, "the inviting host %s did not send the key", text);
     if (guest_wrong(m->guest) == INVITE_WRONG_MAX)
-        return err_set(err, KPEER_EAUTH, "%u answers came, and none matches this code",
+        return err_set(err, KPEER_EAUTH, "received %u answers, but none matches this code",
                        guest_wrong(m->guest));
     if (guest_wrong(m->guest))
         return err_set(err, KPEER_EAUTH, "an inviting host was found, but it uses a different code");

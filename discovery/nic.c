@@ -224,7 +224,7 @@ static int open_netlink(uint32_t groups, int flags, struct err *err)
     int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | flags, NETLINK_ROUTE);
     struct sockaddr_nl addr = {.nl_family = AF_NETLINK, .nl_groups = groups};
     if (fd < 0)
-        return err_errno(err, errno, "cannot ask the kernel for network interfaces");
+        return err_errno(err, errno, "cannot query the kernel for network interfaces");
     if (bind(fd, (struct sockaddr *)&addr, sizeof addr)) {
         err_errno(err, errno, "cannot subscribe to network interface changes");
         close(fd);

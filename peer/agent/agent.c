@@ -191,12 +191,11 @@ static int confine_process(struct agent *a, const struct fence *fence, struct er
     log_info("the agent is user %u without capabilities, %s", (unsigned)geteuid(),
              filter ? "behind a system call filter" : "without a system call filter");
     if (fence->fd >= 0)
-        log_info("the agent reaches no files but its own: Landlock %d", fence->abi);
+        log_info("the agent can access only its own files: Landlock %d", fence->abi);
     else
-        log_debug("there is no Landlock in this build, or none that would do in this kernel (%d)",
-                  fence->abi);
+        log_debug("Landlock is missing from this build, or too old in this kernel (%d)", fence->abi);
     if (!filter)
-        log_warn("there is no system call filter: this build or this kernel has none");
+        log_warn("no system call filter: this build or this kernel does not support one");
     return 0;
 }
 

@@ -172,9 +172,9 @@ static void refuse_client(struct control_server *s, struct client *c, bool chang
     if (change)
         queue_error(s, c, KPEER_EREFUSED, "only root may do this", HINT_AS_ROOT);
     else if (!s->has_group)
-        queue_error(s, c, KPEER_EREFUSED, "only root may ask the agent", HINT_AS_ROOT);
+        queue_error(s, c, KPEER_EREFUSED, "only root may query the agent", HINT_AS_ROOT);
     else
-        queue_error(s, c, KPEER_EREFUSED, "only root and members of the group kpeer may ask the agent",
+        queue_error(s, c, KPEER_EREFUSED, "only root and members of the group kpeer may query the agent",
                     HINT_AS_ROOT "; or: `sudo usermod -aG kpeer $USER`, and log in again");
 }
 

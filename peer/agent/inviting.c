@@ -81,7 +81,7 @@ void agent_invite(struct agent *a, struct control_call *call)
     sodium_memzero(code, sizeof code);
     sodium_memzero(text, sizeof text);
     sodium_memzero(line, sizeof line);
-    tell_event(a, EVENT_INVITED, "hosts may take the group's key by a code for ten minutes");
+    tell_event(a, EVENT_INVITED, "hosts can get the group key with a code for ten minutes");
 }
 
 bool agent_invited(void *ctx, const uint8_t *bytes, size_t n, const char *from,
@@ -103,7 +103,7 @@ bool agent_invited(void *ctx, const uint8_t *bytes, size_t n, const char *from,
     if (after != INVITATION_OPEN)
         program_server_withdraw(a->programs);
     if (invitation_given(a->invitation) > given) {
-        snprintf(text, sizeof text, "the group's key went to the host at %s, by invitation", from);
+        snprintf(text, sizeof text, "sent the group key to the invited host at %s", from);
         tell_event(a, EVENT_KEY_GIVEN, text);
     } else if (before == INVITATION_OPEN && after == INVITATION_SPOILED) {
         tell_event(a, EVENT_INVITATION_SPOILED,

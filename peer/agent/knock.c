@@ -42,7 +42,7 @@ int knocks_new(struct knocks **out, knock_refused *refused, void *ctx, struct er
         k->list[i].fd = -1;
     k->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     if (k->epoll_fd < 0) {
-        int rc = err_errno(err, errno, "cannot set up knocking at peers");
+        int rc = err_errno(err, errno, "cannot set up connection probes");
         free(k);
         return rc;
     }

@@ -117,7 +117,7 @@ static int read_host(struct agent *a, struct store_host *host, struct err *err)
     struct home home;
     cleanup_free struct nic_table *t = calloc(1, sizeof *t);
     if (!t)
-        return err_set(err, KPEER_ENOMEM, "no memory to list network interfaces");
+        return err_set(err, KPEER_ENOMEM, "out of memory while listing network interfaces");
     int rc = nic_list("*", t, err);
     if (!rc)
         rc = read_home(a, &home, err);
@@ -142,9 +142,8 @@ static int read_identity(struct agent *a, struct node_config *cfg, struct err *e
     if (rc)
         return rc;
     if (renewed)
-        log_warn("the identity in %s belongs to another host (a copied disk?): this host has a new one, what "
-                 "was there is "
-                 "in %s",
+        log_warn("the identity in %s belongs to another host (a copied disk?): this host has a new one, and "
+                 "the old state is in %s",
                  a->cfg->state_dir, stale);
     cfg->home_here = host.at_home;
     store_former(a->store, &cfg->former);

@@ -172,9 +172,9 @@ static void put_group(struct page *p)
     const struct record *r = node_record(p->src->node);
     char id[METRICS_LABEL_BYTES], version[METRICS_LABEL_BYTES];
 
-    begin_metric(p, "gauge", "kpeer_build_info", "The version that runs; always 1.");
+    begin_metric(p, "gauge", "kpeer_build_info", "The running version; always 1.");
     put_labelled(p, "version", KPEER_VERSION, 1);
-    put_gauge(p, "kpeer_healthy", "1 where this host is ready and has no problems.", s->healthy);
+    put_gauge(p, "kpeer_healthy", "1 if this host is ready and has no problems.", s->healthy);
     begin_metric(p, "gauge", "kpeer_phase", "1 for the phase that this host is in, 0 for the others.");
     for (int phase = 0; phase < PHASE_COUNT; phase++)
         put_labelled(p, "phase", phase_word((enum phase)phase), s->phase == (enum phase)phase);
@@ -185,13 +185,14 @@ static void put_group(struct page *p)
     for (int state = 0; state <= STATE_LEFT; state++)
         put_labelled(p, "state", state_word((enum member_state)state), p->members[state]);
     put_gauge(p, "kpeer_ready_members", "Members that are alive and ready.", p->ready);
-    begin_metric(p, "gauge", "kpeer_cluster_info", "The cluster that was decided; absent before.");
+    begin_metric(p, "gauge", "kpeer_cluster_info", "The cluster of this group; absent until it is created.");
     if (r)
         fprintf(p->to, "%s{%s,%s} 1\n", p->name, metrics_label(id, "id", r->cluster_id),
                 metrics_label(version, "kubernetes", r->kubernetes_version));
-    put_gauge(p, "kpeer_electorate_members", "Members of the set that decides; 0: none yet.", s->electorate);
+    put_gauge(p, "kpeer_electorate_members", "Members that vote in the election; 0: none yet.",
+              s->electorate);
     put_gauge(p, "kpeer_election_term", "The election's term.", s->term);
-    begin_metric(p, "gauge", "kpeer_lease_remaining_seconds", "What is left of this host's own lease.");
+    begin_metric(p, "gauge", "kpeer_lease_remaining_seconds", "Remaining time of this host's lease.");
     put_seconds(p, "", "", s->lease_left_ms, 1000);
     put_gauge(p, "kpeer_key_epoch", "How often the group's key was rotated.",
               keyring_newest(node_keyring(p->src->node)));
@@ -203,7 +204,7 @@ static void put_work(struct page *p)
     const struct metrics *m = p->src->counted;
 
     begin_metric(p, "gauge", "kpeer_certificates_end_timestamp_seconds",
-                 "When the first certificate of this host expires; absent where it has none.");
+                 "When the first certificate of this host expires; absent if it has none.");
     if (s->certificates_s)
         put_number(p, s->certificates_s);
     begin_metric(p, "gauge", "kpeer_backup_timestamp_seconds",
@@ -217,10 +218,9 @@ static void put_work(struct page *p)
     begin_metric(p, "counter", "kpeer_events_total", "What happened, by kind of event.");
     for (int kind = 0; kind < EVENT_KIND_COUNT; kind++)
         put_labelled(p, "event", event_word((enum event_kind)kind), m->event[kind]);
-    begin_metric(p, "gauge", "kpeer_last_error_timestamp_seconds",
-                 "When something last went wrong; 0: never.");
+    begin_metric(p, "gauge", "kpeer_last_error_timestamp_seconds", "Time of the last error; 0: never.");
     put_seconds(p, "", "", (uint64_t)m->error_wall_ms, 1000);
-    put_gauge(p, "kpeer_steps_running", "Steps that the root side is at.", s->steps_running);
+    put_gauge(p, "kpeer_steps_running", "Steps that the executor is running.", s->steps_running);
     begin_metric(p, "summary", "kpeer_step_duration_seconds", "How long steps took, by step and outcome.");
     for (int kind = 0; kind < STEP_KIND_COUNT; kind++) {
         put_outcome(p, kind, "finished", m->step[kind].finished, m->step[kind].finished_ms);
@@ -235,28 +235,26 @@ static void put_links(struct page *p)
 {
     const struct transport_stats *l = p->src->links;
 
-    begin_metric(p, "gauge", "kpeer_links",
-                 "Connections with other members: those that stand, and those that should.");
+    begin_metric(p, "gauge", "kpeer_links", "Connections with other members: established and expected.");
     put_labelled(p, "state", "up", p->src->links_up);
     put_labelled(p, "state", "down", p->src->link_count - p->src->links_up);
     begin_metric(p, "counter", "kpeer_link_handshakes_total", "Handshakes of this host's own links.");
     put_labelled(p, "outcome", "succeeded", l->handshakes);
     put_labelled(p, "outcome", "failed", l->handshakes_failed);
     put_counter(p, "kpeer_links_refused_total", "Links refused to unknown keys.", l->refused);
-    put_gauge(p, "kpeer_strangers_shut_out", "1 while members alone may connect.", l->members_only);
+    put_gauge(p, "kpeer_strangers_shut_out", "1 while only members may connect.", l->members_only);
     put_counter(p, "kpeer_shut_outs_total", "How often a connection was refused.", l->shut);
     put_counter(p, "kpeer_messages_sent_total", "Messages sent over links.", l->sent);
     put_counter(p, "kpeer_messages_sent_bytes_total", "Bytes of messages sent over links.", l->sent_bytes);
-    put_counter(p, "kpeer_messages_received_total", "Messages taken from links.", l->received);
-    put_counter(p, "kpeer_messages_received_bytes_total", "Bytes of messages taken from links.",
+    put_counter(p, "kpeer_messages_received_total", "Messages received over links.", l->received);
+    put_counter(p, "kpeer_messages_received_bytes_total", "Bytes of messages received over links.",
                 l->received_bytes);
-    put_counter(p, "kpeer_messages_unsent_total", "Messages for which there was no link, or no room.",
+    put_counter(p, "kpeer_messages_unsent_total", "Messages dropped for lack of a link or of queue space.",
                 l->dropped);
-    begin_metric(p, "counter", "kpeer_input_dropped_total",
-                 "What came over links and was not taken, by reason.");
+    begin_metric(p, "counter", "kpeer_input_dropped_total", "Messages that were rejected, by reason.");
     for (size_t i = 0; i < COUNT_OF(p->status.dropped); i++)
         put_labelled(p, "reason", node_drop_word(i), p->status.dropped[i]);
-    begin_metric(p, "counter", "kpeer_datagrams_dropped_total", "Datagrams that were not taken, by reason.");
+    begin_metric(p, "counter", "kpeer_datagrams_dropped_total", "Datagrams that were rejected, by reason.");
     for (int why = 0; why < DROP_COUNT; why++)
         put_labelled(p, "reason", discovery_drop_word((enum discovery_drop)why), p->src->heard[why]);
 }

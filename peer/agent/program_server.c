@@ -53,7 +53,7 @@ static void write_response(void *ctx, const char *request, size_t n, struct http
         refuse_request(response->to, "431", "the request is too long");
     } else if (!end) {
         refuse_request(response->to, "400",
-                       "this address gives kpeer to the line that kpeer up --invite shows, and nothing else");
+                       "this address only serves the download command that kpeer up --invite prints");
     } else if (strcmp(machine, s->machine) != 0) {
         snprintf(text, sizeof text,
                  "this host has kpeer for %s, yours is %s: build it with cmake --preset portable", s->machine,

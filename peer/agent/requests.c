@@ -139,7 +139,7 @@ static const char *read_evict(const json_t *args, struct order *o)
 {
     o->ev.who = text_arg(args, "member");
     o->ev.keep_key = json_is_true(json_object_get(args, "keep_key"));
-    return o->ev.who && *o->ev.who ? NULL : "no member is named";
+    return o->ev.who && *o->ev.who ? NULL : "no member was specified";
 }
 
 /* {"timeout_ms": N} */

@@ -153,7 +153,7 @@ static bool on_write(void *ctx, const struct content_digest *d, uint64_t offset,
     if (fd >= 0 && pwrite(fd, bytes, n, (off_t)offset) == (ssize_t)n)
         return true;
     if (!s->disk_told)
-        log_warn("cannot write what other members send: %s", strerror(errno));
+        log_warn("cannot store files from other members: %s", strerror(errno));
     s->disk_told = true;
     return false;
 }

@@ -63,7 +63,7 @@ static int take_frame(struct agent *a, const uint8_t *bytes, size_t n, struct er
         return take_note(a, bytes, n, err);
     if (!rc && type == STEP_FRAME_RESULT)
         return take_result(a, bytes, n, err);
-    return rc ? rc : err_set(err, KPEER_EINVAL, "the executor sent what only the agent may send");
+    return rc ? rc : err_set(err, KPEER_EINVAL, "the executor sent an unexpected message type");
 }
 
 /* What became of the executor, in words. */

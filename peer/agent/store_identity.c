@@ -197,7 +197,7 @@ static int open_former(struct store *s, struct store *out, struct err *err)
     if (rc)
         return rc;
     if (!name || n == 0 || name[n - 1] != '\0' || strchr((const char *)name, '/'))
-        return err_set(err, KPEER_ENOTFOUND, "no identity was put aside in %s", s->dir);
+        return err_set(err, KPEER_ENOTFOUND, "no previous identity is stored in %s", s->dir);
     return open_below(s, (const char *)name, out, err);
 }
 

@@ -97,7 +97,7 @@ int file_remove_tree(const char *path, bool itself, struct err *err)
     if (r.errnum != EBUSY)
         return r.errnum ? err_errno(err, r.errnum, "cannot remove %s", r.where) : 0;
     err_set(err, KPEER_EREFUSED, "%s is a mount point: nothing in it was deleted", r.where);
-    return err_hint(err, "to see what is mounted there: findmnt %.200s", r.where);
+    return err_hint(err, "to see what is mounted there: `findmnt %.200s`", r.where);
 }
 
 void file_remove_empty_dirs(const char *path)

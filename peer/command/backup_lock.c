@@ -68,7 +68,7 @@ static int derive_key(const uint8_t *head, const char *words, uint8_t key[static
                                get_number(head + OFF_PASSES), (size_t)get_number(head + OFF_MIB) << 20,
                                crypto_pwhash_ALG_ARGON2ID13);
     sodium_memzero(plain, sizeof plain);
-    return failed ? err_set(err, KPEER_ENOMEM, "a backup's code takes %u MiB of memory for a second",
+    return failed ? err_set(err, KPEER_ENOMEM, "deriving a backup's key needs %u MiB of memory",
                             get_number(head + OFF_MIB))
                   : 0;
 }

@@ -22,7 +22,7 @@ int cmd_agent(struct call *call, struct err *err)
     if (rehearsal_own(&call->cfg))
         log_info("an agent is running on this host: this dry run uses port %u", call->cfg.port);
     if (call->cfg.trust == TRUST_SUBNET)
-        log_warn("trust: subnet: any host on this subnet may join this group and get its cluster");
+        log_warn("trust: subnet: any host on this subnet may join this group and control its cluster");
     code = agent_run(&call->cfg, err);
     if (code < 0)
         notify_failed(err);

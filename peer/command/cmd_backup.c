@@ -95,9 +95,10 @@ static int write_file(const char *kept, const char *file, const char *hex, const
 static void tell_words(const struct call *call, const char *file, const struct words *w)
 {
     if (w->lock == BACKUP_CODE)
-        fprintf(call->out.to,
-                "Write this code down, and keep it apart from the file. It is shown only now:\n\n  %s\n\n",
-                w->text);
+        fprintf(
+            call->out.to,
+            "Write this code down, and store it separately from the file. It is shown only once:\n\n  %s\n\n",
+            w->text);
     fputs("The data in volumes is not in this backup: copy it separately. sudo kpeer volumes lists it.\n",
           call->out.to);
     fprintf(call->out.to, "If all hosts are lost, on a new one:\n  sudo kpeer restore %s\n", file);

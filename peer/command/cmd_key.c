@@ -60,12 +60,11 @@ static int keep_old(const struct call *call, struct err *err)
     code = keyfile_keep_old(call->cfg.key_file, old, err);
     if (code)
         return code;
-    fprintf(
-        stderr,
-        "WARNING: this host is part of a cluster, whose other hosts have the old key: with another one its "
-        "agent does not start again.\nto undo this:\n  sudo mv %s %s\nto leave that cluster:\n  sudo kpeer "
-        "leave --force\n  sudo kpeer up\n",
-        old, call->cfg.key_file);
+    fprintf(stderr,
+            "WARNING: this host is part of a cluster, whose other hosts have the old key: with the new key "
+            "its agent will not start.\nto undo this:\n  sudo mv %s %s\nto leave that cluster:\n  sudo kpeer "
+            "leave --force\n  sudo kpeer up\n",
+            old, call->cfg.key_file);
     return 0;
 }
 
@@ -91,7 +90,7 @@ static int generate_key(struct call *call, struct err *err)
     if (words)
         fputs("The same passphrase gives the same key on every host of the group.\n", call->out.to);
     else
-        fputs("Start the first host with it, which shows a code for the others:\n  sudo kpeer up --invite\n",
+        fputs("Start the first host, which prints a code for the others:\n  sudo kpeer up --invite\n",
               call->out.to);
     return 0;
 }

@@ -50,8 +50,7 @@ static int await_end(struct leaving *l, struct awaited *a, struct err *err)
         return code;
     if (kind == CONTROL_NOTHING) {
         err_set(err, KPEER_ETIMEOUT, "timed out while leaving; the agent continues in the background");
-        return err_hint(err,
-                        "come back with: `sudo kpeer leave`; or only this host: `sudo kpeer leave --force`");
+        return err_hint(err, "to resume: `sudo kpeer leave`; or only this host: `sudo kpeer leave --force`");
     }
     if (awaited_next(a, progress_now_ms() + STOP_MS, &kind, &data, NULL) == 0)
         return err_set(err, KPEER_ETIMEOUT, "this host has left, but its agent does not stop");
@@ -108,8 +107,8 @@ static int leave_cluster(struct call *call, struct leaving *l, struct err *err)
     progress_end(&l->progress);
     if (!command_stopped())
         return code == KPEER_EIO && has_left(&call->cfg) ? 0 : code; /* it stopped before it could answer */
-    progress_say(&l->progress, TINT_WARN, "detached: the agent continues leaving");
-    progress_advise(&l->progress, "  ", "to come back, which also removes its unit: `sudo kpeer leave`");
+    progress_say(&l->progress, TINT_WARN, "detached: the agent continues to leave the group");
+    progress_advise(&l->progress, "  ", "to resume, and to remove its unit: `sudo kpeer leave`");
     return COMMAND_DETACHED;
 }
 
@@ -135,7 +134,7 @@ static void tell_what_stays(struct leaving *l, const struct call *call)
     if (access(call->cfg.key_file, F_OK) == 0)
         progress_say(&l->progress, TINT_NONE, "the group's key stays: %s", call->cfg.key_file);
     for (size_t i = 0; i < l->kubeconfigs.count; i++)
-        progress_say(&l->progress, TINT_NONE, "this kubeconfig of the cluster stays: %s",
+        progress_say(&l->progress, TINT_NONE, "keeping this kubeconfig of the cluster: %s",
                      l->kubeconfigs.file[i].path);
 }
 

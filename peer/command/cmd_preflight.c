@@ -147,7 +147,7 @@ static int undo_fixes(struct preflight *f, struct step_result *res, struct err *
     }
     if (code == 0)
         progress_say(&f->in.progress, TINT_GOOD,
-                     "%zu reverted, %zu left unchanged: what kpeer changed here is undone", f->back, f->left);
+                     "%zu reverted, %zu left unchanged: kpeer's changes are undone", f->back, f->left);
     return code;
 }
 

@@ -139,14 +139,13 @@ static int ask_user(const struct call *call, int64_t made_s, const char *questio
     writer_duration(age, sizeof age, (json_int_t)(now > at ? now - at : 0) * 1000);
     if (at > now)
         fprintf(stderr,
-                "The backup is from %sZ, by a clock that was ahead. What was changed in the cluster since "
-                "then is lost.\n",
+                "The backup is from %sZ, by a clock that was ahead. Later changes to the cluster are lost.\n",
                 made);
     else
-        fprintf(stderr, "The backup is %s old (%sZ). What was changed in the cluster since then is lost.\n",
-                age, made);
-    fputs("The data in volumes is not in the backup. What is on the remaining hosts stays with its claims.\n",
-          stderr);
+        fprintf(stderr, "The backup is %s old (%sZ). Later changes to the cluster are lost.\n", age, made);
+    fputs(
+        "The data in volumes is not in the backup. Data on the remaining hosts stays bound to its claims.\n",
+        stderr);
     return command_confirm(call, question, "nothing was changed",
                            "to skip the question: `sudo kpeer restore --yes`", err);
 }
@@ -188,7 +187,7 @@ static int open_backup(struct call *call, struct source *s, bool lost, json_t **
 
     if (code != KPEER_EREFUSED || !lost || !backup_lock_of(s->lock))
         return code;
-    fprintf(stderr, "%s; it opens with what was noted when the file was written, too\n", err->text);
+    fprintf(stderr, "%s; the code or passphrase of the file also opens it\n", err->text);
     code = ask_words(s, err);
     return code ? code : ask_agent(call, true, s->digest, s, checked, err);
 }
@@ -203,7 +202,7 @@ static int take_over(struct call *call, struct source *s, bool lost, struct err 
         code = err_set(err, KPEER_EINVAL, "the agent's answer is malformed");
     if (!code)
         code = ask_user(call, time(NULL) - json_integer_value(json_object_get(b, "age_s")),
-                        "Make this host the master of the cluster as it was then?", err);
+                        "Make this host the master of the cluster in this backup?", err);
     if (!code)
         code = ask_agent(call, false, writer_text(b, "digest"), s, &answer, err);
     if (code)

@@ -87,7 +87,7 @@ static void show_backup(struct call *call, const json_t *b)
         print_line(call, "backup", TINT_NONE, text);
     }
     if (*writer_text(b, "error")) {
-        snprintf(text, sizeof text, "the last one was not taken: %s", writer_text(b, "error"));
+        snprintf(text, sizeof text, "the last one failed: %s", writer_text(b, "error"));
         print_line(call, "backup", TINT_WARN, text);
     }
 }

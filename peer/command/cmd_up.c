@@ -5,11 +5,12 @@
 static void tell_install_line(struct progress *p, const char *line)
 {
     if (*line) {
-        progress_say(p, TINT_NONE, "or, where kpeer is not installed, this gets it from here:");
+        progress_say(p, TINT_NONE, "or, if kpeer is not installed, download it from this host:");
         progress_type(p, "%s", line);
     } else {
-        progress_say(p, TINT_NONE,
-                     "kpeer must be installed there; the portable program shows a line that does both");
+        progress_say(
+            p, TINT_NONE,
+            "kpeer must be installed there; the portable program prints a command that also installs it");
     }
 }
 
@@ -44,7 +45,7 @@ static int check_flags(const struct call *call, struct err *err)
         return err_set(err, KPEER_EINVAL, "--code cannot be used with --%s", invites ? "invite" : "ask-key");
     if ((invites || invited) && call->cfg.trust == TRUST_SUBNET) {
         err_set(err, KPEER_EINVAL, "--%s cannot be used with --trust-subnet", invites ? "invite" : "code");
-        return err_hint(err, "such a group has no key that a code could give");
+        return err_hint(err, "such a group has no key, so it needs no code");
     }
     return 0;
 }

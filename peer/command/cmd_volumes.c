@@ -31,7 +31,7 @@ static int check_claim(const char *claim, struct err *err)
         is_name(slash + 1, strlen(slash + 1), CLAIM_MAX, ALPHANUMERIC "-."))
         return 0;
     err_set(err, KPEER_EINVAL, "invalid claim \"%.100s\"", claim);
-    return err_hint(err, "write its namespace and its name, as in default/data");
+    return err_hint(err, "write it as NAMESPACE/NAME, such as default/data");
 }
 
 /* Opens the store for a volume that no claim and no pod uses. Close the store also after a failure. */

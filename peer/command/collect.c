@@ -402,10 +402,10 @@ static int begin_report(struct collect *c, struct err *err)
     if (!c->contents)
         return KPEER_EIO;
     fprintf(c->contents,
-            "kpeer report of host %s at %s, kpeer " KPEER_VERSION ", made by user %u.\n\n"
-            "What is or looks like a secret was replaced by " REDACT_MARK ". Names and addresses of hosts, "
-            "networks and users\nare left in: review it before you share it.\n\n"
-            "FILE                     HOW                                       TOOK COMMAND\n",
+            "kpeer report of host %s at %s, kpeer " KPEER_VERSION
+            ", made by user %u.\n\nSecrets, and values that look like secrets, were replaced by " REDACT_MARK
+            ". Names and addresses of hosts, networks and users\nare left in: review it before you share "
+            "it.\n\nFILE                     HOW                                       TOOK COMMAND\n",
             host, stamp, (unsigned)geteuid());
     return 0;
 }

@@ -22,7 +22,7 @@ static int hint_usage(const struct command *command, struct err *err)
 static const struct {
     const char *words, *hint;
 } habits[] = {
-    {"join add", "on a member: `sudo kpeer up --invite`; it shows what to type here"},
+    {"join add", "on a member: `sudo kpeer up --invite`; it prints the command to run here"},
     {"start init install create", "`sudo kpeer up`"},
     {"invite token", "`sudo kpeer up --invite`"},
     {"nodes node hosts list ls ps get", "`kpeer members`"},
@@ -66,7 +66,7 @@ static int unknown_command(const char *name, struct err *err)
     const char *near, *hint = habit_hint(name);
 
     if (hint) {
-        err_set(err, KPEER_EINVAL, "there is no command \"%.40s\"", name);
+        err_set(err, KPEER_EINVAL, "unknown command \"%.40s\"", name);
         return err_hint(err, "%s", hint);
     }
 
@@ -91,7 +91,7 @@ static int flagless_setting(const struct command *command, const char *name, con
     char variable[64];
 
     config_env_name(key, variable);
-    err_set(err, KPEER_EINVAL, "%s: there is no flag --%.40s here", command->name, name);
+    err_set(err, KPEER_EINVAL, "%s: unknown flag --%.40s", command->name, name);
     return err_hint(err, "set %s in kpeer.yaml, or %s=… in the environment", key->key, variable);
 }
 
@@ -330,7 +330,7 @@ int command_parse(struct call *call, int argc, char **argv, struct err *err)
     else if (call->command->args)
         err_set(err, KPEER_EINVAL, "%s: one of %s is expected", call->command->name, call->command->args);
     else
-        err_set(err, KPEER_EINVAL, "%s: takes no arguments, \"%.40s\" is one", call->command->name,
+        err_set(err, KPEER_EINVAL, "%s: takes no arguments, but got \"%.40s\"", call->command->name,
                 call->args[0]);
     return hint_usage(call->command, err);
 }

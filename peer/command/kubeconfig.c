@@ -29,10 +29,10 @@ static int check_map(yaml_document_t *d, const yaml_node_t *map, struct err *err
 
         if (is_known(key))
             continue;
-        err_set(err, KPEER_EREFUSED, "line %zu of the kubeconfig is not as kubeadm writes them: %.40s",
+        err_set(err, KPEER_EREFUSED, "line %zu of the kubeconfig differs from kubeadm's format: %.40s",
                 yaml_document_get_node(d, p->key)->start_mark.line + 1, key ? key : "");
         return err_hint(err,
-                        "kubectl might run a program by it; see /etc/kubernetes/admin.conf on the master");
+                        "it could make kubectl run a program; see /etc/kubernetes/admin.conf on the master");
     }
     return 0;
 }

@@ -65,7 +65,8 @@ int leave_alone(struct call *call, struct err *err)
         code = store_renew(store, err);
     store_close(store);
     if (code)
-        err_hint(err,
-                 "fix it, then again: `sudo kpeer leave --force`; files only: `sudo kpeer preflight --undo`");
+        err_hint(
+            err,
+            "fix it, then repeat: `sudo kpeer leave --force`; files only: `sudo kpeer preflight --undo`");
     return code;
 }

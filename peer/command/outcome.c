@@ -75,7 +75,7 @@ static void tell_install_network(struct progress *p, const json_t *cluster, cons
 
 static void tell_rehearsal(struct progress *p, const char *flags)
 {
-    progress_say(p, TINT_NONE, "next, each command that would have been used, and how to end this dry run:");
+    progress_say(p, TINT_NONE, "next, list the commands that would have run, and end this dry run:");
     progress_type(p, "kpeer events --since 10m%s", flags);
     progress_type(p, "kpeer leave --force%s", flags);
 }

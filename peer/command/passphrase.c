@@ -107,7 +107,7 @@ static const char *name_oddness(const char *sign, size_t n, uint32_t character)
     char plain[8] = "";
 
     if ((character < 0x20 && character != '\t') || character == 0x7f)
-        return "a control character, as an arrow key types them";
+        return "a control character, such as from an arrow key";
     memcpy(plain, sign, n);
     typed_plain(plain);
     if (strcmp(plain, " ") == 0 && *sign != ' ')
@@ -117,7 +117,7 @@ static const char *name_oddness(const char *sign, size_t n, uint32_t character)
     if (strncmp(plain, sign, n) != 0)
         return "a typographic quote or dash, or a full-width character";
     if (is_in(character, parts, COUNT_OF(parts)))
-        return "an accent or a part of a letter that is apart from its letter";
+        return "a combining accent or a decomposed letter";
     return is_in(character, twins, COUNT_OF(twins)) ? "a character that looks the same as another" : NULL;
 }
 
@@ -153,9 +153,7 @@ int passphrase_check(const char *text, struct err *err)
     err_set(err, KPEER_EREFUSED,
             "the passphrase is too simple: about %u bits by kpeer's estimate, and %d are needed", bits,
             PASSPHRASE_BITS);
-    return err_hint(
-        err,
-        "five or more words drawn by dice from a list, or let kpeer make a key: `sudo kpeer key generate`");
+    return err_hint(err, "use five or more random words, or generate a key: `sudo kpeer key generate`");
 }
 
 static int ask_again(const char *first, struct err *err)
@@ -197,6 +195,6 @@ int passphrase_key(const char *text, struct secret **out, struct err *err)
     secret_release(raw);
     if (*out)
         return 0;
-    err_set(err, KPEER_ENOMEM, "a key from a passphrase takes 256 MiB of memory for a second");
-    return err_hint(err, "make it on a larger host, and copy the key file");
+    err_set(err, KPEER_ENOMEM, "deriving a key from a passphrase needs 256 MiB of memory");
+    return err_hint(err, "generate it on a larger host, and copy the key file");
 }

@@ -41,7 +41,7 @@ int power_plan(const struct rollout *r, json_t **out, struct err *err)
         json_t *host = json_array_get(r->hosts, (r->masters + i) % count);
 
         if (!rollout_is_alive(host)) {
-            rollout_say(r, host, "does not respond, and is left out");
+            rollout_say(r, host, "does not respond, and is skipped");
             continue;
         }
         code = power_check(r, host, CHECK_MS, err);

@@ -79,7 +79,7 @@ int rehearsal_same(const struct config *cfg, const json_t *status, struct err *e
     if (!told || json_is_true(told) == cfg->dry_run)
         return 0;
     if (cfg->dry_run) {
-        err_set(err, KPEER_EREFUSED, "this host's agent is not a dry run, and is left alone");
+        err_set(err, KPEER_EREFUSED, "this host's agent is not a dry run, and keeps running");
         return err_hint(err, "a dry run beside it needs its own directories: `kpeer up --dry-run --state-dir "
                              "/tmp/rehearsal --run-dir /tmp/rehearsal`");
     }

@@ -80,7 +80,8 @@ static int choose_interface(const struct config *cfg, const struct address *old,
     }
     if (code || count == 1 || fit == 1)
         return code;
-    err_set(err, KPEER_EINVAL, "this host has %zu networks, and one of them leads to the other hosts", count);
+    err_set(err, KPEER_EINVAL, "this host has %zu networks: choose the one that reaches the other hosts",
+            count);
     return err_hint(
         err, "name it: `sudo kpeer restore --interface NAME FILE`; to list the interfaces: `ip -br address`");
 }
@@ -114,8 +115,8 @@ int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, s
     if (code && !(code == 1 && is_node_working(call)))
         return code;
     fputs("The cluster is back. The Nodes of the lost hosts were removed; their pods start again where there "
-          "is "
-          "room.\nFor each further host, type here, and there what it shows:\n  sudo kpeer up --invite\n",
+          "is room.\nTo add a host, run this here, then run the printed command there:\n  sudo kpeer up "
+          "--invite\n",
           stderr);
     return 0;
 }

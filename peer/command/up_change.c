@@ -92,7 +92,7 @@ static void compare_setting(const struct config *now, const struct config_key *k
                      *value ? value : "as it is",
                      is_fixed(key, false) ? "this agent runs" : "this host is part of its cluster");
             if (strcmp(key->key, "masters") == 0 && told)
-                snprintf(out->next, sizeof out->next, "for the cluster that is here: `sudo kpeer masters %s`",
+                snprintf(out->next, sizeof out->next, "for the existing cluster: `sudo kpeer masters %s`",
                          json_string_value(mine));
             else
                 snprintf(out->next, sizeof out->next, "`sudo kpeer leave`, then repeat this command");

@@ -114,6 +114,6 @@ int up_unwell(struct up *up, struct err *err)
 int up_detached(struct up *up)
 {
     progress_say(&up->progress, TINT_WARN, "detached: the agent continues");
-    progress_advise(&up->progress, "  ", "to come back: `sudo kpeer up`; to end it: `sudo kpeer leave`");
+    progress_advise(&up->progress, "  ", "to resume: `sudo kpeer up`; to end it: `sudo kpeer leave`");
     return COMMAND_DETACHED;
 }

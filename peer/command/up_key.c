@@ -88,7 +88,7 @@ static int make_key(struct call *call, struct progress *p, struct err *err)
         return code;
     progress_say(p, TINT_GOOD, "no group found: generated a new group key, %s", call->cfg.key_file);
     if (!command_flag(call, "invite")) {
-        progress_say(p, TINT_NONE, "other hosts get it by the code that this shows:");
+        progress_say(p, TINT_NONE, "other hosts get it with the code that this command prints:");
         progress_type(p, "sudo kpeer up --invite%s", folders_flags());
     }
     return 0;
@@ -123,18 +123,18 @@ static int take_invitation(struct call *call, struct progress *p, const struct e
     code = key_may_come(&call->cfg, err);
     if (code)
         return code;
-    progress_say(p, TINT_NONE, "looking for the host that shows this code, for %d s …", MEET_MS / 1000);
+    progress_say(p, TINT_NONE, "searching for the host that shows this code, for %d s …", MEET_MS / 1000);
     code = discovery_meet(where, invited_by, MEET_MS, key, &from, err);
     if (code == KPEER_ENOTFOUND)
-        return err_hint(err, "a code is valid for ten minutes; a new one is shown there by: `sudo kpeer up "
+        return err_hint(err, "a code is valid for ten minutes; for a new one, run there: `sudo kpeer up "
                              "--invite`; if the code is still valid, add --seed with that host's address, "
                              "and let UDP and TCP 7373 through any firewall");
     if (code == KPEER_EAUTH)
-        return err_hint(err, "a code is valid for ten minutes, on one subnet; a new one is shown there by: "
+        return err_hint(err, "a code is valid for ten minutes, on one subnet; for a new one, run there: "
                              "`sudo kpeer up --invite`");
     if (!code) {
         address_text(&from, at);
-        progress_say(p, TINT_GOOD, "the host %s gave the group's key, %s", at, call->cfg.key_file);
+        progress_say(p, TINT_GOOD, "received the group key from the host %s, %s", at, call->cfg.key_file);
     }
     return code;
 }
@@ -174,10 +174,9 @@ int up_key(struct call *call, struct progress *p, struct err *err)
     if (code)
         return code;
     if (call->cfg.trust == TRUST_SUBNET) {
-        progress_say(
-            p, TINT_BAD,
-            "WARNING: --trust-subnet: any host on this subnet may join this group and take its cluster. "
-            "For isolated networks only.");
+        progress_say(p, TINT_BAD,
+                     "WARNING: --trust-subnet: any host on this subnet may join this group and control its "
+                     "cluster. For isolated networks only.");
         return 0;
     }
     code = take_given(call, p, &where, err);

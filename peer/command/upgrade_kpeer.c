@@ -202,7 +202,7 @@ int upgrade_kpeer(struct call *call, struct err *err)
     int code;
 
     if (geteuid() != 0) {
-        err_set(err, KPEER_EREFUSED, "only root can give this host's kpeer to others");
+        err_set(err, KPEER_EREFUSED, "only root can install this host's kpeer on other hosts");
         return err_hint(err, "`sudo kpeer upgrade --kpeer`");
     }
     code = prepare_order(call, &members, &order, err);

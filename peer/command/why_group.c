@@ -92,7 +92,7 @@ static void add_absent(struct why *w, const char *kind, const json_t *member)
                                    writer_text(member, "name"));
 
     why_add(w, kind, member,
-            TEXTF("see that it is on and connected; there: `sudo kpeer why`, " UP_AGAIN "%s",
+            TEXTF("check that it is on and connected; there: `sudo kpeer why`, " UP_AGAIN "%s",
                   w->cluster ? lost : ""),
             "%s: it is off or disconnected, or its agent has exited", why_member_text(w, member, text));
 }
@@ -119,7 +119,7 @@ void why_find_left(struct why *w)
                 name),
             "%s is no longer a member: a user ran kpeer evict", name);
     else
-        why_add(w, "left", w->subject, TEXTF("to have it back: on %.80s: " UP_AGAIN, name),
+        why_add(w, "left", w->subject, TEXTF("to add it again: on %.80s: " UP_AGAIN, name),
                 "%s is no longer a member: a user ran kpeer leave", name);
 }
 
@@ -163,7 +163,7 @@ void why_find_master(struct why *w)
         why_add(w, "master", heir,
                 "if its state directory was moved or replaced: restore it; if it is lost, on a worker: `sudo "
                 "kpeer restore`; without a backup: " FORM_ANEW,
-                "the master %s is here as a new host: this cluster has no control plane any more", name);
+                "the master %s has returned as a new host: this cluster no longer has a control plane", name);
     else if (w->master && why_left(w->master))
         why_add(w, "master", w->master, FORM_ANEW,
                 "the master %s has left: this cluster has no control plane", name);
@@ -200,16 +200,15 @@ void why_find_quorum(struct why *w)
     if (w->cluster || !w->self)
         return;
     if (why_is(w->facts, "waiting", "deadlock"))
-        add_go_over(w, "quorum", hosts,
-                    "a host here still waits for others that are gone, to create a cluster with them");
+        add_go_over(w, "quorum", hosts, "a host still waits to create a cluster with hosts that are gone");
     else if (why_is(w->facts, "waiting", "quorum") && all_replaced(w, hosts))
         why_add(w, "quorum", w->here, "on this host only: " GO_OVER,
-                "this host waits for hosts that are here as new ones now, to create a cluster with them");
+                "this host waits to create a cluster with hosts that now have new identities");
     else if (why_is(w->facts, "waiting", "quorum"))
         why_add(
             w, "quorum", hosts,
             "start those that are missing; if they are permanently gone, on each host that is left: " GO_OVER,
-            "nothing can be decided without %s", writer_text(w->status, "waiting"));
+            "no election is possible without %s", writer_text(w->status, "waiting"));
 }
 
 void why_add_absent_members(struct why *w)

@@ -34,11 +34,10 @@ void why_find_lone(struct why *w)
     w->lone = w->expect == 1 && json_array_size(w->alive) == 1 && !w->cluster &&
               !*writer_text(w->status, "address") && json_array_size(w->listens) > 1;
     if (w->lone)
-        why_add(
-            w, "interface", w->here,
-            TEXTF("name the interface that other hosts are to reach it by: `sudo kpeer up --interface %.16s`",
-                  name),
-            "this host is a single-host cluster, and has several addresses: %s", list_places(w, where));
+        why_add(w, "interface", w->here,
+                TEXTF("choose the interface that other hosts should use: `sudo kpeer up --interface %.16s`",
+                      name),
+                "this host is a single-host cluster, and has several addresses: %s", list_places(w, where));
 }
 
 /* Who is away for longer than `key_overlap` hears the others no more, and they are not off. */
@@ -68,7 +67,7 @@ void why_find_other_key(struct why *w)
         find_changed_key(w, at);
     else if (json_array_size(w->alive) > 1)
         why_add(w, "key", hosts,
-                "if it is to belong here, this shows what to type there: `sudo kpeer up --invite`",
+                "if it should join, this prints the command to run there: `sudo kpeer up --invite`",
                 "the host at %s has a different key than this group", at);
     else
         why_add(
@@ -200,11 +199,10 @@ void why_find_too_few(struct why *w)
                 "list the interfaces: `ip address`; name another one: `sudo kpeer up --interface NAME`",
                 "no interface of this host can be used: none is up with an address");
     else if (json_array_size(w->listens) > 0 && json_array_size(shared) == 0)
-        why_add(
-            w, "interface", w->here,
-            "give each machine a second network adapter, host-only or bridged, then on each: " UP_AGAIN,
-            "no other host is found on %s: VirtualBox and QEMU give each machine such a network for itself",
-            list_places(w, where));
+        why_add(w, "interface", w->here,
+                "give each machine a second network adapter, host-only or bridged, then on each: " UP_AGAIN,
+                "no other host is found on %s: VirtualBox and QEMU give each machine a private NAT network",
+                list_places(w, where));
     else if (w->expect > 1 && !find_other_number(w))
         why_add(w, "hosts", NULL, next, "%zu of %lld expected hosts are here, and no other is found on %s",
                 here, w->expect, list_places(w, where));
@@ -221,18 +219,16 @@ void why_find_notes(struct why *w)
     const char *at = why_sign(w, "other-group");
 
     if (why_is(w->status, "trust", "subnet") && w->expect > 0 && (json_int_t)here > w->expect)
-        why_note(
-            w, "crowd", NULL,
-            "for a group of your own, on each of your hosts: `sudo kpeer leave --force`; then on one: "
-            "`sudo kpeer key generate`; copy the key as it explains; then on each: " UP_AGAIN,
-            TEXTF(
-                "%zu hosts are here, %lld were expected: with --trust-subnet every host on this network that "
-                "runs kpeer so is in the same group",
-                here, w->expect));
+        why_note(w, "crowd", NULL,
+                 "for a group of your own, on each of your hosts: `sudo kpeer leave --force`; then on one: "
+                 "`sudo kpeer key generate`; copy the key as it explains; then on each: " UP_AGAIN,
+                 TEXTF("%zu hosts are here, %lld were expected: with --trust-subnet all hosts on this "
+                       "network that use this flag form one group",
+                       here, w->expect));
     /* Whoever took this group's key a moment ago was heard with another one. */
     if (*at && json_array_size(w->causes) == 0 && !why_first(w->alive, "address", at))
         why_note(w, "neighbour", NULL, "",
                  TEXTF("another group is on this network too, seen from %.50s: it has another key, and the "
-                       "two do not mix",
+                       "two stay separate",
                        at));
 }

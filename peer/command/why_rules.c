@@ -307,7 +307,7 @@ static void find_waiting(struct why *w)
         return;
     writer_duration(took, sizeof took, for_ms);
     why_add(w, "waiting", w->here,
-            *hint ? hint : "see on the other hosts what they wait for: `sudo kpeer why`",
+            *hint ? hint : "check what the other hosts are waiting for: `sudo kpeer why`",
             "%s has waited for %s for %s", writer_text(w->subject, "name"), waits_for(w), took);
 }
 

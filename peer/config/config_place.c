@@ -133,8 +133,8 @@ int place_set_registry(void *field, const struct config_key *key, const char *te
         return err_set(err, KPEER_EINVAL, "\"%.80s\" is not a registry or a mirror: did you mean \"%s\"?",
                        text, near);
     if (config_is_among(text, "none no off false default"))
-        return err_set(err, KPEER_EINVAL,
-                       "\"%.80s\" is not a registry: leave the setting out for the usual one", text);
+        return err_set(err, KPEER_EINVAL, "\"%.80s\" is not a registry: omit the setting to use the default",
+                       text);
     if (!m && !reference_prefix(text, form, sizeof form))
         return err_set(err, KPEER_EINVAL, "%s is not a registry (try registry.example/k8s)",
                        strchr(text, '@') ? "this" : text);

@@ -71,7 +71,7 @@ static int unknown_key(struct reading *r, const char *prefix, const char *key, y
     if (strstr(key, TYPED_NOT_UTF8))
         return refuse_at(r, mark, NOT_UTF8);
     if (strcmp(key, "apiVersion") == 0 || strcmp(key, "kind") == 0)
-        return refuse_at(r, mark, "this is a document of Kubernetes or kubeadm, not kpeer's configuration");
+        return refuse_at(r, mark, "this is a Kubernetes or kubeadm document, not kpeer's configuration");
     if (is_switch(known, key))
         return refuse_at(r, mark, "unknown key \"%.60s\": the flag --%s is written as \"%s: %s\" here", key,
                          known->flag, known->key, known->const_value);
@@ -115,7 +115,7 @@ static int set_value(struct reading *r, const struct config_key *key, const yaml
     else if (is_null(e))
         err_set(r->err, KPEER_EINVAL, "it has no value");
     else if (append && strchr(text, ','))
-        err_set(r->err, KPEER_EINVAL, "it has a comma: write one element a line");
+        err_set(r->err, KPEER_EINVAL, "it has a comma: write one element per line");
     else if (config_set_plain(r->cfg, key, text, append, r->err) == 0)
         return 0;
     err_wrap(r->err, "%s", key->key);
@@ -158,7 +158,7 @@ static int read_value(struct reading *r, const struct config_key *key)
         return set_value(r, key, &e, false);
     if (e.type == YAML_MAPPING_START_EVENT && next_event(r, &inner) == 0 &&
         inner.type == YAML_MAPPING_START_EVENT)
-        return refuse_at(r, e.start_mark, "%s: this is a placeholder: write the value that belongs there",
+        return refuse_at(r, e.start_mark, "%s: this is a placeholder: replace it with a real value",
                          key->key);
     return refuse_at(r, e.start_mark, "%s: a %s is expected%s", key->key, list ? "list" : "single value",
                      e.type == YAML_SEQUENCE_START_EVENT ? ", without brackets or \"-\"" : "");
@@ -277,7 +277,7 @@ static int read_stream(struct reading *r)
         if (e.type != YAML_DOCUMENT_START_EVENT)
             continue;
         if (document)
-            return refuse_at(r, e.start_mark, "a second document begins here; there may be one");
+            return refuse_at(r, e.start_mark, "a second document begins here; only one is allowed");
         document = true;
         code = read_root(r);
         if (code)

@@ -81,7 +81,7 @@ int next_event(struct reading *r, yaml_event_t *event)
         return err_set(r->err, KPEER_ENOMEM, "%s: out of memory", r->file);
     if (r->parser.problem && strncmp(r->parser.problem, "mapping values are not", 22) == 0)
         snprintf(why, sizeof why,
-                 "this colon makes another key of a value: quote the value, or indent the key as the others");
+                 "unexpected colon in a value: quote the value, or indent the key like the others");
     else if (r->parser.problem && strncmp(r->parser.problem, "did not find expected", 21) == 0)
         snprintf(why, sizeof why,
                  "this does not match the lines above: check the indentation (no tabs), quotes "

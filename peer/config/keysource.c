@@ -86,7 +86,7 @@ static int read_bytes(uint8_t *bytes, size_t *n, struct err *err)
         if (got < 0)
             return err_errno(err, errno, "standard input");
         if (*n == KEYSOURCE_LINE_BYTES)
-            return err_set(err, KPEER_EINVAL, "what was typed is longer than %d characters",
+            return err_set(err, KPEER_EINVAL, "the input is longer than %d characters",
                            KEYSOURCE_LINE_BYTES - 1);
         if (got == 0)
             break;
@@ -122,7 +122,7 @@ static int read_line(char *out, size_t room, bool *ended, struct err *err)
 
     *ended = n == 0;
     if (!code && !copy_line(bytes, n, out, room))
-        code = err_set(err, KPEER_EINVAL, "what was typed is longer than %zu characters", room - 1);
+        code = err_set(err, KPEER_EINVAL, "the input is longer than %zu characters", room - 1);
     secret_release(bytes);
     return code;
 }
@@ -261,7 +261,7 @@ int keysource_keep(const char *path, const struct secret *key, bool replace, str
     if (same && !later)
         return 0;
     if (!same && !replace) {
-        err_set(err, KPEER_EREFUSED, "there is the key of another group at %s", path);
+        err_set(err, KPEER_EREFUSED, "another group's key is at %s", path);
         return err_hint(
             err,
             "to move this host to another group: `sudo kpeer leave`, then `sudo kpeer key import --force`");

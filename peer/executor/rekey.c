@@ -55,7 +55,7 @@ int rekey(struct exec_ctx *ctx, const struct step *step, struct step_result *res
         return 0;
     code = read_present(path, &there, err);
     if (code == KPEER_ENOTFOUND) {
-        exec_say(ctx, "key", -1, "there is no such file: the key came from another source");
+        exec_say(ctx, "key", -1, "the file does not exist: the key came from another source");
         return 0;
     }
     if (!code && !secret_same_group(key, there))

@@ -91,7 +91,7 @@ int shared_lists(struct exec_ctx *ctx, const char *name, uint32_t wait_ms, char 
     if (rc == 0)
         rc = read_all(ctx, &note, text, n, err);
     if (rc == 0 && *n == 0)
-        rc = err_set(err, KPEER_ENOTFOUND, "no member has %s to give", name);
+        rc = err_set(err, KPEER_ENOTFOUND, "no member can provide %s", name);
     if (rc) {
         free(*text);
         *text = NULL;

@@ -201,7 +201,7 @@ int shared_put(struct exec_ctx *ctx, const struct content_item *item, const char
 {
     cleanup_slot struct slot slot = open_slot(ctx, item, err);
     if (slot.folder < 0 || !shared_has(ctx, item))
-        return err_set(err, KPEER_ENOTFOUND, "it is not among what is shared");
+        return err_set(err, KPEER_ENOTFOUND, "it is not a shared file");
     if (unlink(path) && errno != ENOENT)
         return err_errno(err, errno, "cannot replace %s", path);
     if (linkat(slot.folder, slot.name, AT_FDCWD, path, 0) == 0)

@@ -134,9 +134,8 @@ static void look_at_network(struct look *l, size_t first, const char *net, const
             who[count++] = (uint16_t)i;
     check_names(l->host, who, count, names, sizeof names);
     check_add(l->list, FINDING_RED, PROBE_NETWORK, who, count,
-              l->founded
-                  ? "the cluster keeps its ranges: give that network another one, or take it off this host"
-                  : NULL,
+              l->founded ? "the cluster keeps its ranges: renumber that network, or remove it from this host"
+                         : NULL,
               "the %s range %s overlaps the network %s of %s", what, range, net, names);
 }
 
@@ -224,7 +223,7 @@ static void look_for_a_master(struct look *l)
     const struct profile *p = look_at(l, best);
     uint16_t who = (uint16_t)best;
     check_add(l->list, FINDING_RED, PROBE_MASTER, &who, 1, NULL,
-              "no host here can be the master: that takes %d CPUs and %d MB; %s has %u and %u",
+              "no host here can be the master: that requires %d CPUs and %d MB; %s has %u and %u",
               CHECK_MASTER_CPUS, CHECK_MASTER_MEMORY_MB, p->name, p->facts.cpus, p->facts.memory_mb);
 }
 

@@ -283,7 +283,7 @@ static void judge_answers(struct judge *j)
         check_names(j->check, who, count, names, sizeof names);
         if (a == ANSWER_BUSY)
             check_add(j->list, FINDING_WARN, PROBE_ANSWER, who, count, "check again in a moment",
-                      "not checked, a step runs there: %s", names);
+                      "not checked, a step is running there: %s", names);
         else
             check_add(j->list, FINDING_RED, PROBE_ANSWER, who, count, NULL, "no answer in time from %s",
                       names);

@@ -253,10 +253,10 @@ static bool may_lead(struct node *n, uint64_t request)
                   "there is no cluster yet, so no host is allowed to rotate the key or to evict a host",
                   "to see what it is waiting for: `kpeer status`");
     else if (masters_speak_apart(n) && older_agent(n)) {
-        snprintf(hint, sizeof hint, "install this kpeer on %s, or start %s again and type it there",
+        snprintf(hint, sizeof hint, "install this kpeer on %s, or start %s again and run the command there",
                  older_agent(n)->name, node_name_of(n, &n->masters.base.master));
         out_reply(n, request, KPEER_ESTATE,
-                  "a member has an older kpeer, which takes a new key only from the first master", hint);
+                  "a member has an older kpeer, which accepts a new key only from the first master", hint);
     } else if (n->work.leaving != LEAVE_NONE)
         out_reply(n, request, KPEER_ESTATE, "this host is leaving", "");
     else
@@ -272,7 +272,7 @@ static bool may_rotate(struct node *n, uint64_t request)
     else if (!may_lead(n, request))
         return false;
     else if (n->keys.request || n->keys.taken_ms)
-        out_reply(n, request, KPEER_ESTATE, "a rotation is in progress", "wait a minute, and ask again");
+        out_reply(n, request, KPEER_ESTATE, "a rotation is in progress", "wait a minute, and try again");
     else
         return true;
     return false;
@@ -340,7 +340,7 @@ static void forget_member(struct node *n, uint64_t request, struct member *m)
     static const uint8_t none[GROUP_KEY_BYTES];
     char text[160];
     if (node_lives(m)) {
-        out_reply(n, request, KPEER_ESTATE, "this member is here",
+        out_reply(n, request, KPEER_ESTATE, "this member is alive",
                   "there: `sudo kpeer leave`; or, if it is not trusted: `sudo kpeer evict HOST`, without "
                   "--keep-key");
         return;
@@ -374,7 +374,7 @@ void key_evict(struct node *n, uint64_t request, const char *who, bool keep_key)
     } else if (elsewhere)
         masters_ask_for(n, request, keep_key ? MASTERS_FORGET : MASTERS_EVICT, &m->id);
     else if (!m->has_profile)
-        out_reply(n, request, KPEER_ESTATE, "nothing but its id is known of this member yet", "");
+        out_reply(n, request, KPEER_ESTATE, "only the id of this member is known so far", "");
     else if (keep_key)
         forget_member(n, request, m);
     else {

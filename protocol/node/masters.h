@@ -18,7 +18,7 @@
 #include "protocol/node/question.h"
 #include "protocol/wire/planes.h"
 
-#define MASTERS_FINAL "the masters have changed so often that they stay as they are"
+#define MASTERS_FINAL "the limit of changes of the masters is reached"
 
 struct masters_news {
     bool done;

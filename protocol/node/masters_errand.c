@@ -49,7 +49,7 @@ void masters_errand_do(struct node *n, const struct member *from, const struct m
     *out = (struct masters_news){0};
     if (from && !may_order(n, from)) {
         masters_news_end(out, KPEER_EREFUSED,
-                         "the master takes this only from hosts that may have the admin kubeconfig",
+                         "the master accepts this only from hosts that may have the admin kubeconfig",
                          "run the same command on the master");
     } else if (is_busy(n, o->number)) {
         masters_news_end(out, KPEER_ESTATE, "the master is busy with another member's request",

@@ -114,7 +114,7 @@ static void give_up_wish(struct node *n)
     snprintf(news.text, sizeof news.text, "the master %s does not answer", n->acting.name);
     snprintf(
         news.hint, sizeof news.hint,
-        "see whether it is alive: `kpeer members`; if it has an older kpeer, run the same command there");
+        "check whether it is alive: `kpeer members`; if it has an older kpeer, run the same command there");
     answer_user(n, &news);
 }
 
@@ -182,9 +182,9 @@ static void begin_promotion(struct node *n, struct masters_task *t)
     t->news = (struct masters_news){0};
     t->copies = false;
     if (!health_node_works(n, n->self) || !n->address[0] || !n->cfg.upkeep) {
-        masters_news_end(
-            &t->news, KPEER_ESTATE,
-            n->cfg.upkeep ? "it is not ready" : "it keeps no backups, from which a master is made", "");
+        masters_news_end(&t->news, KPEER_ESTATE,
+                         n->cfg.upkeep ? "it is not ready" : "it keeps no backups, which a new master needs",
+                         "");
     } else if (has_plane(n)) {
         if (!t->demote_step)
             t->demote_step = run_with_planes(n, STEP_DEMOTE, NULL);

@@ -258,7 +258,7 @@ static void back_up(struct node *n)
     if (n->backup.step)
         return;
     if (p->backed_up) { /* it has ended, and there is none */
-        snprintf(p->error, sizeof p->error, "the backup that a master is made from fails%s%.120s",
+        snprintf(p->error, sizeof p->error, "the backup for the new master fails%s%.120s",
                  n->backup.error[0] ? ": " : "", n->backup.error);
         pause_after_failure(n);
     } else {

@@ -145,7 +145,7 @@ static void masters_way_result(struct node *n, const struct running *run, const 
         return;
     }
     if (!peer_id_equal(&w->to, &w->asked) && !is_default(n))
-        out_text(out_event(n, EVENT_MASTERS_CHANGED, &w->asked), "this host reaches the API by %s",
+        out_text(out_event(n, EVENT_MASTERS_CHANGED, &w->asked), "this host reaches the API through %s",
                  node_name_of(n, &w->asked));
     w->to = w->asked;
     w->unsure = w->deaf = false;

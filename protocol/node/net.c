@@ -321,12 +321,12 @@ static void on_config(struct node *n, struct member *m, enum message type, struc
     }
     if (code == KPEER_EREFUSED) {
         out_reply(
-            n, request, code, "the master gives its admin kubeconfig only to other hosts",
+            n, request, code, "this host is not allowed to have the admin kubeconfig",
             "name this host under roles.console in the master's kpeer.yaml, then there: `sudo kpeer up`");
         return;
     }
     struct action *a =
-        out_reply(n, request, code, code ? "the master could not give its admin kubeconfig" : "", "");
+        out_reply(n, request, code, code ? "the master could not provide its admin kubeconfig" : "", "");
     a->bytes = code ? NULL : plain;
     a->n = code ? 0 : bytes - SEAL_BOX_OVERHEAD_BYTES;
 }

@@ -199,7 +199,7 @@ void rename_request(struct node *n, uint64_t request)
         return;
     }
     snprintf(text, sizeof text, "%s",
-             next == STEP_NONE ? "nothing is shared that this host could change"
+             next == STEP_NONE ? "this host has no duplicate name or machine-id to change"
                                : "this host gets its own name and machine-id");
     out_reply(n, request, 0, text, "");
 }

@@ -192,7 +192,7 @@ static void waiting_for(const struct node *n, struct node_status *out)
         mem_copy_text(
             out->hint, sizeof out->hint,
             n->cfg.pinned
-                ? "see what there is: `ip -br address`; then name another one: `sudo kpeer up --interface "
+                ? "list the interfaces: `ip -br address`; then name another one: `sudo kpeer up --interface "
                   "NAME`"
                 : "on another host of the group: `sudo kpeer up`; or here: `sudo kpeer up --interface NAME`");
 }
@@ -285,9 +285,9 @@ static void show_masters(const struct node *n, struct node_status *out)
 static void show_former_master(const struct node *n, struct node_status *out)
 {
     if (n->masters.demote_error[0] && !masters_has(n, &n->me->id))
-        status_error(
-            out, MATTER_MASTER, "kpeer retries; are the masters well? on one of them: `sudo kpeer why`",
-            "this host is no longer a master, and keeps its control plane: %.180s", n->masters.demote_error);
+        status_error(out, MATTER_MASTER, "kpeer retries; check the masters, on one of them: `sudo kpeer why`",
+                     "this host is no longer a master, and keeps its control plane: %.180s",
+                     n->masters.demote_error);
 }
 
 static void show_lost(const struct node *n, struct node_status *out)
@@ -319,7 +319,7 @@ static void show_full(const struct node *n, struct node_status *out)
         status_error(out, MATTER_FULL,
                      "on all hosts: `sudo systemctl stop kpeer`; then on each: remove agent/members from its "
                      "state directory (/var/lib/kpeer), `sudo kpeer up`",
-                     "%d members are known, those that are gone included: no other host is let in",
+                     "%d members are known, including those that are gone: no more hosts can join",
                      MEMBERS_MAX);
 }
 
@@ -328,7 +328,7 @@ static void show_backup(const struct node *n, struct node_status *out)
     if (backup_is_alone(n))
         status_error(out, MATTER_BACKUP,
                      "see why on another member: `kpeer events --since 1h`; until then: `sudo kpeer backup "
-                     "FILE`, and take FILE away from here",
+                     "FILE`, and copy FILE off this host",
                      "no other member has had a copy of the cluster's backup for %d hours",
                      BACKUP_ALONE_MS / 3600000);
 }

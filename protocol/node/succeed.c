@@ -157,7 +157,8 @@ static void end_restore(struct node *n, const struct step_result *r)
     struct work *w = &n->work;
     char text[ERR_TEXT_BYTES];
     n->master.restores = false;
-    snprintf(text, sizeof text, "%s restores the cluster at the same time: this host left it to that one",
+    snprintf(text, sizeof text,
+             "%s restores the cluster at the same time: this host has stopped its own restore",
              n->master.yields);
     out_reply(n, n->master.request, r->code,
               !r->code              ? "this host is the master now"

@@ -85,8 +85,8 @@ static void go_on(struct node *n)
     if (!key)
         return;
     if (shares_join(o->list, (const uint8_t(*)[SHARES_SHARE_BYTES])o->share, key) != 0) {
-        end_request(n, KPEER_EAUTH,
-                    "the backup's key cannot be put together: a member gave a wrong share of it", "");
+        end_request(n, KPEER_EAUTH, "cannot reconstruct the backup's key: a member sent an invalid share",
+                    "");
     } else if (o->restores) {
         uint64_t request = o->ask.request;
         forget_request(n);
@@ -244,8 +244,8 @@ static void tell_wait(struct node *n)
         return;
     o->waits = true;
     out_text(out_progress(n, step_word(STEP_BACKUP_OPEN), ""),
-             "waiting until no host has seen the master for two minutes, since it may only be starting "
-             "again: up to %u s",
+             "waiting until no host has seen the master for two minutes, since it may only be rebooting: up "
+             "to %u s",
              left_ms / 1000 + 1);
 }
 

@@ -142,7 +142,7 @@ static void begin_trial(struct node *n, struct member *asker, uint64_t request, 
         return;
     }
     if (!asker->self && asker->verified_ms && n->now_ms < asker->verified_ms + GAP_MS) {
-        refuse_asker(n, asker, request, KPEER_ESTATE, "a test pod was tried for this host just now",
+        refuse_asker(n, asker, request, KPEER_ESTATE, "this host was verified a moment ago",
                      "try again in a second");
         return;
     }
@@ -329,7 +329,7 @@ static void await_master(struct node *n)
         out_reply(n, request, KPEER_ESTATE, "this host is leaving the group", "");
     else if (away)
         out_reply(n, request, KPEER_EIO, "lost the connection to the master",
-                  "what is left of the test pod goes with the next `sudo kpeer verify`");
+                  "to delete the remaining test objects: `sudo kpeer verify`");
     else
         out_reply(n, request, KPEER_ETIMEOUT, "the master did not answer in time",
                   "is the master alive? `kpeer members`");

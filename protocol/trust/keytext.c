@@ -182,7 +182,7 @@ int keytext_parse(const char *text, struct secret **out, struct err *err)
     char plain[KEYTEXT_BYTES] = "";
     const char *more;
     take_key(text, plain, &more);
-    int code = !*plain ? err_set(err, KPEER_EINVAL, "there is nothing in it: no group key")
+    int code = !*plain ? err_set(err, KPEER_EINVAL, "it is empty: no group key")
                : find_key(more)
                    ? err_set(err, KPEER_EINVAL, "a second key follows the first one: remove one of them")
                    : parse_plain(plain, out, err);

@@ -212,7 +212,7 @@ static void test_dns_pods_that_no_host_has(void **state)
     assert_true(cause_explain_dns(&h, off, none));
     expect("deployment kube-system/names, is scaled to zero", "scale deployment/names --replicas=2");
     assert_true(cause_explain_dns(&h, replaced, pending));
-    expect("pod kube-system/p is pending: no host can take it; last error: Unschedulable: 0/1",
+    expect("pod kube-system/p is pending: it cannot be scheduled on any host; last error: Unschedulable: 0/1",
            "describe nodes");
 }
 
@@ -234,9 +234,8 @@ static void test_control_plane_without_the_api(void **state)
         "{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"bind: address already in use\"}\n",
         0600);
     cause_explain_plane(&h, true);
-    expect("pod kube-system/etcd-node1 on node1 does not run: another program has its port; last error: "
-           "discovery "
-           "failed: bind: address already in use",
+    expect("pod kube-system/etcd-node1 on node1 does not run: another program uses its port; last error: "
+           "discovery failed: bind: address already in use",
            "ss -ltunp");
     begin("controllers");
     cause_explain_plane(&h, false);

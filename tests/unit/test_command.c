@@ -156,7 +156,7 @@ static void test_wrong_usage(void **state)
         {"kpeer agent --output=yaml", "agent: -o: table or wide"},
         {"kpeer key", "one of generate|import|show|rotate"},
         {"kpeer key show me", "one of"},
-        {"kpeer up --pod-network-cidr=10.1.0.0/16", "there is no flag --pod-network-cidr here"},
+        {"kpeer up --pod-network-cidr=10.1.0.0/16", "unknown flag --pod-network-cidr"},
         {"kpeer leave --force=maybe", "takes no value but true or false"},
         {"kpeer up --averyveryveryveryveryveryverylongflagthatnobodyknows", "unknown flag"},
     };
@@ -326,7 +326,7 @@ static void test_odd_error(void **state)
 static void test_each_error_has_a_next_step(void **state)
 {
     const struct call call = {.typed = "kpeer up --invite"};
-    struct err e = {.code = KPEER_EREFUSED, .text = "only root may ask the agent"};
+    struct err e = {.code = KPEER_EREFUSED, .text = "only root may query the agent"};
 
     err_hint(&e, HINT_AS_ROOT "; or: `sudo usermod -aG kpeer $USER`, and log in again");
     tells(&call, &e, "try: sudo kpeer up --invite; or: sudo usermod -aG kpeer $USER");

@@ -120,7 +120,7 @@ static void test_unclear_values(void **state)
         {"flannel: {manifest: \"file:///srv/flannel.yml\"}", "not an absolute path"},
         {"interface: \"2: eth1@if7:\"", "(try eth1)"},
         {"image_repository: aliyn", "did you mean \"aliyun\"?"},
-        {"image_repository: none", "leave the setting out"},
+        {"image_repository: none", "omit the setting"},
         {"image_repository: registry.k8s.io/pause:3.9", "(try registry.example/k8s)"},
         {"probe_image: docker pull NGINX:alpine", "(try registry.example/nginx:alpine)"},
         {"packages: {mirror: mirrors.example}", "or https://mirrors.example/k8s)"},

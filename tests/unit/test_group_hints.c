@@ -164,7 +164,7 @@ static void test_ranges_of_a_cluster(void **state)
         .pod_cidr = "10.244.0.0/16", .service_cidr = "10.96.0.0/12", .kubernetes_version = "v1.20.2"};
     record = &r;
     strcpy(profile[0].nets.net[0], "10.244.3.0/24");
-    is_told("give that network another one, or take it off this host");
+    is_told("renumber that network, or remove it from this host");
     profile[0].nets.net_count = 0;
     all_is_well();
     strcpy(r.pod_cidr, "10.244.0.0/23");

@@ -217,7 +217,7 @@ static void test_one_by_one(void **state)
          "containerd config dump >/root/new.toml && sudo mv /root/new.toml /etc/containerd/config.toml",
          NULL},
         {&check_containerd, "/etc/containerd/config.toml", "version = [\n",
-         "see what it means with: `sudo containerd config dump`",
+         "check the effective configuration: `sudo containerd config dump`",
          "echo 'version = 2' >/etc/containerd/config.toml"},
         {&check_containerd, "/etc/containerd/config.toml", "version = 2\nimports = [\"/etc/own.toml\"]\n",
          "remove that file from imports, or create it", "echo 'version = 2' >/etc/own.toml"},
@@ -282,8 +282,7 @@ static void take_cluster_away(const char *file, const char *advice)
 static void test_leftovers_in_one_line(void **state)
 {
     assert_int_equal(world_fix(&w), 0);
-    take_cluster_away("/etc/kubernetes/kubelet.conf",
-                      "if this host is to leave the cluster that it was a worker of: ");
+    take_cluster_away("/etc/kubernetes/kubelet.conf", "if this host should leave its former cluster: ");
     take_cluster_away("/etc/kubernetes/manifests/etcd.yaml", "if that cluster is gone: ");
 }
 
@@ -411,7 +410,7 @@ static void test_an_edit_that_breaks_cri_is_reverted(void **state)
     world_tool(&w, TOOL_CRICTL,
                "if grep -q Systemd $R/etc/containerd/config.toml; then echo unknown service >&2; exit 1; fi");
     assert_int_equal(world_fix(&w), 0);
-    assert_non_null(strstr(w.said, "it has the old ones again"));
+    assert_non_null(strstr(w.said, "the old ones are restored"));
     assert_false(world_has(&w, "/etc/containerd/config.toml", "Systemd"));
 }
 

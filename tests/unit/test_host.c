@@ -238,7 +238,7 @@ static void test_names(void **state)
     write_file(h, "/etc/hostname", "a123456789-123456789-123456789-123456789-123456789-123456789-123\n",
                0644);
     expect(h, STEP_ROLE_WORKER, "hostname", FINDING_RED);
-    assert_non_null(strstr(finding(h, "hostname")->detail, "64 letters"));
+    assert_non_null(strstr(finding(h, "hostname")->detail, "64 characters"));
     write_file(h, "/etc/hostname", "a123456789-123456789-123456789-123456789-123456789-123456789-12\n", 0644);
     expect(h, STEP_ROLE_WORKER, "hostname", FINDING_GREEN);
     write_file(h, "/etc/hostname", "\n", 0644);
@@ -576,7 +576,7 @@ static void test_leftovers(void **state)
     write_file(h, "/etc/kubernetes/kubelet.conf", "",
                0600); /* it may well be there, and does without a worker */
     expect(h, STEP_ROLE_WORKER, "leftovers", FINDING_RED);
-    assert_non_null(strstr(finding(h, "leftovers")->next, "if this host is to leave the cluster"));
+    assert_non_null(strstr(finding(h, "leftovers")->next, "if this host should leave its former cluster"));
     remove_path(h, "/etc/kubernetes/kubelet.conf");
     write_file(h, "/etc/kubernetes/manifests/etcd.yaml", "", 0600);
     assert_int_equal(journal_begin(h->ctx.journal, STEP_INIT, NULL, NULL), 0);

@@ -429,7 +429,7 @@ static void test_prepare_without_a_runtime_goes_on(void **state)
     assert_non_null(strstr(told, "left to kubeadm and the kubelet"));
     snprintf(cfg.images.mirror, sizeof cfg.images.mirror, "https://m.example/");
     assert_int_equal(images_prepare(&ctx, STEP_ROLE_WORKER, &err), KPEER_EINVAL);
-    assert_non_null(strstr(err.hint, "leave out https:// and a slash at the end"));
+    assert_non_null(strstr(err.hint, "omit https:// and the trailing slash"));
     snprintf(cfg.images.mirror, sizeof cfg.images.mirror, "m.example");
     assert_int_equal(images_prepare(&ctx, STEP_ROLE_WORKER, &err), 0);
 }
@@ -491,7 +491,8 @@ static const struct trouble {
     {"connect: connection refused", "is the registry running? Then try again: `sudo kpeer images pull`", NULL,
      NULL},
     {"permission denied", "this requires root privileges: repeat the command as root", NULL, NULL},
-    {"certificate has expired or is not yet valid", "set this host's clock (to see how: `kpeer preflight`", NULL, NULL},
+    {"certificate has expired or is not yet valid", "set this host's clock (to see how: `kpeer preflight`",
+     NULL, NULL},
     {"write /var/lib/containerd/x: no space left on device", "free space where the runtime keeps", NULL,
      NULL},
     {"dial unix /run/containerd/containerd.sock: refused", "does containerd run?", NULL, NULL},

@@ -311,7 +311,7 @@ static void test_the_bridge_has_a_former_range(void **state)
     not_proven("the probe pod does not run: Pending");
     assert_null(fopen(asked, "r"));
     put_program("/proc/net/route", "Iface\tDestination\tGateway\ncni0\t00070A7F\t0\n");
-    not_proven("this host's Node has another range of pods than before");
+    not_proven("this host's Node has a new pod range");
     FILE *f = fopen(asked, "r");
     assert_non_null(f);
     assert_non_null(fgets(line, sizeof line, f));
@@ -490,7 +490,7 @@ static void test_a_kubelet_that_missed_the_api_server(void **state)
     ready_message = "failed to initialize CSINode: error updating CSINode annotation: timed out";
     put_node(UUID, "False", "192.168.56.12", "192.168.56.12");
     ready_message = "why";
-    mended_by_a_start("the kubelet missed the API server: restarting it");
+    mended_by_a_start("the kubelet started before the API server: restarting it");
 }
 
 /* It says the same until its certificate is signed. */

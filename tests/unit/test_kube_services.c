@@ -411,7 +411,7 @@ static void test_a_host_that_returns_or_starts_listening_is_left_out(void **stat
     behavior[1] = ANSWERS;
     settle();
     assert_string_equal(addresses_of(web), ONE);
-    assert_wrote("create", "a host's address is left out: TCP port 80 is used by the host node2");
+    assert_wrote("create", "a host's address is omitted: TCP port 80 is used by the host node2");
     assert_nothing_changes();
     listen_on(2, "tcp", 81);
     listen_on(1, "tcp6", 80);

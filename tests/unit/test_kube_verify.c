@@ -193,7 +193,7 @@ static void test_all_is_well(void **state)
     found("service", 0, FINDING_GREEN, "all 3 hosts: works");
     found("logs", 0, FINDING_GREEN, "all 3 hosts: kubectl logs works");
     found("exec", 0, FINDING_GREEN, "all 3 hosts: kubectl exec works");
-    found("removed", 0, FINDING_GREEN, "it is gone again");
+    found("removed", 0, FINDING_GREEN, "it was deleted after");
     assert_int_equal(result.finding_count, 17);
     nothing_is_left();
     /* What an earlier run has left goes first. */
@@ -260,7 +260,7 @@ static void test_never_ready(void **state)
     assert_int_equal(verify(3000), KPEER_EIO);
     found("serves", 0, FINDING_RED, "the test pod on node2 does not answer: ImagePullBackOff: no route");
     assert_null(finding("address", 0));
-    found("removed", 0, FINDING_GREEN, "gone");
+    found("removed", 0, FINDING_GREEN, "deleted");
     assert_non_null(strstr(err.text, "ImagePullBackOff") && err.hint[0] ? err.text : NULL);
     assert_non_null(strstr(told, "waiting until the test pod answers on node2: ImagePullBackOff"));
     nothing_is_left();
@@ -274,7 +274,7 @@ static void test_no_node_takes_it(void **state)
         "\"conditions\": [{\"type\": \"PodScheduled\", \"status\": \"False\", \"message\": \"0/3 nodes are "
         "available\"}]}}]}");
     assert_int_equal(verify(2000), KPEER_EIO);
-    found("scheduled", 0, FINDING_RED, "no Node takes the test pod: 0/3 nodes are available");
+    found("scheduled", 0, FINDING_RED, "the test pod cannot be scheduled: 0/3 nodes are available");
     assert_int_equal(result.finding_count, 2);
     nothing_is_left();
 }
@@ -303,7 +303,7 @@ static void test_hosts_with_the_same_result_share_a_line(void **state)
     found("reached", 1, FINDING_RED, "node3 cannot reach it");
     found("service", 0, FINDING_GREEN, "node1, node2: works");
     found("service", 1, FINDING_RED, "node3: fails");
-    found("removed", 0, FINDING_GREEN, "gone");
+    found("removed", 0, FINDING_GREEN, "deleted");
     found("mtu", 0, FINDING_GREEN, "all 3 hosts");
     nothing_is_left();
 }
@@ -362,7 +362,7 @@ static void test_a_volume_that_stays(void **state)
     put_program("volumes", LIST("{\"spec\": {\"claimRef\": {\"namespace\": \"kpeer-system\", \"name\": "
                                 "\"kpeer-verify-claim-node2\"}}}"));
     assert_int_equal(verify(5000), 0);
-    found("removed", 0, FINDING_WARN, "the volumes of its claims are still there");
+    found("removed", 0, FINDING_WARN, "the volumes of its claims remain");
 }
 
 static void test_what_cannot_be_taken_away(void **state)
@@ -381,7 +381,7 @@ static void test_a_kubelet_that_is_slow_to_tell(void **state)
 {
     put_program("slow-to-tell", "");
     assert_int_equal(verify(30000), 0);
-    found("removed", 0, FINDING_GREEN, "it is gone again");
+    found("removed", 0, FINDING_GREEN, "it was deleted after");
     nothing_is_left();
 }
 
@@ -413,7 +413,7 @@ static void test_cancelled_while_it_is_taken_away(void **state)
     cancel_at = "deleting the test pods";
     assert_int_equal(verify(30000), 0);
     assert_null(cancel_at);
-    found("removed", 0, FINDING_GREEN, "it is gone again");
+    found("removed", 0, FINDING_GREEN, "it was deleted after");
     nothing_is_left();
 }
 

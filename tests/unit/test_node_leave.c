@@ -189,7 +189,7 @@ static void test_no_room_for_others(void **state)
     world_run(w, READY_MS);
     assert_int_equal(n->alive_count, 3);
     node_status_view(n, w->now_ms, &s);
-    assert_non_null(strstr(s.error, "no other host is let in"));
+    assert_non_null(strstr(s.error, "no more hosts can join"));
     assert_non_null(strstr(s.hint, "then on each: remove agent/members from its state directory"));
     for (size_t i = 0; i < w->count; i++)
         world_stop(w, i);

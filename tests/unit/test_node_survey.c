@@ -191,7 +191,7 @@ static void test_steps_go_first(void **state)
     world_run(w, 10000);
     assert_false(s.step_while_open);
     assert_int_equal(s.answers[0], 1);
-    assert_string_equal(s.text, "not checked, a step runs there: node2 (192.168.56.12)");
+    assert_string_equal(s.text, "not checked, a step is running there: node2 (192.168.56.12)");
     w->on_reach = NULL;
     ask(w, 0); /* again, in a moment */
     world_run(w, 15000);

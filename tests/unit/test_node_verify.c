@@ -303,7 +303,7 @@ static void test_a_gap_between_two(void **state)
     end(w, 0, 1);
     ask(w, first);
     assert_true(s.runs == 1 && s.code[first] == KPEER_ESTATE);
-    assert_string_equal(s.text[first], "a test pod was tried for this host just now");
+    assert_string_equal(s.text[first], "this host was verified a moment ago");
     ask(w, second);
     end(w, 0, 1);
     for (size_t i = 0; i < 2; i++) {

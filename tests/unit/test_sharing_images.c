@@ -198,7 +198,7 @@ static void test_images(void **state)
     begin_step(2, prepare);
     run_group();
     assert_int_equal(count_lines("log"), parts);
-    assert_non_null(strstr(host[2].said, "2 of 2 images are here"));
+    assert_non_null(strstr(host[2].said, "2 of 2 images are present"));
     close_group();
     remove_tree(registry);
 }
@@ -254,7 +254,7 @@ static void test_archives_on_a_worker(void **state)
     begin_step(2, prepare);
     run_group();
     assert_int_equal(count_lines("log"), 0);
-    assert_non_null(strstr(host[2].said, "2 of 2 images are here"));
+    assert_non_null(strstr(host[2].said, "2 of 2 images are present"));
     close_group();
     remove_tree(registry);
 }

@@ -188,7 +188,7 @@ static void test_what_is_not_looked_at(void **state)
     host[8].listen[SURVEY_UDP] = 0; /* Flannel is there */
     host[9].answer = ANSWER_BUSY;   /* its listeners were closed on the way */
     assert_int_equal(judge(), 1);
-    assert_string_equal(fault[0].text, "not checked, a step runs there: h9 (10.0.0.9)");
+    assert_string_equal(fault[0].text, "not checked, a step is running there: h9 (10.0.0.9)");
     assert_int_equal(fault[0].level, FINDING_WARN);
     host[9].answer = ANSWER_NONE;
     assert_one("answer", "no answer in time from h9 (10.0.0.9)", 9);

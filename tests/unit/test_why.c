@@ -215,7 +215,7 @@ static void test_wrong_key_there(void **state)
     struct found f = look(NULL, SIGNS("'other-group': '192.168.56.13'") MEMBERS(SELF("settling") NODE2));
     assert_string_equal(f.address, "192.168.56.13");
     is(&f, "key", "", "the host at 192.168.56.13 has a different key",
-       "this shows what to type there: `sudo kpeer up --invite`");
+       "this prints the command to run there: `sudo kpeer up --invite`");
 }
 
 /* A member that was away while the key was changed: the master is not off, as it may seem. */
@@ -227,7 +227,7 @@ static void test_key_changed_meanwhile(void **state)
     is(&f, "key", "node1", "192.168.56.12, a member of this host's cluster, has another key now",
        "copy the key file from there");
     f = look(NULL, SIGNS("'other-group': '192.168.56.99'") CLUSTER("node2", SELF("joining") GONE2));
-    is(&f, "master", "node2", "was last seen", "see that it is on");
+    is(&f, "master", "node2", "was last seen", "check that it is on");
 }
 
 static void test_clock(void **state)
@@ -305,7 +305,7 @@ static void test_expired_ticket(void **state)
         look(NULL, STATUS(FAILED("kubeadm-join", "not-authentic", "no JWS signature in cluster-info"))
                        CLUSTER("node2", SELF("joining") NODE2));
     is(&f, "ticket", "node1", "JWS signature", "do it");
-    f = look(NULL, STATUS(FACTS("'error': 'ticket'") ERROR("the ticket had expired when it came"))
+    f = look(NULL, STATUS(FACTS("'error': 'ticket'") ERROR("the ticket had expired when it arrived"))
                        CLUSTER("node2", SELF("joining") NODE2));
     is(&f, "ticket", "node1", "had expired", "do it");
 }
@@ -332,7 +332,7 @@ static void test_master_has_left(void **state)
                      "'members': [" SELF("ready") MEMBER("node2", "12", "alive", "joining", "null") "]},");
     holds(f.symptom, "node2 is not ready");
     is(&f, "master", "node2",
-       "the master node2 is here as a new host: this cluster has no control plane any more",
+       "the master node2 has returned as a new host: this cluster no longer has a control plane",
        "on each host: `sudo kpeer leave --force`");
     f = look(NULL,
              HEALTHY "'members': {'cluster': {'id': 'c1', 'founder': 'id-before', 'founder_name': 'node2'}, "
@@ -650,7 +650,8 @@ static void test_a_master_takes_its_time(void **state)
                                 "'state': 'alive', 'phase': 'preparing', 'self': true, 'phase_ms': 40000},";
     struct found f = look(NULL, STATUS("'waiting': 'the master'") "'members': {'members': [%s%s]},", waits,
                           MEMBER("node2", "12", "alive", "settling", "null"));
-    is(&f, "waiting", "node1", "node1 has waited for the master for 40.0 s", "what they wait for");
+    is(&f, "waiting", "node1", "node1 has waited for the master for 40.0 s",
+       "what the other hosts are waiting for");
     f = look(NULL, STATUS("'waiting': 'the master'") "'members': {'members': [%s%s]},", waits,
              MEMBER("node2", "12", "alive", "initialising", "null"));
     assert_false(json_is_object(json_object_get(f.answer, "cause")));
@@ -667,7 +668,7 @@ static void test_a_master_takes_its_time(void **state)
         assert_false(json_is_object(json_object_get(f.answer, "cause")));
         json_decref(f.answer);
         f = look(NULL, picture, waits, busy[i], 700000);
-        is(&f, "waiting", "node1", "node1 has waited for the master", "what they wait for");
+        is(&f, "waiting", "node1", "node1 has waited for the master", "what the other hosts are waiting for");
     }
 }
 

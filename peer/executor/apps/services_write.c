@@ -147,7 +147,7 @@ static json_t *event_of(const struct service *s)
     if (services_addresses_in(s->wanted) != s->wanted && strcmp(s->wanted, s->note) != 0)
         return make_port_event(s, "no address: ", s->wanted + strlen(SERVICES_REFUSED));
     if (left_out && strcmp(s->wanted_check, s->check) != 0)
-        return make_port_event(s, "a host's address is left out: ", left_out + 2);
+        return make_port_event(s, "a host's address is omitted: ", left_out + 2);
     return NULL;
 }
 

@@ -236,7 +236,7 @@ static int take_start(struct parts *p, uint8_t byte, struct err *err)
     p->start[p->have++] = byte;
     size_t length = p->start[0];
     if (length >= SEALED_NAME_BYTES)
-        return err_set(err, KPEER_EINVAL, "a part of the backup has too long a name");
+        return err_set(err, KPEER_EINVAL, "a file name in the backup is too long");
     p->ended = length == 0;
     if (p->ended || p->have < 1 + length + 8)
         return 0;

@@ -113,7 +113,7 @@ static int check_room(struct exec_ctx *ctx, struct err *err)
         return 0;
     err_set(err, KPEER_ENOSPC, "%s has too little free space for a backup of %.1f MB", ctx->cfg->state_dir,
             (double)st.st_size / 1e6);
-    return err_hint(err, "free up space on that disk: du -xh --max-depth=3 / shows what uses it");
+    return err_hint(err, "free up space on that disk; to see what uses it: `sudo du -xh --max-depth=3 /`");
 }
 
 /* The key is split among those who are told of, in boxes within the head. */

@@ -111,7 +111,7 @@ int component_await(struct exec_ctx *ctx, const char *name, struct err *err)
         rc = stir_kubelet(ctx, err);
     while (rc == 0 && !is_running(ctx, &c, false)) {
         if (clock_ms() >= until_ms) {
-            err_set(err, KPEER_ETIMEOUT, "the kubelet does not run %s by its new manifest", name);
+            err_set(err, KPEER_ETIMEOUT, "the kubelet has not started %s from its new manifest", name);
             return err_hint(err, "to see why: `sudo journalctl -u kubelet -n 50`");
         }
         rc = exec_pause(ctx, LOOK_MS, err);

@@ -35,7 +35,7 @@ static int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES]
     if (name && name[0] && mem_copy_text(image, PARSE_IMAGE_BYTES, name) == 0)
         return 0;
     int rc = kubeadm_image(ctx, "etcd", image, err);
-    return rc || image[0] ? rc : err_set(err, KPEER_ENOTFOUND, "kubeadm names no image of etcd");
+    return rc || image[0] ? rc : err_set(err, KPEER_ENOTFOUND, "kubeadm lists no etcd image");
 }
 
 int etcd_check(const char *path, struct err *err)
@@ -70,9 +70,8 @@ int etcd_save(struct exec_ctx *ctx, const char *folder, struct err *err)
 static int put_in_place(struct exec_ctx *ctx, struct err *err)
 {
     const char *to = exec_at(ctx, ETCD_DATA "/member");
-    int rc = rename(exec_at(ctx, FRESH "/member"), to)
-                 ? err_errno(err, errno, "cannot put etcd's data in place")
-                 : file_sync_folder(to, err);
+    int rc = rename(exec_at(ctx, FRESH "/member"), to) ? err_errno(err, errno, "cannot install etcd's data")
+                                                       : file_sync_folder(to, err);
     (void)file_remove_tree(exec_at(ctx, FRESH), true, NULL);
     return rc;
 }

@@ -65,7 +65,7 @@ int etcd_members(struct exec_ctx *ctx, const struct planes *planes,
     if (rc)
         return err_wrap(err, "etcd's members");
     *count = etcd_parse_members(text, out);
-    return *count ? 0 : err_set(err, KPEER_EIO, "etcd names no members");
+    return *count ? 0 : err_set(err, KPEER_EIO, "etcd lists no members");
 }
 
 int etcd_remove(struct exec_ctx *ctx, const struct planes *planes, const char *id, struct err *err)

@@ -58,7 +58,7 @@ int plane_check_none(const struct exec_ctx *ctx, struct err *err)
     if (plane_exists(ctx))
         return err_set(err, KPEER_ESTATE, "this host already has a control plane");
     if (files_exists(ctx, ETCD_DATA "/member"))
-        return err_set(err, KPEER_ESTATE, "there is data of another etcd in " ETCD_DATA);
+        return err_set(err, KPEER_ESTATE, "another etcd's data is in " ETCD_DATA);
     return 0;
 }
 

@@ -70,7 +70,7 @@ static const struct known_error known_errors[] = {
     {"ErrImagePull: ", IMAGE, PULL_IMAGE, NEVER},
     {"ImagePullBackOff: ", IMAGE, PULL_IMAGE, NEVER},
     {"^OOMKilled", "it ran out of memory", RAISE_MEMORY, NEVER},
-    {"^Unschedulable", "no host can take it", CHECK_NODES, NEVER},
+    {"^Unschedulable", "it cannot be scheduled on any host", CHECK_NODES, NEVER},
     /* kube-controller-manager and kube-scheduler, which begin this with "l" and "L" */
     {"eaderelection lost", "the API server was too slow to renew its lease", CHECK_LOAD, NEVER},
     /* any Go program: pflag, flag, os/exec and the C library's error texts */
@@ -78,7 +78,7 @@ static const struct known_error known_errors[] = {
     {"flag provided but not defined", FLAG, EDIT_SPEC, NEVER},
     {"\" flag: ", FLAG, EDIT_SPEC, NEVER},
     {"executable file not found", "its command does not exist", EDIT_SPEC, NEVER},
-    {"address already in use", "another program has its port", FIND_PORT, NEVER},
+    {"address already in use", "another program uses its port", FIND_PORT, NEVER},
 };
 
 static const struct known_error *find_known(const char *error, size_t n)
@@ -223,7 +223,7 @@ static void word_next(const struct pod_failure *f, char next[static ERR_HINT_BYT
         remedy = EDIT_SPEC;
     snprintf(kubectl, sizeof kubectl, CAUSE_KUBECTL " -n %.63s", f->space);
     if (remedy == FIND_PORT)
-        snprintf(next, ERR_HINT_BYTES, "find the program that has the port, and stop it: `sudo ss -ltunp`");
+        snprintf(next, ERR_HINT_BYTES, "find the program that uses the port, and stop it: `sudo ss -ltunp`");
     else if (remedy == CHECK_LOAD)
         snprintf(next, ERR_HINT_BYTES,
                  "it restarts automatically; if this recurs, check the CPU and disk load: `top`");

@@ -21,8 +21,8 @@ static const struct component {
     {"etcd", 2379, NULL},
     {"kube-apiserver", 6443, NULL},
     {"kube-controller-manager", 10257,
-     "the controller manager does not run: the pods of a lost host stay lost"},
-    {"kube-scheduler", 10259, "the scheduler does not run: new pods get no host"},
+     "the controller manager does not run: the pods of a failed host are not replaced"},
+    {"kube-scheduler", 10259, "the scheduler does not run: new pods are not scheduled"},
 };
 
 /* On whatever address. A table that cannot be read, as one of very many sockets, shows nothing wrong. */

@@ -56,10 +56,10 @@ static enum outcome report_loss(struct probing *p, const char *peer, int bytes, 
     int own = read_own_mtu(p, name), usual = bytes <= ETHERNET_MTU ? ETHERNET_MTU : JUMBO_MTU;
 
     if (!to_all || !own || own >= usual || own >= bytes + OVERHEAD_MAX)
-        return probes_report(p, to_all || p->targets ? OUTCOME_FAILED : OUTCOME_WARNED, NULL,
-                             "packets of %d bytes are lost between pods here and on %s: an MTU on the way is "
-                             "too small",
-                             bytes, peer);
+        return probes_report(
+            p, to_all || p->targets ? OUTCOME_FAILED : OUTCOME_WARNED, NULL,
+            "packets of %d bytes are lost between pods here and on %s: an MTU on the path is too small",
+            bytes, peer);
     return probes_report(
         p, OUTCOME_FAILED,
         TEXTF("`sudo ip link set dev %s mtu %d`  # or the MTU of the other hosts", name, usual),

@@ -84,7 +84,7 @@ bool health_read_node(struct health *h)
     if (code) {
         tell_api(h, code, &why);
     } else if (h->node_missing) {
-        health_fail(h, PROBE_NODE, "`sudo systemctl restart kubelet`  # it makes its Node when it starts",
+        health_fail(h, PROBE_NODE, "`sudo systemctl restart kubelet`  # it registers its Node when it starts",
                     "the cluster has no Node %s%s", name,
                     maintenance_node_is_deleted(h->ctx) ? " any more: it was deleted" : "");
     } else if (a.status == 401 || a.status == 403) {

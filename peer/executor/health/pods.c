@@ -45,9 +45,9 @@ static bool check_bridge_range(struct health *h)
     if (!cni_is_bridge_stale(h->ctx))
         return true;
     suggest_remedy(h, REMEDY_RESTART_PODS);
-    return health_fail(
-        h, PROBE_POD_NETWORK, "`sudo kpeer up`  # it gives the pods on this host other addresses",
-        "this host's Node has another range of pods than before: the pods that run here are unreachable");
+    return health_fail(h, PROBE_POD_NETWORK,
+                       "`sudo kpeer up`  # it gives the pods on this host new addresses",
+                       "this host's Node has a new pod range: the pods that run here are unreachable");
 }
 
 static bool report_silent_pod(struct health *h, const char *address)

@@ -80,7 +80,7 @@ static void hurry_kubelet(struct proof *p, const struct parse_node *node)
     if (clock_ms() < p->hurry_ms)
         return;
     p->hurry_ms = clock_ms() + HURRY_MS;
-    exec_say(p->ctx, "prove", -1, "the kubelet missed the API server: restarting it");
+    exec_say(p->ctx, "prove", -1, "the kubelet started before the API server: restarting it");
     (void)maintenance_restart_kubelet(p->ctx, NULL);
 }
 

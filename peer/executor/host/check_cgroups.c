@@ -116,13 +116,13 @@ static void look_cgroups(struct check_run *s)
         check_tell(s, FINDING_RED, "mount it read-write; in a container, allow that on the parent host",
                    "%s %s", unusable, problem);
     else
-        check_tell(s, FINDING_GREEN, "", "%s with all that kubelet needs",
+        check_tell(s, FINDING_GREEN, "", "%s with all required controllers",
                    unified ? "cgroup v2" : "cgroup v1");
 }
 
 const struct check check_cgroups = {
     .name = CGROUPS_CHECK,
-    .why = "kubelet needs them for its limits",
+    .why = "the kubelet needs them to enforce limits",
     .kubeadm = CGROUPS_KUBEADM,
     .look = look_cgroups,
 };

@@ -64,7 +64,7 @@ static int fix_cni(struct check_run *s, struct err *err)
     int code = 0;
 
     if (s->member)
-        return err_set(err, KPEER_EREFUSED, "pods of this Node may use that network: it is left alone");
+        return err_set(err, KPEER_EREFUSED, "pods of this Node may use that network: it is left unchanged");
     for (size_t i = 0; i < found.count && code == 0; i++)
         if (is_in_the_way(s, &found.of[i]))
             code = journal_remove_file(s->ctx->journal, found.of[i].path, err);
@@ -73,7 +73,7 @@ static int fix_cni(struct check_run *s, struct err *err)
 
 const struct check check_cni = {
     .name = "cni",
-    .why = "the Node would never get ready",
+    .why = "the Node would never become ready",
     .mend = "move the files of other pod networks away",
     .look = look_cni,
     .fix = fix_cni,

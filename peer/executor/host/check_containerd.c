@@ -211,7 +211,7 @@ static void tell_running(struct check_run *s, const struct containerd_wish *wish
                    status.reason);
     else if (has_config && wish->systemd && !config.systemd_cgroup)
         check_tell(s, FINDING_WARN, "`sudo systemctl restart containerd`",
-                   "containerd is running with another cgroup driver than its configuration sets");
+                   "containerd is running with a different cgroup driver than configured");
     else if (has_config && !exec_has_program(config.runc) &&
              (config.runc[0] == '/' || exec_has_program("containerd-shim-runc-v2")))
         check_tell(s, FINDING_RED,
@@ -241,7 +241,7 @@ static void tell_faults(struct check_run *s, const struct containerd_faults *f,
     else if (f->cgroups)
         check_tell(s, FINDING_WARN, next, "containerd does not use systemd's cgroup driver");
     else if (f->cni)
-        check_tell(s, FINDING_RED, next, "containerd looks for network plugins elsewhere than in " CNI_BINS);
+        check_tell(s, FINDING_RED, next, "containerd does not look for network plugins in " CNI_BINS);
     else if (f->pause)
         check_tell(s, FINDING_WARN, next, "containerd's pause image is not %.50s", wish->pause);
     else if (unit_restart_due(s->ctx, UNIT))
@@ -266,8 +266,8 @@ static void look_containerd(struct check_run *s)
         tell_faults(s, &f, &wish, c.count);
     else
         check_tell(s, FINDING_WARN,
-                   e.hint[0] ? e.hint : "see what it means with: `sudo containerd config dump`", "%s: %.120s",
-                   c.count ? c.files[0].path : FILE_NAME, e.text);
+                   e.hint[0] ? e.hint : "check the effective configuration: `sudo containerd config dump`",
+                   "%s: %.120s", c.count ? c.files[0].path : FILE_NAME, e.text);
 }
 
 static int replace_changed(struct check_run *s, const struct containerd_config *c, struct err *err)
@@ -334,7 +334,7 @@ static int fix_containerd(struct check_run *s, struct err *err)
 
 const struct check check_containerd = {
     .name = "containerd",
-    .why = "it must agree with kubelet",
+    .why = "it must match the kubelet's settings",
     .mend = "enable CRI, set cgroup driver and pause image in containerd's configuration",
     .look = look_containerd,
     .fix = fix_containerd,

@@ -121,7 +121,7 @@ static bool report_disk(struct check_run *s, const char *images, const struct di
         check_tell(s, FINDING_WARN,
                    strcmp(d->path, POD_LOGS) == 0
                        ? "keep logs on the disk (ENABLED=false in /etc/default/armbian-ramlog), and restart"
-                       : "free up space: images and pods take some GB",
+                       : "free up space: images and pods need several GB",
                    "%lld MB are free for %s", available / MB, d->path);
     } else {
         return false;
@@ -149,6 +149,6 @@ static void look_disk(struct check_run *s)
 
 const struct check check_disk = {
     .name = "disk",
-    .why = "kubelet evicts pods from a full one",
+    .why = "the kubelet evicts pods when a disk is full",
     .look = look_disk,
 };

@@ -186,7 +186,7 @@ static bool describe_fixable(const struct resolver *r, char *out, size_t out_byt
         snprintf(out, out_bytes, "%s %s, so the kubelet starts no pod", r->file,
                  r->exists ? "has a nameserver line without an address" : "cannot be read");
     else if (find_used(r, SERVER_LOOPBACK))
-        snprintf(out, out_bytes, "%s names a server on the loopback, where CoreDNS is itself", r->file);
+        snprintf(out, out_bytes, "%s names a server on the loopback, which makes CoreDNS loop", r->file);
     else if (in_cluster)
         snprintf(out, out_bytes, "%s names %.20s, an address inside the cluster's networks", r->file,
                  in_cluster);
@@ -218,7 +218,7 @@ static void report_rest(struct check_run *s, const struct resolver *r)
         check_tell(s, FINDING_WARN, next, "the name server %.20s does not answer", dead);
     else if (r->failing_domain)
         check_tell(s, FINDING_WARN, next,
-                   "queries below the search domain %.60s fail, which ends a lookup in Alpine pods",
+                   "queries below the search domain %.60s fail, which breaks lookups in Alpine pods",
                    r->failing_domain);
     else if (r->conf.search_count > SEARCH_MAX)
         check_tell(s, FINDING_WARN, next, "%s has more than %d search domains, and pods get only those",
@@ -350,13 +350,13 @@ static int fix_dns(struct check_run *s, struct err *err)
     if (!to || fclose(to))
         return err_set(err, KPEER_ENOMEM, "out of memory");
     if (servers == 0)
-        return err_set(err, KPEER_ENOTFOUND, "which name servers this network has is not known here");
+        return err_set(err, KPEER_ENOTFOUND, "this network's name servers are unknown");
     return mend_file(s->ctx, OWN, text, n, 0644, err);
 }
 
 const struct check check_dns = {
     .name = "dns",
-    .why = "CoreDNS asks them for all pods",
+    .why = "CoreDNS forwards the pods' queries to them",
     .mend = "write name servers and search domains that work for pods to " OWN,
     .look = look_dns,
     .fix = fix_dns,

@@ -61,12 +61,13 @@ static void look_docker(struct check_run *s)
     }
     if (read_daemon(s->ctx, &text, &n, &e) ||
         merge_settings(s->ctx, text, n, &same, &fresh, &fresh_bytes, &e))
-        check_tell(s, FINDING_RED, "fix " DAEMON_FILE " by hand: kpeer does not touch what it cannot read",
+        check_tell(s, FINDING_RED,
+                   "fix " DAEMON_FILE " by hand: kpeer does not change a file that it cannot parse",
                    DAEMON_FILE ": %.60s", e.text);
     else if (!same)
         check_tell(s, FINDING_WARN,
                    "`sudo kpeer preflight --fix`  # or set native.cgroupdriver=systemd in exec-opts there",
-                   "Docker's " DAEMON_FILE " is not as kubelet needs it");
+                   "Docker's " DAEMON_FILE " lacks settings that the kubelet requires");
     else if (unit_restart_due(s->ctx, DAEMON_UNIT))
         check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
                    "Docker was not restarted after " DAEMON_FILE " was changed");
@@ -95,7 +96,7 @@ static int fix_docker(struct check_run *s, struct err *err)
 
 const struct check check_docker = {
     .name = "docker",
-    .why = "kubelet's cgroup driver must be Docker's",
+    .why = "the kubelet and Docker must use the same cgroup driver",
     .mend = "merge cgroup driver and log rotation into " DAEMON_FILE,
     .look = look_docker,
     .fix = fix_docker,

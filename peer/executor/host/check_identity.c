@@ -31,7 +31,7 @@ static void look_hostname(struct check_run *s)
     look_line(s->ctx, s->ctx->cfg->root[0] ? "/etc/hostname" : HOSTNAME, whole, sizeof(whole));
     if (strlen(whole) > LABEL_MAX)
         check_tell(s, FINDING_RED, "`sudo hostnamectl set-hostname NAME`  # a shorter one",
-                   "the host's name has %zu letters, and a Node takes %d", strlen(whole), LABEL_MAX);
+                   "the host name has %zu characters, and a Node allows %d", strlen(whole), LABEL_MAX);
     else if (!field_name(name))
         check_tell(s, FINDING_RED, "`sudo hostnamectl set-hostname NAME`  # of a-z, 0-9 and hyphens",
                    "the host name \"%.64s\" cannot be a Node's name", name);

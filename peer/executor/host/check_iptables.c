@@ -156,6 +156,6 @@ static void look_iptables(struct check_run *s)
 
 const struct check check_iptables = {
     .name = "iptables",
-    .why = "Services and the pod network are made of such rules",
+    .why = "Services and the pod network depend on such rules",
     .look = look_iptables,
 };

@@ -114,7 +114,7 @@ static int fix_modules(struct check_run *s, struct err *err)
 
 const struct check check_modules = {
     .name = "modules",
-    .why = "containers and Services are built on them",
+    .why = "containers and Services depend on them",
     .mend = "load overlay and br_netfilter",
     .look = look_modules,
     .fix = fix_modules,
@@ -299,7 +299,7 @@ static int fix_sysctl_boot(struct check_run *s, struct err *err)
 
 const struct check check_sysctl_boot = {
     .name = "sysctl-boot",
-    .why = "after a restart pods would not be reached",
+    .why = "after a reboot, pods would be unreachable",
     .mend = "write the kernel settings to " SYSCTL_FILE,
     .look = look_sysctl_boot,
     .fix = fix_sysctl_boot,

@@ -181,6 +181,6 @@ int host_check_kubelet_flags(struct exec_ctx *ctx, struct err *err)
 
 const struct check check_kubelet_flags = {
     .name = "kubelet-flags",
-    .why = "it could start no pod",
+    .why = "the kubelet could not start any pod",
     .look = look_flags,
 };

@@ -129,7 +129,7 @@ const struct check check_kubelet = {
 
 const struct check check_kubectl = {
     .name = "kubectl",
-    .why = "a master applies the network with it",
+    .why = "a master installs the pod network with it",
     .by_packages = true,
     .look = look_kubectl,
 };

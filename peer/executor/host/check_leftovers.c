@@ -107,7 +107,7 @@ static bool find_remains(const struct exec_ctx *ctx, char *what, size_t what_byt
                  has_cni ? "" : names);
     /* A worker that leaves does its cluster no harm; a control plane may be the only one. */
     snprintf(next, ERR_HINT_BYTES, "%s: ",
-             strstr(what, "kubelet.conf") ? "if this host is to leave the cluster that it was a worker of"
+             strstr(what, "kubelet.conf") ? "if this host should leave its former cluster"
                                           : "if that cluster is gone");
     if (has_file)
         add_reset(ctx, next);
@@ -186,7 +186,7 @@ static void look_leftovers(struct check_run *s)
 
 const struct check check_leftovers = {
     .name = "leftovers",
-    .why = "a new cluster does not work over an old one",
+    .why = "remains of an old cluster break a new one",
     .kubeadm =
         "DirAvailable--etc-kubernetes-manifests DirAvailable--var-lib-etcd "
         "FileAvailable--etc-kubernetes-kubelet.conf FileAvailable--etc-kubernetes-bootstrap-kubelet.conf "

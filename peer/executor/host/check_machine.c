@@ -14,7 +14,7 @@ static void look_root(struct check_run *s)
         check_tell(s, FINDING_RED, "start kpeer as root", "the executor does not run as root");
 }
 
-#define OTHER_MASTER ", or let another one be the master, here: `sudo kpeer up --role worker`"
+#define OTHER_MASTER ", or make another host the master, here: `sudo kpeer up --role worker`"
 
 static void look_cpu(struct check_run *s)
 {
@@ -51,7 +51,7 @@ const struct check check_root = {
 
 const struct check check_cpu = {
     .name = "cpu",
-    .why = "kubeadm gives a control plane 2",
+    .why = "kubeadm requires 2 for a control plane",
     .kubeadm = "NumCPU",
     .look = look_cpu,
     .in_rehearsal = true,
@@ -59,7 +59,7 @@ const struct check check_cpu = {
 
 const struct check check_memory = {
     .name = "memory",
-    .why = "a control plane does not run in less than 1700 MB",
+    .why = "a control plane needs at least 1700 MB",
     .kubeadm = "Mem",
     .look = look_memory,
     .in_rehearsal = true,

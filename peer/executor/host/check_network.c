@@ -146,7 +146,7 @@ static void look_ports(struct check_run *s)
 
 const struct check check_ports = {
     .name = "ports",
-    .why = "Kubernetes needs them itself",
+    .why = "Kubernetes needs these ports",
     .kubeadm = "Port-10250 Port-6443 Port-10259 Port-10257 Port-10251 Port-10252 Port-2379 Port-2380",
     .look = look_ports,
 };

@@ -28,7 +28,7 @@ static void look_packages(struct check_run *s)
         check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`", "free to be upgraded: %.135s", p.unheld);
     else if (p.cut_short)
         check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
-                   "the downloads of an installation that was interrupted are left");
+                   "downloads of an interrupted installation remain");
     else if (p.key_ends)
         check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
                    "the signing key of a package repository has expired, or expires within a week");
@@ -54,7 +54,7 @@ static int fix_packages(struct check_run *s, struct err *err)
 
 const struct check check_packages = {
     .name = "packages",
-    .why = "Kubernetes consists of them",
+    .why = "they contain Kubernetes",
     .mend = "install them from packages.mirror or packages.folder, and hold them",
     .look = look_packages,
     .fix = fix_packages,

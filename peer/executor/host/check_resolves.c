@@ -116,7 +116,7 @@ static int fix_localhost(struct check_run *s, struct err *err)
 
 const struct check check_localhost = {
     .name = "localhost",
-    .why = "kubeadm asks the kubelet there",
+    .why = "kubeadm contacts the kubelet at that address",
     .mend = "write localhost into " HOSTS,
     .look = look_localhost,
     .fix = fix_localhost,
@@ -149,7 +149,7 @@ static int fix_resolves(struct check_run *s, struct err *err)
 
 const struct check check_resolves = {
     .name = "hostname-resolves",
-    .why = "kubeadm and kubelet look it up",
+    .why = "kubeadm and the kubelet resolve it",
     .mend = "write this host's name and localhost into " HOSTS,
     .kubeadm = "Hostname",
     .look = look_resolves,

@@ -80,7 +80,8 @@ static void look_kubelet_enabled(struct check_run *s)
 
     if (!unit_systemd(s->ctx) && look_wsl(s->ctx))
         check_tell(s, FINDING_RED,
-                   "printf '[boot]\\nsystemd=true\\n' >>/etc/wsl.conf  # then in Windows: wsl --shutdown",
+                   "`printf '[boot]\\nsystemd=true\\n' | sudo tee -a /etc/wsl.conf`  # then in Windows: wsl "
+                   "--shutdown",
                    "WSL runs this host without systemd, so nothing starts the kubelet");
     else if (!unit_systemd(s->ctx))
         check_tell(s, FINDING_GREEN, "", "no systemd here: kubelet is started by something else");

@@ -184,8 +184,7 @@ static int read_runtime(struct view *v, struct err *err)
         return KPEER_EINVAL;
     if (strcmp(s.there ? s.text : v->runtime, s.there ? RUNC_TYPE : "runc") == 0)
         return 0;
-    err_set(err, KPEER_EINVAL, "the runtime %.40s is not runc's, so its cgroups are not known here",
-            v->runtime);
+    err_set(err, KPEER_EINVAL, "the runtime %.40s is not runc, so its cgroup driver is unknown", v->runtime);
     return err_hint(err, "make runc the default runtime, and choose %.40s by a RuntimeClass", v->runtime);
 }
 

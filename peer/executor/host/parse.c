@@ -105,7 +105,7 @@ int parse_version(const char *text, char *out, size_t out_bytes, struct err *err
         memcpy(out, found, n + 1);
         return 0;
     }
-    return err_set(err, KPEER_EINVAL, "there is no version in what was printed");
+    return err_set(err, KPEER_EINVAL, "the output contains no version");
 }
 
 static bool cgroup_line(const char *text, const char *controller, unsigned *hierarchy, unsigned *enabled)

@@ -50,7 +50,7 @@ static int give_up(struct check_run *s, const char *unit, const struct runtime_f
     if (code == 0)
         code = unit_note_refused(s->ctx, unit, attempt, &e);
     err_set(err, KPEER_EIO, "%s does not start with the settings that kubelet needs%s%s", unit,
-            code ? ", nor with the old ones: " : "; it has the old ones again", e.text);
+            code ? ", nor with the old ones: " : "; the old ones are restored", e.text);
     err_hint(err, "see why: `sudo journalctl -u %s`", unit);
     return KPEER_EIO;
 }

@@ -122,7 +122,7 @@ static int set_on_node(struct exec_ctx *ctx, const char *name, const struct pars
         return run_systemctl(ctx, "start", name, err);
     if (unit_enabled(now) && (wish == UNIT_ENABLED || unit_runs(now)))
         return 0;
-    err_set(err, KPEER_EREFUSED, "%s was %s on this host, and kpeer leaves it so", name,
+    err_set(err, KPEER_EREFUSED, "%s was %s on this host, and kpeer does not change that", name,
             masked              ? "masked"
             : unit_enabled(now) ? "stopped"
                                 : "disabled");

@@ -50,7 +50,7 @@ static int accept_image(struct pull_worker *w, const char *source, struct err *e
     int rc = runtime_look(&w->runtime, source, &rows, err);
     const struct image_row *row = rc == 0 ? image_rows_find(&rows, source) : NULL;
     if (rc == 0 && !row)
-        rc = err_set(err, KPEER_EIO, "it was pulled and is not here");
+        rc = err_set(err, KPEER_EIO, "it is missing after the pull");
     if (rc == 0)
         rc = get_judge(w->pool->get, &w->runtime, w->name, row, err);
     if (rc == KPEER_EAUTH)
@@ -187,7 +187,7 @@ void get_pull_all(struct get *get)
         if (get->image[i].how == GET_MISSING)
             pool.todo[pool.count++] = i;
     }
-    exec_say(get->ctx, "images", (int32_t)(pool.done * 100 / get->count), "%zu of %zu images are here",
+    exec_say(get->ctx, "images", (int32_t)(pool.done * 100 / get->count), "%zu of %zu images are present",
              pool.done, get->count);
     run_pulls(&pool);
 }

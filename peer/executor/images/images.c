@@ -18,7 +18,7 @@ static int check_settings(const struct exec_ctx *ctx, struct err *err)
     if (!mirror[0] || reference_is_prefix(mirror))
         return 0;
     err_set(err, KPEER_EINVAL, "images.mirror: \"%.80s\" is not HOST[:PORT][/PATH]", mirror);
-    return err_hint(err, "leave out https:// and a slash at the end: registry.example:5000/k8s");
+    return err_hint(err, "omit https:// and the trailing slash: registry.example:5000/k8s");
 }
 
 static json_t *list_sources(const struct exec_ctx *ctx, const char *name)

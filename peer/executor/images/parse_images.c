@@ -302,7 +302,7 @@ int parse_images_follow(const char *text, size_t n, const char *architecture, st
 {
     parse_images_hash(text, n, chain->last);
     if (chain->at.next[0] && strcmp(chain->at.next, chain->last) != 0)
-        return err_set(err, KPEER_EINVAL, "%s is something else", chain->at.next);
+        return err_set(err, KPEER_EINVAL, "%s does not match its digest", chain->at.next);
     if (chain->length++ == 0)
         memcpy(chain->first, chain->last, sizeof chain->first);
     int rc = parse_images_manifest(text, n, architecture, &chain->at, err);
@@ -415,7 +415,7 @@ static const char *read_wanted(char *line, char **image, char digest[static STEP
     if (fields == 0)
         return NULL;
     if (fields != 2)
-        return "two words are wanted: IMAGE DIGEST";
+        return "expected two words: IMAGE DIGEST";
     bool swapped = plain_digest(field[0], digest);
     if (!reference_is_image(field[swapped]))
         return "there is no image with its tag, as registry.k8s.io/pause:3.9";
@@ -539,7 +539,7 @@ const char *parse_images_hint(const char *cause)
         {"no such host", "check this host's DNS (/etc/resolv.conf), or set images.mirror"},
         {"toomanyrequests", RATE_LIMITED},
         {"Too Many Requests", RATE_LIMITED},
-        {"HTTP response to HTTPS", "the registry speaks plain http: set images.insecure: true"},
+        {"HTTP response to HTTPS", "the registry uses plain HTTP: set images.insecure: true"},
         {"x509", "specify the registry's CA: images.ca: FILE"},
         {"certificate", "specify the registry's CA: images.ca: FILE"},
         {"no space left", "free space where the runtime keeps images (/var/lib/containerd), then try again"},

@@ -37,9 +37,9 @@ int image_program_run(struct exec_ctx *ctx, const struct image_program *p, struc
     (void)kubeadm_at_hand(ctx, &k, NULL);
     int rc = runtime_open(ctx, k.version, &s, err);
     if (rc == 0 && s.kind == BY_CRICTL)
-        rc = err_set(err, KPEER_ESTATE,
-                     "this host's container runtime runs no program without a pod: "
-                     "containerd and Docker do");
+        rc = err_set(
+            err, KPEER_ESTATE,
+            "this host's container runtime cannot run a program outside a pod; use containerd or Docker");
     if (rc == 0)
         rc = write_mounts(&s, p, mount, err);
     if (rc)
@@ -64,7 +64,7 @@ int image_program_run(struct exec_ctx *ctx, const struct image_program *p, struc
     const struct runtime_call call = {.words = words, .limit_ms = LIMIT_MS};
     rc = runtime_run(&s, &call, &res, err);
     if (rc == KPEER_EIO) /* the runtime's own hints are about registries */
-        err_hint(err, "see whether its server runs: `sudo journalctl -u kubelet -n 50`");
+        err_hint(err, "check whether its server runs: `sudo journalctl -u kubelet -n 50`");
     if (rc == 0 && p->out && !(*p->out = strndup(res.out, res.out_bytes)))
         rc = err_set(err, KPEER_ENOMEM, "out of memory");
     return rc;

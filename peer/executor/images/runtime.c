@@ -55,7 +55,7 @@ int runtime_open(struct exec_ctx *ctx, const char *version, struct runtime *s, s
     enum executor_tool tool = s->kind == BY_CTR ? TOOL_CTR : s->kind == BY_CRICTL ? TOOL_CRICTL : TOOL_DOCKER;
     if (ctx->dry_run || exec_has_program(exec_tool(ctx, tool)))
         return 0;
-    err_set(err, KPEER_ENOTFOUND, "there is no container runtime to ask: no %s on this host",
+    err_set(err, KPEER_ENOTFOUND, "cannot query the container runtime: no %s on this host",
             executor_tool_name(tool));
     return err_hint(err, "install containerd, or set the program's path: tools.%s", executor_tool_name(tool));
 }
@@ -264,7 +264,7 @@ static int ask_by_pulling(struct runtime *s, const char *source, struct image_ro
         rc = runtime_look(s, source, &after, err);
     const struct image_row *found = rc == 0 ? image_rows_find(&after, source) : NULL;
     if (rc == 0 && !found)
-        rc = err_set(err, KPEER_ENOTFOUND, "it was pulled and is not here");
+        rc = err_set(err, KPEER_ENOTFOUND, "it is missing after the pull");
     if (rc == 0) {
         memcpy(row->digest, found->digest, sizeof row->digest);
         memcpy(row->id, found->id, sizeof row->id);
@@ -286,7 +286,7 @@ int runtime_name(struct runtime *s, const char *from, const char *to, struct err
                          err);
     if (s->kind == BY_DOCKER)
         return run_plain(s, (const char *const[]){"tag", from, to, NULL}, CHANGE_MS, err);
-    return err_set(err, KPEER_ESTATE, "%s cannot give an image another name", runtime_word(s));
+    return err_set(err, KPEER_ESTATE, "%s cannot tag images", runtime_word(s));
 }
 
 int runtime_remove(struct runtime *s, const char *name, struct err *err)

@@ -58,7 +58,7 @@ int journal_present_read(const char *path, struct journal_present *p, struct err
         return err_errno(err, errno, "cannot access %s", path);
     }
     if (!S_ISREG(p->st.st_mode))
-        return err_set(err, KPEER_EREFUSED, "%s is not a regular file, so it is left alone", path);
+        return err_set(err, KPEER_EREFUSED, "%s is not a regular file, so it is left unchanged", path);
     code = file_read(path, JOURNAL_FILE_MAX, &p->bytes, &p->n, err);
     if (code)
         return code;

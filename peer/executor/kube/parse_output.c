@@ -8,7 +8,7 @@
 #include "protocol/wire/field.h"
 #include "protocol/base/mem.h"
 
-#define TOKEN_GONE "the token is gone or has expired: a new one is asked for at the next try"
+#define TOKEN_GONE "the token is gone or has expired: the next attempt requests a new one"
 #define CAUSE_BYTES                                                                                          \
     (2 * ERR_TEXT_BYTES) /* what is looked at of a cause, longer than any text that keeps one */
 
@@ -187,13 +187,13 @@ const char *parse_hint(const char *cause)
          "another program holds a port that Kubernetes needs; find it: `sudo ss -ltnp`, and stop it"},
         {"Swap", "`sudo kpeer preflight --fix`, then: `sudo kpeer up`"},
         {"NumCPU",
-         "a control plane needs 2 CPUs: let another host be it, here: `sudo kpeer up --role worker`"},
-        {"[ERROR Mem]", "a control plane needs 1700 MB of memory: let another host be it, here: `sudo kpeer "
-                        "up --role worker`"},
+         "a control plane needs 2 CPUs: make another host the master; here: `sudo kpeer up --role worker`"},
+        {"[ERROR Mem]", "a control plane needs 1700 MB of memory: make another host the master; here: `sudo "
+                        "kpeer up --role worker`"},
         {"ipv4-ip_forward", "`sudo kpeer preflight --fix`, then: `sudo kpeer up`"},
         {"bridge-nf", "`sudo kpeer preflight --fix`, then: `sudo kpeer up`"},
-        {"CRI",
-         "see that the container runtime runs and its CRI plugin is enabled: `systemctl status containerd`"},
+        {"CRI", "check that the container runtime runs and its CRI plugin is enabled: `systemctl status "
+                "containerd`"},
         {"ImagePull", "the images could not be fetched; to see why: `sudo kpeer images pull`"},
         {"timed out waiting for the condition", "check the kubelet: `sudo journalctl -u kubelet -n 50`"},
         {"kubelet isn't running", "check the kubelet: `sudo journalctl -u kubelet -n 50`"},
@@ -209,7 +209,7 @@ const char *parse_hint(const char *cause)
          "the clocks of the hosts differ; to see how to set them, on each: `kpeer preflight`"},
         {"no such host", "this host's name must resolve: put it into /etc/hosts"},
         {"deadline exceeded", "the control plane does not answer: let TCP 6443 pass to the master"},
-        {"connection refused", "nothing answers there: see on the control plane whether its API server runs"},
+        {"connection refused", "connection refused: check that the API server runs on the master"},
         {"no route to host", "the control plane cannot be reached: let TCP 6443 pass to the master"},
     };
     for (size_t i = 0; i < COUNT_OF(known); i++)

@@ -34,7 +34,7 @@ static int reuse_ca(struct exec_ctx *ctx, char *hash, struct err *err)
     int rc = ca_examine(exec_at(ctx, KUBE_PKI), hash, err);
     if (rc == KPEER_ENOTFOUND)
         rc = err_set(err, KPEER_ESTATE,
-                     "half a cluster CA is left in " KUBE_PKI ": ca.crt or ca.key is missing");
+                     "an incomplete cluster CA is in " KUBE_PKI ": ca.crt or ca.key is missing");
     if (rc == 0)
         exec_say(ctx, "certs", -1, "the cluster CA that is in " KUBE_PKI " is used");
     else if (rc == KPEER_ESTATE || rc == KPEER_EINVAL)

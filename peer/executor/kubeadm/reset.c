@@ -322,7 +322,7 @@ static int check_clean(struct exec_ctx *ctx, bool etcd_is_ours, struct err *err)
     add_each_left(&left, our_tables(ctx));
     if (!left.names[0])
         return 0;
-    err_set(err, KPEER_EIO, "the host is not clean: left are %s", left.names);
+    err_set(err, KPEER_EIO, "the reset is incomplete; remaining: %s", left.names);
     return err_hint(err, "remove them by hand, or restart the host, then: `sudo kpeer leave`");
 }
 

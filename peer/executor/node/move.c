@@ -32,7 +32,7 @@ static int write_flags(const struct exec_ctx *ctx, const char *address, struct e
         return rc;
     char *at = strstr(text, FLAG);
     if (!at)
-        return err_set(err, KPEER_ESTATE, FLAGS " has no " FLAG ": this host was joined in another way");
+        return err_set(err, KPEER_ESTATE, FLAGS " has no " FLAG ": this host was not joined by kpeer");
     at += strlen(FLAG);
     size_t old = strcspn(at, " \"\t\r\n");
     if (old == strlen(address) && strncmp(at, address, old) == 0)

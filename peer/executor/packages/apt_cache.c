@@ -24,7 +24,7 @@ int apt_folder_refresh(struct apt_folder *apt, enum apt_sources sources, struct 
     int code = 0;
 
     apt->all_asked |= sources == APT_ALL_SOURCES;
-    exec_say(apt->ctx, "packages", -1, "asking %s which packages there are", what);
+    exec_say(apt->ctx, "packages", -1, "reading the package list of %s", what);
     if (sources == APT_ALL_SOURCES && !apt->offline && shared_is_on(apt->ctx))
         code = indexes_take(apt, &rest, err);
     if (rest)

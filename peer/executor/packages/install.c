@@ -52,7 +52,7 @@ static int ask_companion(struct apt_folder *apt, struct transaction *a, const ch
     if (apt_parse_companion(text, name, follows ? version : NULL, own, sizeof(own)))
         transaction_add(a, name, own);
     else
-        exec_say(apt->ctx, "packages", -1, "the repository has no %s: it is left out", name);
+        exec_say(apt->ctx, "packages", -1, "the repository has no %s: skipping it", name);
     return 0;
 }
 
@@ -334,7 +334,7 @@ static int check_done(struct exec_ctx *ctx, const struct err *left, struct err *
 
     for (size_t i = 0; i < need.count && code == 0; i++)
         if (need.of[i].need != NEED_NOTHING && strcmp(need.of[i].name, kube_packages[PKG_CRI_TOOLS]) != 0) {
-            code = err_set(err, KPEER_EIO, "packages were installed, and %s is still not as it should be",
+            code = err_set(err, KPEER_EIO, "packages were installed, but %s is still not correct",
                            need.of[i].name);
             if (err)
                 err_hint(err, "see /var/log/apt/term.log");

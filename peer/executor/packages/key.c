@@ -186,7 +186,7 @@ int key_fingerprint(const uint8_t *bytes, size_t n, char out[static KEY_FINGERPR
 
     if (next_packet(bytes, n, &at, &p) && p.tag == TAG_PUBLIC_KEY && make_fingerprint(&p, out))
         return 0;
-    return err_set(err, KPEER_EAUTH, "the repository's key is of a kind that is not known");
+    return err_set(err, KPEER_EAUTH, "the repository's key has an unknown type");
 }
 
 #define SUB_CREATED            2

@@ -53,7 +53,7 @@ static int configure_packages(struct exec_ctx *ctx, bool *locked, struct err *er
 
     *locked = code && res.errout && strstr(res.errout, "locked by another process");
     if (code == KPEER_EIO && res.exit_status > 0)
-        code = apt_parse_failure(res.errout, "finishing what dpkg was interrupted in", &own);
+        code = apt_parse_failure(res.errout, "finishing an interrupted dpkg run", &own);
     if (code && err)
         *err = own;
     return code;

@@ -115,7 +115,7 @@ static int drain_node(struct exec_ctx *ctx, const char *name, struct err *err)
     int rc = api_call(ctx, &call, NULL, err);
     if (rc != 0 && rc != KPEER_ECANCELED && err && !err->hint[0])
         err_hint(err,
-                 "a PodDisruptionBudget may allow no pod to go: `kubectl get pdb -A`; then: `sudo kpeer %s`",
+                 "a PodDisruptionBudget may block the eviction: `kubectl get pdb -A`; then: `sudo kpeer %s`",
                  command_of(ctx));
     return rc;
 }

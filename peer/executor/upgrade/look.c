@@ -124,8 +124,7 @@ static int refuse_lone_pods(struct exec_ctx *ctx, struct err *err)
             text_append(names, sizeof names, ", ", "%.*s", (int)strcspn(at + 1, "\n"), at + 1);
     if (rc != 0 || !names[0])
         return rc;
-    err_set(err, KPEER_EREFUSED, "these pods belong to no Deployment or the like, and would be lost: %s",
-            names);
+    err_set(err, KPEER_EREFUSED, "these pods have no controller, and would be lost: %s", names);
     return err_hint(err, "delete them (`kubectl delete pod -n NAMESPACE NAME`), or make Deployments of them");
 }
 

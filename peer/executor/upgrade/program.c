@@ -147,10 +147,10 @@ static int refuse_program(struct exec_ctx *ctx, const struct program_order *o, s
     (void)version_parse(o->version, &new);
     if (version_compare(&new, &own) < 0) {
         err_set(err, KPEER_EREFUSED, "it has kpeer " KPEER_VERSION ", which is newer than %s", o->version);
-        return err_hint(err, "type it on that host: `sudo kpeer upgrade --kpeer`");
+        return err_hint(err, "run it on that host: `sudo kpeer upgrade --kpeer`");
     }
     if (!shared_is_on(ctx)) {
-        err_set(err, KPEER_EREFUSED, "share.disk is 0, so it takes no files from other hosts");
+        err_set(err, KPEER_EREFUSED, "share.disk is 0, so it accepts no files from other hosts");
         return err_hint(err, "set share.disk there to 1000, then: `sudo kpeer up`");
     }
     int rc = own_path(path, err);
@@ -242,7 +242,7 @@ int program_take(struct exec_ctx *ctx, const struct step *step, struct step_resu
     if (rc == 0)
         rc = refuse_program(ctx, &o, err);
     if (rc == 0 && ctx->dry_run)
-        return err_set(err, KPEER_ESTATE, "a dry run takes no other kpeer");
+        return err_set(err, KPEER_ESTATE, "a dry run cannot upgrade kpeer");
     if (rc == 0)
         rc = read_failure(ctx, &o, err);
     if (rc == 0)

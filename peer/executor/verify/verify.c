@@ -48,7 +48,7 @@ static bool is_placed(struct trial *t, void *arg)
 {
     (void)arg;
     if (!t->tried.node[0])
-        trial_say(t, "scheduled", "waiting until the test pod is given a Node");
+        trial_say(t, "scheduled", "waiting until the test pod is scheduled");
     return t->tried.node[0];
 }
 
@@ -73,12 +73,12 @@ static void note_unplaced(struct trial *t)
     if (!node.role_taint[0]) {
         trial_note(t, FINDING_RED, PROBE_SCHEDULED,
                    "is a worker ready? `kpeer members`; is it cordoned or full? `kubectl describe nodes`",
-                   "no Node takes the test pod: %s", state);
+                   "the test pod cannot be scheduled: %s", state);
         return;
     }
     const char *next =
         TEXTF("add a host, or let the master run pods: `kubectl taint nodes --all %s-`", node.role_taint);
-    trial_note(t, FINDING_RED, PROBE_SCHEDULED, next, "there is no worker, and the master takes no pods: %s",
+    trial_note(t, FINDING_RED, PROBE_SCHEDULED, next, "there is no worker, and the master runs no pods: %s",
                state);
 }
 
@@ -92,7 +92,7 @@ static void note_placed(struct trial *t)
 static void note_unseen(struct trial *t, enum probe_id id, const char *node, const struct err *why)
 {
     trial_note(t, why->code == KPEER_ETIMEOUT ? FINDING_WARN : FINDING_RED, id,
-               "see whether the API server runs: `kubectl get nodes`; give more time: `sudo kpeer verify "
+               "check whether the API server runs: `kubectl get nodes`; give more time: `sudo kpeer verify "
                "--timeout 5m`",
                "the Node %s cannot be checked: %s", node, why->text);
 }
@@ -207,13 +207,13 @@ static void end_trial(struct trial *t, uint64_t deadline_ms)
         trial_note(t, FINDING_RED, PROBE_REMOVED,
                    "`kubectl -n " PROBE_NAMESPACE " delete " TRIAL_KINDS " -l app=" TRIAL_NAME
                    " --force --grace-period=0`",
-                   "it is not gone yet: %s", why.text);
+                   "it is not deleted yet: %s", why.text);
     else if (!canceled && !trial_await_volumes(t->ctx))
         trial_note(t, FINDING_WARN, PROBE_REMOVED,
                    "kpeer removes them when their hosts respond: `kubectl get pv`",
-                   "it is gone, but the volumes of its claims are still there");
+                   "it was deleted, but the volumes of its claims remain");
     else
-        trial_note(t, FINDING_GREEN, PROBE_REMOVED, "", "it is gone again, after %.1f s",
+        trial_note(t, FINDING_GREEN, PROBE_REMOVED, "", "it was deleted after %.1f s",
                    (double)(clock_ms() - begun_ms) / 1000);
 }
 

@@ -39,7 +39,7 @@ def test_preflight_of_one_host(trial):
     assert not told["fit"] and "kubelet" in reds and reds <= {"kubelet", "packages"}, reds
     host.kpeer("preflight", "--config", "/etc/kpeer/other.yaml").expect(5, "kubelet +red +there is no program", "not eligible", "try: sudo kpeer preflight --fix")
     host.kpeer("preflight", "--fix", "--undo").expect(2, "mutually exclusive")
-    host.kpeer("preflight", "--undo").expect(0, "is undone")
+    host.kpeer("preflight", "--undo").expect(0, "are undone")
 
 
 def test_configuration_is_printed_and_validated(trial):
@@ -73,7 +73,7 @@ def test_typing_errors(trial):
     host.sh("kpeer key generate --key-file /tmp/own.key").expect(0)
     key = host.sh("kpeer key show --key-file /tmp/own.key").expect(0).out.strip()
     host.put("/etc/kpeer/own.yaml", f"key_file: {key}\n")
-    told = host.kpeer("config", "validate", "--config", "/etc/kpeer/own.yaml").expect(2, "by kpeer key import")
+    told = host.kpeer("config", "validate", "--config", "/etc/kpeer/own.yaml").expect(2, "with kpeer key import")
     assert key[20:40] not in told.text, told
     host.sh(f"echo 'KPEER_KEY={key}' | kpeer key import --key-file /tmp/again.key").expect(0, "written to /tmp/again.key")
 
@@ -225,7 +225,7 @@ def test_wrong_usage(trial):
     for habit, right in (("join", "on a member: sudo kpeer up --invite"), ("nodes", "kpeer members"), ("logs", "kpeer events"),
                          ("reset", "sudo kpeer leave"), ("uninstall", "sudo kpeer leave"), ("start", "sudo kpeer up"),
                          ("stop", "systemctl stop kpeer"), ("remove", "evict --keep-key HOST"), ("delete", "sudo kpeer leave")):
-        host.kpeer(habit).expect(2, f"there is no command \"{habit}\"\n  try: .*{right}")
+        host.kpeer(habit).expect(2, f"unknown command \"{habit}\"\n  try: .*{right}")
     host.kpeer("key").expect(2, "try: kpeer key --help")
     host.kpeer("config", "shout").expect(2, "try: kpeer config --help")
     host.kpeer("images", "shout").expect(2, "try: use list, pull or verify, for example: kpeer images list")
@@ -329,7 +329,7 @@ def test_interrupted_up_detaches(trial):
     wait_until("the agent runs", host.phase, 20)
     up = next(pid for pid in host.pids() if host.arguments(pid)[1:2] == ["up"])
     os.kill(up, 2)
-    job.wait(10).expect(130, "detached", "to come back: sudo kpeer up")
+    job.wait(10).expect(130, "detached", "to resume: sudo kpeer up")
     agent = host.agent()
     assert agent, "the agent ended with `up`"
     host.kpeer("up", "--timeout", "1s").expect(4, "the agent is already running: resuming")

@@ -319,7 +319,7 @@ def test_only_who_may_be_console_gets_the_kubeconfig(trial):
         if host.name == "node1":
             host.kpeer("kubeconfig").expect(0, "kind: Config")
         else:
-            host.kpeer("kubeconfig").expect(6, "only to other hosts", "roles.console")
+            host.kpeer("kubeconfig").expect(6, "not allowed to have the admin kubeconfig", "roles.console")
             host.kpeer("kubeconfig", "--install").expect(6)
             assert not host.has("/root/.kube/config")
     master.kpeer("kubeconfig").expect(0, "kind: Config")

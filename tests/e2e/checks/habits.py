@@ -76,9 +76,9 @@ def test_a_master_that_lost_its_disk(trial):
     wiped(lab, master)
     master.up()
     for host in (master, worker):
-        found = cause(host, "master", "has no control plane any more")
+        found = cause(host, "master", "no longer has a control plane")
         assert "without a backup: on each host: sudo kpeer leave --force; when all have left" in found["next"], found
-    all_say(master, "has no control plane any more")
+    all_say(master, "no longer has a control plane")
     for host in lab.hosts:
         host.kpeer("leave", "--force", seconds=90).expect(0)
     lab.form("--expect", "3")
@@ -100,9 +100,9 @@ def test_a_set_of_which_most_are_new(trial):
     for host in (founder, other):
         host.up("--expect", "3")
     for host in (founder, other):
-        told = cause(host, "quorum", "waits for others that are gone")
+        told = cause(host, "quorum", "waits to create a cluster with hosts that are gone")
         assert f"on {stays.name} ({stays.address}) only" in told["next"]
-    assert cause(stays, "quorum", "are here as new ones")["next"].startswith("on this host only: ")
+    assert cause(stays, "quorum", "now have new identities")["next"].startswith("on this host only: ")
     leave_and_come(stays).wait(120).expect(0)
     all_ready(lab.hosts)
     one_cluster(lab.hosts)

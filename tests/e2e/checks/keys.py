@@ -77,7 +77,7 @@ def test_a_code_brings_the_key_to_other_hosts(trial):
     again = first.start("kpeer", "up", "--invite", "--timeout", "360s")
     newest = code_in(again)
     wait_until("the one before is withdrawn", lambda: "no longer valid" in again.text(), 5)
-    late.kpeer("up", "--code", code, seconds=40).expect(1, "a different code", "a new one is shown there by: sudo kpeer up --invite")
+    late.kpeer("up", "--code", code, seconds=40).expect(1, "a different code", "for a new one, run there: sudo kpeer up --invite")
     assert not late.has(KEY) and not late.agents()
     # Somebody typed what a first host needs on this one, too: the code helps all the same, and its key is kept.
     late.kpeer("key", "generate").expect(0, "kpeer up --invite")
@@ -106,7 +106,7 @@ def test_a_code_brings_the_key_to_other_hosts(trial):
     first.kpeer("up", "--timeout", "60s", seconds=90).expect(0)
     member.kpeer("leave", seconds=90).expect(0)  # to come into another group
     job = member.start("kpeer", "up", "--code", newest)
-    wait_until("its code is taken", lambda: "looking for the host that shows this code" in job.text(), 10)
+    wait_until("its code is taken", lambda: "searching for the host that shows this code" in job.text(), 10)
 
 
 def test_a_host_without_kpeer_gets_it_by_one_line(trial):
@@ -130,11 +130,11 @@ def test_a_host_without_kpeer_gets_it_by_one_line(trial):
     assert not list(bare.path("/tmp").glob("tmp.*")), "and is still there"
     bare.remove("/usr/bin/curl")  # wget does as well, and root without sudo
     bare.sh("rm -f /usr/bin/sudo /usr/local/bin/sudo")
-    bare.sh(shown, seconds=120).expect(0, "gave the group's key")
+    bare.sh(shown, seconds=120).expect(0, "received the group key")
     assert bare.path("/usr/local/bin/kpeer").read_bytes() == Lab.kpeer.read_bytes()
     job.wait(60).expect(0)
     one_cluster(lab.hosts)
-    first.run("curl", "-m", "3", re.search(r"http://\$a:\d+/", shown)[0].replace("$a", first.address)).expect(0, "and nothing else")
+    first.run("curl", "-m", "3", re.search(r"http://\$a:\d+/", shown)[0].replace("$a", first.address)).expect(0, "only serves the download command")
 
 
 @seldom
@@ -163,7 +163,7 @@ def test_a_release_on_a_web_server(trial):
 
 def test_a_group_of_the_subnet_has_no_key_to_give(trial):
     host, other = trial.lab(2, keys=False).hosts
-    host.kpeer("up", "--trust-subnet", "--invite", seconds=10).expect(2, "no key that a code could give")
+    host.kpeer("up", "--trust-subnet", "--invite", seconds=10).expect(2, "no key, so it needs no code")
     host.up("--trust-subnet", "--expect", "2")
     wait_until("its agent runs", host.phase, 20)
     told = host.kpeer("up", "--invite", seconds=20).expect(1, "any host on the subnet may join")
@@ -348,5 +348,5 @@ def test_a_passphrase_gives_the_same_key_on_every_host(trial):
     for host in lab.hosts:
         host.put("/tmp/words", "lamp-violin-garden-copper-tram\n", 0o600)
         host.run("sh", "-c", "kpeer key generate --passphrase < /tmp/words").expect(0, "same passphrase")
-        host.run("sh", "-c", "echo password1 | kpeer key generate --passphrase --force").expect(6, "too simple", "five or more words")
+        host.run("sh", "-c", "echo password1 | kpeer key generate --passphrase --force").expect(6, "too simple", "five or more random words")
     assert lab.hosts[0].get(KEY) == lab.hosts[1].get(KEY)

@@ -81,7 +81,7 @@ def test_a_fourth_host_joins_and_a_worker_leaves_and_returns(trial):
     one_cluster(others)
     assert "member-left" in [event["event"] for event in others[0].events()]
 
-    others[0].kpeer("why", late.name).expect(1, f"try +to have it back: on {late.name}: sudo kpeer up")
+    others[0].kpeer("why", late.name).expect(1, f"try +to add it again: on {late.name}: sudo kpeer up")
     back = late.kpeer("up", "--role", "worker", "--timeout", "270s", seconds=100).expect(0, "worker")
     assert "role stays" not in late.kpeer("up", "--role", "worker").expect(0).text
     trial.note(f"it was back after {back.seconds:.1f} s")
@@ -143,7 +143,7 @@ def break_off_a_leave(host):
     job = host.start("kpeer", "leave")
     wait_until("it resets this host", lambda: host.running("kubeadm"), 60)
     host.signal(next(pid for pid in host.pids() if host.arguments(pid)[1:2] == ["leave"]), signal.SIGINT)
-    job.wait(20).expect(130, "continues leaving", "sudo kpeer leave")
+    job.wait(20).expect(130, "continues to leave", "sudo kpeer leave")
     assert host.agent(), "the agent ended with the command"
 
 
@@ -268,7 +268,7 @@ def test_a_killed_agent_is_noticed_and_comes_back(trial):
     kinds = {event["event"] for event in master.events() if event.get("name") == worker.name}
     assert "member-failed" in kinds, kinds
     told = master.kpeer("why", seconds=60)
-    told.expect(1, "try +see that it is on and connected; there: sudo kpeer why, sudo kpeer up")
+    told.expect(1, "try +check that it is on and connected; there: sudo kpeer why, sudo kpeer up")
     worker.kpeer("up", "--timeout", "180s", seconds=70).expect(0)
     wait_until("the others hear it again", lambda: state() == "alive", 20)
     kinds = {event["event"] for event in master.events() if event.get("name") == worker.name}

@@ -26,7 +26,7 @@ def test_beside_a_real_cluster(trial):
     record = lab.hosts[0].cluster()
     for host in lab.hosts:
         with_systemd(host)
-        host.kpeer("up", "--dry-run").expect(6, "is not a dry run, and is left alone", "--state-dir")
+        host.kpeer("up", "--dry-run").expect(6, "is not a dry run, and keeps running", "--state-dir")
     jobs = [host.up("--dry-run", "--expect", "2", *OWN) for host in lab.hosts]
     for job in jobs:
         job.wait(90).expect(0, "this dry run uses port 7383", "rehearsed: node\\d", "would ")
@@ -100,7 +100,7 @@ def test_leave_by_force_without_an_agent(trial):
     host.kpeer("leave").expect(3, "kpeer leave --force")
     host.kpeer("preflight", "--undo").expect(1, "Kubernetes is still on this host", "kpeer leave --force")
     host.sh("mkdir -p /var/lib/cni && mount -t tmpfs none /var/lib/cni").expect(0)  # which cannot be removed
-    host.kpeer("leave", "--force").expect(1, "left are /var/lib/cni", "fix it, then again: sudo kpeer leave --force")
+    host.kpeer("leave", "--force").expect(1, "remaining: /var/lib/cni", "fix it, then repeat: sudo kpeer leave --force")
     host.sh("umount /var/lib/cni").expect(0)
     host.kpeer("leave", "--force").expect(
         0, "the other hosts are not notified", "kpeer's changes to this host are reverted")

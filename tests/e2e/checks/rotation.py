@@ -81,7 +81,7 @@ def test_an_evicted_host_is_refused_by_all_and_knows_it(trial):
     master.kpeer("evict", master.name).expect(6, "the master cannot be evicted", f"on {master.name}: sudo kpeer leave")
     master.kpeer("evict", "nobody").expect(1, "no such member", "try: kpeer members -o wide")
     master.kpeer("members", "-o", "wide").expect(0, bad.name)
-    master.kpeer("evict", "--keep-key", bad.name).expect(1, "this member is here", "evict HOST, without --keep-key")
+    master.kpeer("evict", "--keep-key", bad.name).expect(1, "this member is alive", "evict HOST, without --keep-key")
     worker_of(here).kpeer("evict", bad.name, seconds=100).expect(0, "key 1: all 3 hosts have it")
     wait_until("all key files hold the new key", lambda: has_new_key(here, lab.key), 30)
     # It is told when it next calls on somebody.
@@ -119,7 +119,7 @@ def test_a_member_that_was_away_for_longer_than_the_old_key_lives(trial):
     wait_until("the master is back", lambda: master.agent() and master.phase(), 30)
     away.up("--timeout", "5s").wait(30).expect(4)
     found = cause(away, "key", f"{master.address}, a member of this host's cluster, has another key now")
-    assert found["next"] == "copy the key file from there (sudo kpeer key show compares), then here: sudo kpeer up", found
+    assert found["next"] == "copy the key file from there (to compare keys: sudo kpeer key show), then here: sudo kpeer up", found
     away.put(KEY, master.get(KEY), 0o600)
     away.kpeer("up", "--timeout", "180s", seconds=70).expect(
         1, "restarting the agent with the changed settings: the group key", "the clock of .* is 8 days behind")

@@ -188,7 +188,7 @@ def test_a_master_that_left_while_the_others_were_off(trial):
     for host in lab.hosts:
         host.up()
     for host in lab.hosts:
-        told = cause(host, "master", "has no control plane any more")
+        told = cause(host, "master", "no longer has a control plane")
         assert "on each host: sudo kpeer leave --force" in told["next"], told
     for host in lab.hosts:
         host.kpeer("leave", "--force", seconds=90).expect(0)
@@ -228,7 +228,7 @@ def test_a_state_folder_that_was_deleted(trial):
     wait_until("nobody runs", lambda: not worker.agents(), 10)
     worker.remove(STATE)
     done = worker.kpeer("up", "--timeout", "60s", seconds=100).expect(5)
-    hint = re.findall("try: if this host is to leave the cluster that it was a worker of: (.*)", done.text)[-1]
+    hint = re.findall("try: if this host should leave its former cluster: (.*)", done.text)[-1]
     worker.sh(hint.replace("sudo ", "").replace("kubeadm reset", "kubeadm reset --force")).expect(0)
     worker.kpeer("up", "--timeout", "180s", seconds=70).expect(0)
     assert one_cluster(lab.hosts)[0] == record

@@ -41,7 +41,7 @@ def undisturbed(look_once):
     for _ in range(5):
         found = look_once()
         text = (found[1] if isinstance(found, tuple) else found).text
-        if "a step runs there" not in text and "no answer in time" not in text:
+        if "a step is running there" not in text and "no answer in time" not in text:
             break
     return found
 

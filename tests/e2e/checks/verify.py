@@ -112,7 +112,7 @@ def test_the_last_worker_left(trial):
     lab.form("--expect", "2")
     master = master_of(lab.hosts)
     next(host for host in lab.hosts if host is not master).kpeer("leave", seconds=100).expect(0)
-    master.kpeer("verify", seconds=60).expect(1, "there is no worker, and the master takes no pods",
+    master.kpeer("verify", seconds=60).expect(1, "there is no worker, and the master runs no pods",
                                               "kubectl taint nodes --all node-role.kubernetes.io/master-")
 
 
@@ -147,7 +147,7 @@ def test_a_worker_that_takes_no_pods(trial):
     master = master_of(lab.hosts)
     worker = next(host for host in lab.hosts if host is not master)
     master.kubectl("cordon", worker.name).expect(0)
-    master.kpeer("verify").expect(1, "scheduled +red +no Node takes the test pod: 0/2 nodes are available", "cordoned")
+    master.kpeer("verify").expect(1, "scheduled +red +the test pod cannot be scheduled: 0/2 nodes are available", "cordoned")
     assert not left(master)
     master.kubectl("uncordon", worker.name).expect(0)
     master.kpeer("verify").expect(0)
@@ -216,7 +216,7 @@ def test_the_master_goes_away(trial):
     job = begun(worker, master)
     for number in (signal.SIGSTOP, signal.SIGKILL):  # all at once: none has time to tidy up
         master.signal_agent(number, everything=True)
-    job.wait(60).expect(1, "lost the connection to the master", "goes with the next sudo kpeer verify")
+    job.wait(60).expect(1, "lost the connection to the master", "remaining test objects: sudo kpeer verify")
     assert left(master), "the test pod is gone: this test shows nothing"
     worker.remove("/etc/standin/images-missing")
     master.up()

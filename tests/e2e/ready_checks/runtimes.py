@@ -96,7 +96,7 @@ def test_what_the_running_containerd_reports(trial):
     assert "192.168.56.1:5000" in host.get("/etc/containerd/certs.d/docker.io/hosts.toml")
     restart_with(good.replace("SystemdCgroup = true", "SystemdCgroup = false"))
     host.put("/etc/containerd/config.toml", good)
-    host.kpeer("preflight").expect(0, "running with another cgroup driver")
+    host.kpeer("preflight").expect(0, "running with a different cgroup driver")
     fix(host).expect(0)
     assert_configured(host)
     host.sh("rm $(command -v runc)").expect(0)
