@@ -167,13 +167,19 @@ static bool find_option(const struct command *command, const char *name, struct 
     struct command_options all = command_options(command, true);
     const char *other = text_after(name, "no-") ? name + 3 : TEXTF("no-%s", name);
 
+    *opposite = false;
     for (size_t i = 0; i < all.count; i++) {
-        *o = all.of[i];
-        *opposite = !o->arg && strcmp(o->name, other) == 0;
-        if (*opposite || strcmp(o->name, name) == 0)
+        if (strcmp(all.of[i].name, name) == 0) { /* it wins over an opposite */
+            *o = all.of[i];
+            *opposite = false;
             return true;
+        }
+        if (!*opposite && !all.of[i].arg && strcmp(all.of[i].name, other) == 0) {
+            *o = all.of[i];
+            *opposite = true;
+        }
     }
-    return false;
+    return *opposite;
 }
 
 /* Whether a switch is on: --force, --force=true. */

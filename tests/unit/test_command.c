@@ -106,6 +106,11 @@ static void test_switches(void **state)
     assert_int_not_equal(parse(&call, "kpeer up --no-expect", NULL), 0);
     assert_int_equal(parse(&call, "kpeer leave --force=yes", NULL), 0);
     assert_non_null(command_flag(&call, "force"));
+    /* preflight has both: its own --fix, and the setting's --no-fix. */
+    assert_int_equal(parse(&call, "kpeer preflight --no-fix=false", NULL), 0);
+    assert_null(command_flag(&call, "fix"));
+    assert_int_equal(parse(&call, "kpeer preflight --fix --no-fix", NULL), 0);
+    assert_non_null(command_flag(&call, "fix"));
 }
 
 /* What `up` was told comes to the agent as it was meant. */
