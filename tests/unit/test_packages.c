@@ -226,11 +226,14 @@ static void test_plans(void **state)
                        "Remv docker-ce [5:20.10]\n"
                        "Purg runc [1.1.5+ds1-1]\n"
                        "Purg kubeadm\n"
+                       "Purg kubectl [containerd:amd64 ]\n"
+                       "Purg cri-tools []\n"
                        "Conf runc (1.1.5+ds1-1 Debian:12.11/stable [amd64])\n",
                        &plan, NULL),
         0);
-    assert_int_equal(plan.count, 6);
+    assert_int_equal(plan.count, 8);
     assert_string_equal(plan.changes[5].name, "kubeadm");
+    assert_string_equal(plan.changes[6].before, "");
     assert_string_equal(plan.changes[0].name, "runc");
     assert_string_equal(plan.changes[0].before, "");
     assert_string_equal(plan.changes[0].after, "1.1.5+ds1-1");

@@ -162,6 +162,9 @@ static bool plan_line(const char *line, struct apt_change *c)
     memset(c, 0, sizeof(*c));
     if (!text_next_word(&at, " ", c->name, sizeof(c->name)) || !apt_is_name(c->name))
         return false;
+    const char *close = strchr(at, ']');
+    if (text_after(line, "Purg") && close && strchr(" [", close[-1]))
+        return true; /* no version, but the packages that are broken at this point: "[containerd:amd64 ]" */
     if (text_after(at, " [")) {
         at += strlen(" [");
         if (!text_next_word(&at, "]", c->before, sizeof(c->before)) || !apt_is_version(c->before))
