@@ -106,8 +106,10 @@ static int explain_failure(const struct phases *p, const struct spawn_result *re
         err_set(err, KPEER_EIO, "%s; kubeadm: %s", words, cause);
         return err_hint(err, LAST_WORDS_HINT);
     }
-    /* The token is gone, in kubeadm's own words: it has no codes. */
-    bool gone = strstr(raw, "could not find a JWS signature") || strstr(raw, "Unauthorized");
+    /* The token is gone, in kubeadm's own words: it has no codes. A registry's refusal is a preflight error.
+     */
+    bool gone = strstr(raw, "could not find a JWS signature") ||
+                (strstr(raw, "Unauthorized") && !strstr(raw, "[ERROR "));
     err_set(err, gone ? KPEER_EAUTH : KPEER_EIO, "%s%skubeadm %s exited with status %d", cause,
             cause[0] ? ": " : "", what, res->exit_status);
     return err_hint(err, "%s", parse_hint(raw));
