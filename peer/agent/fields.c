@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "peer/report/report.h"
+#include "protocol/base/hint.h"
 
 enum { EVENT, MEMBER, NAME, STEP, ADDRESS, PHASE, ROLE, TERM, TOOK, CODE, HINT, COUNT };
 
@@ -38,5 +39,6 @@ void fields_of_event(const struct action *act, const struct node_status *now, st
     out->field[TERM].value = out->term;
     out->field[TOOK].value = out->took;
     out->field[CODE].value = act->code ? err_word(act->code) : NULL;
-    out->field[HINT].value = act->hint;
+    hint_plain(out->hint, sizeof out->hint, act->hint);
+    out->field[HINT].value = out->hint;
 }

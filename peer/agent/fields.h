@@ -13,7 +13,7 @@
 struct fields {
     size_t count;
     struct log_field field[FIELDS_MAX];
-    char member[PEER_ID_TEXT], term[24], took[24];
+    char member[PEER_ID_TEXT], term[24], took[24], hint[ERR_HINT_BYTES];
 };
 
 /* `act` is an ACT_EVENT; both are borrowed as long as `out` is used. What does not apply is empty. */

@@ -163,5 +163,5 @@ int cmd_key(struct call *call, struct err *err)
     if (strcmp(what, "rotate") == 0)
         return rotation_ask(call, "rotate", NULL, err);
     err_set(err, KPEER_EINVAL, "key: \"%.40s\" is not one of generate, import, show, rotate", what);
-    return err_hint(err, "kpeer key --help");
+    return err_hint(err, "`kpeer key --help`");
 }

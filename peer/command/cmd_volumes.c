@@ -139,8 +139,8 @@ int cmd_volumes(struct call *call, struct err *err)
     bool gives = strcmp(call->args[0], "give") == 0 && call->arg_count == 3;
     if (!gives && (strcmp(call->args[0], "remove") != 0 || call->arg_count != 2)) {
         err_set(err, KPEER_EINVAL, "volumes: invalid arguments");
-        return err_hint(err, "kpeer volumes, kpeer volumes give VOLUME NAMESPACE/CLAIM, or kpeer volumes "
-                             "remove VOLUME");
+        return err_hint(err, "`sudo kpeer volumes`, `sudo kpeer volumes give VOLUME NAMESPACE/CLAIM`, or "
+                             "`sudo kpeer volumes remove VOLUME`");
     }
     const char *name = call->args[1];
     const char *id = strncmp(name, PREFIX, strlen(PREFIX)) == 0 ? name + strlen(PREFIX) : name;

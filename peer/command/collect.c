@@ -21,6 +21,7 @@
 #include "peer/control/last_error.h"
 #include "peer/report/report.h"
 #include "protocol/base/clock.h"
+#include "protocol/base/hint.h"
 #include "protocol/trust/keytext.h"
 #include "peer/base/file.h"
 #include "protocol/base/mem.h"
@@ -332,6 +333,7 @@ static int put_ending(struct collect *c, struct err *err)
     struct err last = {0};
     bool told = ending_read(c->order->cfg->run_dir, &last) == 0;
 
+    hint_plain(last.hint, sizeof last.hint, last.hint);
     return put_noted(c, "kpeer/ending.txt", told ? TEXTF("%s\n%s\n", last.text, last.hint) : "", err);
 }
 

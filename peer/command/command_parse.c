@@ -14,7 +14,7 @@ static int hint_usage(const struct command *command, struct err *err)
 {
     if (command)
         return err_hint(err, "`kpeer %s --help`", command->name);
-    return err_hint(err, "kpeer --help");
+    return err_hint(err, "`kpeer --help`");
 }
 
 /* What people type who come from other programs, and what does it here. Nobody is told to leave who may only

@@ -21,7 +21,7 @@ int up_failed(struct up *up, struct err *err)
         err_set(err, code, "%s (host %s is not ready)", error, name);
     else
         err_set(err, code, "host %s failed%s%s: %s", name, *up->failed_step ? " in " : "", up->failed_step,
-                *error ? error : "see `kpeer events --since 10m`");
+                *error ? error : "see kpeer events --since 10m");
     return err_hint(err, "%s",
                     *hint ? hint : "for details: `kpeer status`; when it is fixed: `sudo kpeer up`");
 }
@@ -77,7 +77,7 @@ static void tell_masters(struct up *up)
         return;
     progress_say(&up->progress, TINT_WARN, "note: the cluster has %lld of %lld masters so far%s%s", count,
                  wanted, *missing ? ": " : "", missing);
-    progress_say(&up->progress, TINT_WARN, "  try: %s", *hint ? hint : "kpeer masters");
+    progress_advise(&up->progress, "  try: ", *hint ? hint : "`kpeer masters`");
 }
 
 /* What the others are is told where it can be had: this host is ready without it. */

@@ -29,9 +29,12 @@ static int rank_report(const struct why *w, const json_t *member)
 {
     const json_t *report = report_of(member);
     const char *usual = probe_find(writer_text(report, "check"))->next;
+    char unmarked[ERR_HINT_BYTES]; /* as an older member sends it */
 
-    return 4 * (*writer_text(report, "cause") != '\0') + 2 * (usual && !why_is(report, "next", usual)) +
-           (member == w->subject);
+    hint_plain(unmarked, sizeof unmarked, usual ? usual : "");
+    bool is_specific = usual && !why_is(report, "next", usual) && !why_is(report, "next", unmarked);
+
+    return 4 * (*writer_text(report, "cause") != '\0') + 2 * is_specific + (member == w->subject);
 }
 
 /* The hosts that report one probe's failure. */

@@ -22,7 +22,7 @@
 #define RETRY_MAX 8
 #define TIDY_MS   30000
 #define LIMIT_MS  ((uint64_t)30 * 60 * 1000) /* for all of one promotion, whatever is said of it */
-#define TOO_OLD   "its kpeer is too old for this cluster's configuration; run `sudo kpeer upgrade --kpeer`"
+#define TOO_OLD   "its kpeer is too old for this cluster's configuration; run kpeer upgrade --kpeer"
 
 /* ---- who is fit, and who is gone ---- */
 

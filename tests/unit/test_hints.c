@@ -32,6 +32,7 @@ int __wrap_spawn_check(const struct spawn_request *req, struct spawn_result *res
  * FILE" is done by a function of its first word. */
 static const char shell[] =
     "sudo() { \"$@\"; }\n"
+    "sh() { [ \"$1\" = -c ] && eval \"$2\"; }\n"
     "sysctl() {\n"
     "    [ \"$1\" = -w ] && shift || return 1\n"
     "    for s; do [[ $s =~ ^[a-z0-9_.-]+=[0-9]+$ ]] || return 1\n"
@@ -214,8 +215,7 @@ static void test_one_by_one(void **state)
         {&check_docker, "/etc/docker/daemon.json", "{ \"debug\": }", "fix /etc/docker/daemon.json by hand",
          "echo '{}' >/etc/docker/daemon.json"},
         {&check_containerd, "/etc/containerd/config.toml", "[plugins.cri]\nsandbox_image = \"x\"\n",
-         "containerd config dump >/root/new.toml && sudo mv /root/new.toml /etc/containerd/config.toml",
-         NULL},
+         "containerd config dump >/root/new.toml && mv /root/new.toml /etc/containerd/config.toml", NULL},
         {&check_containerd, "/etc/containerd/config.toml", "version = [\n",
          "check the effective configuration: `sudo containerd config dump`",
          "echo 'version = 2' >/etc/containerd/config.toml"},

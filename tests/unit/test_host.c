@@ -598,7 +598,7 @@ static void test_leftovers(void **state)
     expect(h, STEP_ROLE_WORKER, "leftovers", FINDING_GREEN);
     expect(h, STEP_ROLE_MASTER, "leftovers", FINDING_RED);
     assert_non_null(
-        strstr(finding(h, "leftovers")->next, "sudo mv --backup=t /var/lib/etcd/* /var/backups/"));
+        strstr(finding(h, "leftovers")->next, "sudo sh -c 'mv --backup=t /var/lib/etcd/* /var/backups/'"));
     write_file(h, "/sys/class/net/cilium_vxlan/mtu", "", 0644);
     write_file(h, "/sys/class/net/cni0/mtu", "", 0644);
     expect(h, STEP_ROLE_WORKER, "leftovers", FINDING_RED);

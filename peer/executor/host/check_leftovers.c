@@ -156,8 +156,8 @@ static bool report_other_etcd(struct check_run *s)
     if (parse_tcp_listens(tcp, ETCD_PORT))
         snprintf(next, sizeof(next), "an etcd is running here; %s", worker);
     else
-        snprintf(next, sizeof(next), "`sudo mv --backup=t " LEFTOVERS_ETCD "/* /var/backups/`  # or %s",
-                 worker);
+        snprintf(next, sizeof(next),
+                 "`sudo sh -c 'mv --backup=t " LEFTOVERS_ETCD "/* /var/backups/'`  # or %s", worker);
     check_tell(s, FINDING_RED, next, LEFTOVERS_ETCD "/%s is there, where a master keeps its own data", name);
     return true;
 }

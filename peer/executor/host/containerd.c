@@ -126,9 +126,9 @@ static int check_old(const struct containerd_file *f, struct err *err)
     if (!plugins.below && !required.below)
         return 0;
     err_set(err, KPEER_EINVAL, "it is of version 1");
-    return err_hint(err,
-                    "`sudo containerd config dump >/root/new.toml && sudo mv /root/new.toml %.60s --backup`",
-                    f->path);
+    return err_hint(
+        err, "`sudo sh -c 'containerd config dump >/root/new.toml && mv /root/new.toml %.60s --backup'`",
+        f->path);
 }
 
 static int read_version(const struct containerd_file *f, unsigned absent, unsigned *out, struct err *err)
