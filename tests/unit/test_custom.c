@@ -152,6 +152,16 @@ static void test_patches(void **state)
     assert_non_null(strstr(err.text, "apiserver.yaml: kubeadm ignores"));
 }
 
+static void test_values_in_env_have_the_types_of_the_api(void **state)
+{
+    json_auto_t *patch =
+        parse_yaml("env: [{value: 1}, {valueFrom: {secretKeyRef: {key: 2, optional: true}}}]");
+    json_auto_t *wanted = json_pack("{s:[{s:s}, {s:{s:{s:s, s:b}}}]}", "env", "value", "1", "valueFrom",
+                                    "secretKeyRef", "key", "2", "optional", 1);
+
+    assert_true(json_equal(patch, wanted));
+}
+
 static void test_merged_for_each_api_version(void **state)
 {
     static const char *const expected[] = {
@@ -296,6 +306,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_files_as_people_save_them, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refusals_name_file_line_and_reason, setup, teardown),
         cmocka_unit_test_setup_teardown(test_patches, setup, teardown),
+        cmocka_unit_test(test_values_in_env_have_the_types_of_the_api),
         cmocka_unit_test_setup_teardown(test_merged_for_each_api_version, setup, teardown),
         cmocka_unit_test_setup_teardown(test_edited_config_maps_override_the_file, setup, teardown),
         cmocka_unit_test(test_edits_are_applied_to_another_version_and_address),

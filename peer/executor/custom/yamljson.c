@@ -107,7 +107,9 @@ static json_t *convert_mapping(struct reader *r, const yaml_node_t *node, size_t
             return refuse_node(r, key, "duplicate key ", name);
         snprintf(r->path + used, sizeof r->path - used, "%s%s", used ? "." : "", name);
         json_object_set_new(r->lines, r->path, json_integer((json_int_t)key->start_mark.line + 1));
-        json_t *value = convert_node(r, p->value, depth + 1, as_text || is_one_of(name, texts));
+        /* In an EnvVar, only valueFrom.*.optional is not a string. */
+        bool is_text = is_one_of(name, texts) || (as_text && strcmp(name, "optional") != 0);
+        json_t *value = convert_node(r, p->value, depth + 1, is_text);
         if (json_object_set_new(object, name, value) != 0)
             return NULL;
     }
