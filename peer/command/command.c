@@ -150,7 +150,7 @@ static void complete_hint(const struct call *call, const char *text, char *hint,
     else if (!*hint && strstr(text, strerror(EROFS)))
         snprintf(hint, room, "mount that disk for writing, then repeat this command");
     if (*call->typed && strncmp(hint, HINT_AS_ROOT, strlen(HINT_AS_ROOT)) == 0) {
-        snprintf(rest, sizeof rest, "%s", hint + strlen(HINT_AS_ROOT));
+        mem_clip_text(rest, sizeof rest, hint + strlen(HINT_AS_ROOT));
         snprintf(hint, room, "`sudo %s`%s", call->typed, rest);
     }
 }
