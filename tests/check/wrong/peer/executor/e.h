@@ -1,2 +1,3 @@
 #include "peer/d.h"
 #include "discovery/c.h"
+#include "peer/executor/network/flannel.h"
