@@ -69,7 +69,7 @@ add_test(NAME check.traceless-refuses COMMAND ${Python3_EXECUTABLE} ${here}/trac
 set_tests_properties(check.traceless-refuses PROPERTIES PASS_REGULAR_EXPRESSION "fault_on: a trace")
 add_test(NAME check.cycles-refuses COMMAND ${Python3_EXECUTABLE} ${here}/cycles 0 $<TARGET_OBJECTS:kpeer_protocol>
   COMMAND_EXPAND_LISTS)
-set_tests_properties(check.cycles-refuses PROPERTIES PASS_REGULAR_EXPRESSION "node/node.c.*too many")
+set_tests_properties(check.cycles-refuses PROPERTIES PASS_REGULAR_EXPRESSION "node/work.c.*too many")
 add_library(check_impure STATIC wrong/impure.c)
 add_test(NAME check.purity-refuses-state COMMAND ${Python3_EXECUTABLE} ${here}/purity ${here}/allowed-symbols
   $<TARGET_FILE:check_impure>)
