@@ -18,7 +18,7 @@
 
 #include "peer/executor/health/health.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/node/node_name.h"
+#include "peer/executor/node/maintenance.h"
 #include "tests/unit/temp_root.h"
 
 #define UUID  "4c4c4544-0042-3510-8052-b4c04f4e4d32"

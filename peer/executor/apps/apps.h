@@ -58,7 +58,6 @@ int apps_find_daemonset(struct exec_ctx *ctx, const char *space, const char *nam
 #define APPS_CLASSES_PATH "/apis/storage.k8s.io/v1/storageclasses"
 
 /* Each does its part of the look, which is what it says in its file. */
-int services_serve(struct apps_look *l, struct err *err);
 int volumes_keep(struct apps_look *l, struct err *err);
 int serving_approve(struct apps_look *l, struct err *err);
 

@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/apps/services_pool.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 
@@ -22,16 +21,6 @@
 #define REASON_BYTES  256
 
 /* ---- the current state ---- */
-
-const char *services_addresses_in(const char *note)
-{
-    return strncmp(note, SERVICES_REFUSED, strlen(SERVICES_REFUSED)) == 0 ? "" : note;
-}
-
-const char *services_protocol_of(uint32_t port)
-{
-    return port >> 16 == APPS_UDP ? "UDP" : port >> 16 == APPS_SCTP ? "SCTP" : "TCP";
-}
 
 static bool has_word(const char *list, const char *word)
 {
@@ -336,7 +325,7 @@ static bool decide_all(struct apps_look *l, struct service *all, size_t count)
     return publishes && !asks;
 }
 
-static int give_host_addresses(struct apps_look *l, struct err *err)
+int services_give_host_addresses(struct apps_look *l, struct err *err)
 {
     cleanup_free struct service *all = calloc(json_array_size(l->items) + 1, sizeof *all);
     struct err why = {0};
@@ -354,11 +343,4 @@ static int give_host_addresses(struct apps_look *l, struct err *err)
         exec_say(l->ctx, "services", -1, "cannot create the admission policy for reserved ports: %s",
                  why.text);
     return rc;
-}
-
-int services_serve(struct apps_look *l, struct err *err)
-{
-    bool has_pool = false;
-    int rc = services_pool_serve(l, &has_pool, err);
-    return rc || has_pool ? rc : give_host_addresses(l, err);
 }

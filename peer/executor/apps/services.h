@@ -41,6 +41,9 @@ struct service {
     bool gains; /* an address that it does not have yet */
 };
 
+/* Gives the hosts' addresses to the Services in l->items. */
+int services_give_host_addresses(struct apps_look *l, struct err *err);
+
 /* The addresses in a note; "" if it is a refusal. */
 const char *services_addresses_in(const char *note);
 

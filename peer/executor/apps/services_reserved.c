@@ -107,3 +107,8 @@ int services_guard_reserved(struct exec_ctx *ctx, struct err *err)
     rc = apps_write(ctx, (const char *const[]){"apply", "-f", "-", NULL}, list, err);
     return rc != 0 ? rc : created_record(ctx, "port-policy", err);
 }
+
+const char *services_protocol_of(uint32_t port)
+{
+    return port >> 16 == APPS_UDP ? "UDP" : port >> 16 == APPS_SCTP ? "SCTP" : "TCP";
+}

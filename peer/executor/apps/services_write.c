@@ -188,3 +188,8 @@ int services_write(struct exec_ctx *ctx, struct service *all, size_t count, stru
     }
     return rc;
 }
+
+const char *services_addresses_in(const char *note)
+{
+    return strncmp(note, SERVICES_REFUSED, strlen(SERVICES_REFUSED)) == 0 ? "" : note;
+}

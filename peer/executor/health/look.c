@@ -1,4 +1,3 @@
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -14,18 +13,6 @@ static void add_hand_edits(const struct exec_ctx *ctx, struct step_result *resul
     custom_status(ctx, names, sizeof(names));
     result->blob = names[0] ? (uint8_t *)strdup(names) : NULL;
     result->blob_bytes = result->blob ? strlen(names) : 0;
-}
-
-bool health_fail(struct health *h, enum probe_id id, const char *next, const char *fmt, ...)
-{
-    char detail[ERR_TEXT_BYTES];
-    va_list ap;
-
-    va_start(ap, fmt);
-    vsnprintf(detail, sizeof detail, fmt, ap);
-    va_end(ap);
-    probe_add(h->result, probe_finding(id, FINDING_RED, detail, next));
-    return false;
 }
 
 int health_look(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)

@@ -75,4 +75,7 @@ const char *policy_choose_label(const struct exec_ctx *ctx, const char *present,
  * should, and may still be starting. `canary` is the probes' Service, or NULL. */
 enum outcome policy_judge(struct probing *p, const char *label, const json_t *canary, const json_t *pods);
 
+/* This host's test pods; NULL: the API server does not respond. */
+json_t *verify_list_pods(const struct exec_ctx *ctx, const struct step *step);
+
 #endif

@@ -1,5 +1,4 @@
-/* This host's part in `kpeer verify` (verify/trial.h): the probes that need its test objects, and the step
- * that runs all probes in this host's caller pod. */
+/* This host's part in `kpeer verify` (verify/trial.h): the probes that need its test objects. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -18,12 +17,10 @@
 #include "peer/executor/verify/trial.h"
 #include "protocol/base/mem.h"
 
-#define SERVICE   PROBE_PATH "/services/" TRIAL_NAME
-#define POD_PORT  8080  /* as in trial.yaml */
-#define SERVED_MS 90000 /* for the master to provide an address and a volume */
+#define POD_PORT  8080 /* as in trial.yaml */
 #define FILE_NAME "kpeer-verify"
 
-static json_t *list_own_pods(const struct exec_ctx *ctx, const struct step *step)
+json_t *verify_list_pods(const struct exec_ctx *ctx, const struct step *step)
 {
     return api_read(ctx, TEXTF(PROBE_PATH "/pods?labelSelector=app%%3D" TRIAL_NAME
                                           "&fieldSelector=spec.nodeName%%3D%s",
@@ -96,7 +93,7 @@ enum outcome verify_load_balancer(struct probing *p)
     if (strcmp(apps_text(p->targets->service, "spec", "type", NULL), "LoadBalancer") != 0)
         return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: LoadBalancer addresses are switched off");
     do {
-        json_auto_t *service = api_read(p->ctx, SERVICE);
+        json_auto_t *service = api_read(p->ctx, TRIAL_SERVICE);
         const char *address = choose_ingress(service, p->step->address);
         const char *note = apps_text(service, "metadata", "annotations", SERVICES_NOTE, NULL);
 
@@ -134,7 +131,7 @@ enum outcome verify_volume(struct probing *p)
     if (!p->targets->claim[0])
         return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: volumes are switched off");
     for (;;) {
-        json_auto_t *pods = list_own_pods(p->ctx, p->step);
+        json_auto_t *pods = verify_list_pods(p->ctx, p->step);
 
         if (parse_pod_named(pods, p->targets->claim, &pod) && pod.running &&
             inside_open(p->ctx, pod.uid, &in))
@@ -150,8 +147,6 @@ enum outcome verify_volume(struct probing *p)
                 : OUTCOME_PASSED;
 }
 
-/* ---- the step ---- */
-
 /* A kubelet may annotate its own pods through their status. The UID keeps results from a later run's pod. */
 int verify_publish(const struct exec_ctx *ctx, const struct parse_pod *caller,
                    const struct step_result *found)
@@ -165,36 +160,4 @@ int verify_publish(const struct exec_ctx *ctx, const struct parse_pod *caller,
         json_pack("{s:{s:s,s:{s:s}}}", "metadata", "uid", caller->uid, "annotations", TRIAL_RESULTS, text);
     return spawn_canceled() ? KPEER_ECANCELED
                             : api_patch(ctx, TEXTF(PROBE_PATH "/pods/%s/status", caller->name), patch, NULL);
-}
-
-/* False: something is not there yet, or the master has not got all results. */
-static bool run_probes(struct exec_ctx *ctx, const struct step *step, const struct parse_pod *caller,
-                       const char *claim, struct step_result *found)
-{
-    json_auto_t *service = api_read(ctx, SERVICE);
-    json_auto_t *endpoints = api_read(ctx, PROBE_PATH "/endpoints/" TRIAL_NAME);
-    const struct targets targets = {caller, service, json_array_get(probes_addresses(endpoints), 0), claim,
-                                    clock_ms() + SERVED_MS};
-
-    return verify_publish(ctx, caller, found) == 0 && service && targets.pod &&
-           probes_run(ctx, step, caller->uid, &targets, found) && verify_publish(ctx, caller, found) == 0;
-}
-
-int health_verify(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
-{
-    const char *name = TEXTF(TRIAL_CALLER "%s", step->node_name);
-    char done[PARSE_UUID_BYTES] = "";
-
-    (void)err;
-    while (!ctx->dry_run && exec_pause(ctx, TRIAL_LOOK_MS, NULL) == 0) {
-        struct parse_pod pod;
-        json_auto_t *pods = list_own_pods(ctx, step);
-        const char *claim =
-            apps_text(parse_pod_named(pods, name, &pod), "metadata", "annotations", "kpeer/claim", NULL);
-
-        if (pod.running && strcmp(pod.uid, done) != 0 && run_probes(ctx, step, &pod, claim, result))
-            memcpy(done, pod.uid, sizeof done);
-        result->finding_count = 0;
-    }
-    return 0;
 }

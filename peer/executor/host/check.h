@@ -23,6 +23,7 @@ struct check_run {
     const char *no_packages; /* what to do first, where packages could not be installed; NULL: they could */
     bool stale;              /* a fix changed what the facts tell */
     const struct check *check;
+    size_t later; /* how many checks follow it */
 };
 
 struct check {

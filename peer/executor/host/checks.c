@@ -1,11 +1,9 @@
 /* The table of checks, and looking at all of them. */
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "peer/executor/host/check.h"
-#include "peer/executor/host/look.h"
 #include "peer/executor/host/host.h"
 #include "protocol/base/mem.h"
 
@@ -55,11 +53,6 @@ const char *executor_check_name(size_t i)
     return *at ? at : NULL;
 }
 
-bool check_ignored(const struct executor_config *cfg, const struct check *check)
-{
-    return exec_ignores(cfg, check->name, check->kubeadm);
-}
-
 bool executor_can_mend(const char *name)
 {
     for (size_t i = 0; i < check_count; i++) {
@@ -78,62 +71,6 @@ const char *host_kubeadm_checks(const char *name)
     return NULL;
 }
 
-/* A check with many findings leaves room for one finding of each later check. */
-static bool has_room(const struct check_run *s)
-{
-    size_t later = 0;
-
-    if (s->count == 0 || strcmp(s->findings[s->count - 1].check, s->check->name) != 0)
-        return true;
-    while (later < check_count && check_table[check_count - 1 - later] != s->check)
-        later++;
-    return s->count + later < STEP_FINDINGS_MAX;
-}
-
-void check_tell(struct check_run *s, enum finding_level level, const char *next, const char *fmt, ...)
-{
-    struct finding *f;
-    char detail[sizeof(f->detail)];
-    va_list ap;
-
-    if (s->count == STEP_FINDINGS_MAX || !has_room(s))
-        return;
-    f = &s->findings[s->count++];
-    memset(f, 0, sizeof(*f));
-    va_start(ap, fmt);
-    vsnprintf(detail, sizeof(detail), fmt, ap);
-    va_end(ap);
-    if (level == FINDING_RED &&
-        (check_ignored(s->ctx->cfg, s->check) || (s->ctx->dry_run && !s->check->in_rehearsal)))
-        level = FINDING_WARN;
-    f->level = level;
-    snprintf(f->check, sizeof(f->check), "%s", s->check->name);
-    /* What was seen is told whole; why it matters, where there is room. */
-    if (level == FINDING_GREEN ||
-        (size_t)snprintf(f->detail, sizeof(f->detail), "%s: %s", detail, s->check->why) >= sizeof(f->detail))
-        snprintf(f->detail, sizeof(f->detail), "%s", detail);
-    if (level == FINDING_RED && s->no_packages && s->check->by_packages)
-        next = s->no_packages;
-    snprintf(f->next, sizeof(f->next), "%s", next);
-}
-
-struct check_run check_begin(struct exec_ctx *ctx, enum step_role role, struct facts *facts,
-                             struct finding *findings)
-{
-    const struct journal_state *j = journal_state(ctx->journal);
-    bool done = (j->init_begun && j->init_done) || (j->join_begun && j->join_done);
-
-    if (ctx->dry_run) /* its journal is empty, though it may rehearse beside the host's own agent */
-        done = look_exists(ctx, "/etc/kubernetes/kubelet.conf");
-
-    return (struct check_run){.ctx = ctx,
-                              .role = role,
-                              .facts = facts,
-                              .findings = findings,
-                              .member = done,
-                              .own_half = !done && (j->init_begun || j->join_begun)};
-}
-
 int host_checks(struct exec_ctx *ctx, enum step_role role, const struct facts *facts,
                 struct finding findings[static STEP_FINDINGS_MAX], size_t *count, size_t *red,
                 struct err *err)
@@ -146,6 +83,7 @@ int host_checks(struct exec_ctx *ctx, enum step_role role, const struct facts *f
         if (spawn_canceled())
             return err_set(err, KPEER_ECANCELED, "stopped on request");
         s.check = check_table[i];
+        s.later = check_count - 1 - i;
         s.check->look(&s);
     }
     for (size_t i = 0; i < s.count; i++)

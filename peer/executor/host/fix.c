@@ -110,6 +110,7 @@ int host_fix(struct exec_ctx *ctx, const struct step *step, struct step_result *
     s = check_begin(ctx, step->role, &result->facts, result->findings);
     for (size_t i = 0; i < check_count && code == 0; i++) {
         s.check = check_table[i];
+        s.later = check_count - 1 - i;
         code = fix_one(&s, (int32_t)(i * 100 / check_count), err);
     }
     result->finding_count = s.count;

@@ -17,6 +17,7 @@
 #define NODE_SEEN     "/run/kpeer-node" /* the Node's last resourceVersion, or DELETED */
 #define DELETED       "deleted"
 #define VERSION_BYTES 32
+#define GONE_MS       10000 /* a kubelet that was just started has made its Node by then */
 
 /* ---- the Node ---- */
 
@@ -141,4 +142,15 @@ void maintenance_forget(const struct exec_ctx *ctx)
     maintenance_own_stop(ctx, false);
     if (!ctx->dry_run)
         (void)unlink(exec_at(ctx, NODE_SEEN));
+}
+
+/* A kubelet makes its Node when it starts, and never again. Its pods go on meanwhile. */
+void node_gone(struct exec_ctx *ctx, const char *name, struct node_gone *gone)
+{
+    gone->since_ms = gone->since_ms ? gone->since_ms : clock_ms();
+    if (gone->made_again || clock_ms() < gone->since_ms + GONE_MS || maintenance_node_is_deleted(ctx))
+        return;
+    gone->made_again = true;
+    exec_say(ctx, "prove", -1, "the cluster has no Node %s: restarting the kubelet to register it", name);
+    (void)maintenance_restart_kubelet(ctx, NULL); /* what comes of it is seen in any case */
 }

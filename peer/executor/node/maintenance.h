@@ -24,6 +24,17 @@ void maintenance_own_stop(const struct exec_ctx *ctx, bool begins);
 void maintenance_note_node(const struct exec_ctx *ctx, const char *name, const struct web_answer *answer);
 bool maintenance_node_is_deleted(const struct exec_ctx *ctx);
 
+/* A host of a cluster that has no Node for it: somebody deleted that, or the master went back to a snapshot
+ * from before this host joined. Zero at first. */
+struct node_gone {
+    uint64_t since_ms; /* 0: there is one, or nobody tells */
+    bool made_again;
+};
+
+/* To be called as long as the cluster says that there is none: makes the kubelet make it, once, unless
+ * an administrator has deleted it. */
+void node_gone(struct exec_ctx *ctx, const char *name, struct node_gone *gone);
+
 /* For a host that leaves its cluster, or restores it. */
 void maintenance_forget(const struct exec_ctx *ctx);
 

@@ -10,7 +10,7 @@
 #include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/kubelet.h"
-#include "peer/executor/node/node_name.h"
+#include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/original.h"
 #include "peer/executor/node/sandboxes.h"
 #include "protocol/base/mem.h"

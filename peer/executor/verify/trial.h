@@ -13,8 +13,9 @@
 #include "peer/executor/kube/parse.h"
 #include "protocol/check/probe.h"
 
-#define TRIAL_CALLER TRIAL_NAME "-from-"  /* and the name of a Node */
-#define TRIAL_CLAIM  TRIAL_NAME "-claim-" /* likewise: a claim and its pod */
+#define TRIAL_SERVICE PROBE_PATH "/services/" TRIAL_NAME
+#define TRIAL_CALLER  TRIAL_NAME "-from-"  /* and the name of a Node */
+#define TRIAL_CLAIM   TRIAL_NAME "-claim-" /* likewise: a claim and its pod */
 /* A JSON array of [check, level, detail, next]. It grows with each probe, and ends with the volume's. */
 #define TRIAL_RESULTS "kpeer/results"
 

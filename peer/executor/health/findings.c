@@ -1,0 +1,65 @@
+/* What all probes use: their results, and the objects that they call. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "peer/executor/api/api.h"
+#include "peer/executor/health/health.h"
+#include "peer/executor/health/probes.h"
+#include "protocol/base/mem.h"
+
+bool health_fail(struct health *h, enum probe_id id, const char *next, const char *fmt, ...)
+{
+    char detail[ERR_TEXT_BYTES];
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(detail, sizeof detail, fmt, ap);
+    va_end(ap);
+    probe_add(h->result, probe_finding(id, FINDING_RED, detail, next));
+    return false;
+}
+
+enum outcome probes_report(struct probing *p, enum outcome outcome, const char *next, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(p->detail, sizeof p->detail, fmt, ap);
+    va_end(ap);
+    mem_clip_text(p->next, sizeof p->next, next ? next : "");
+    return outcome;
+}
+
+json_t *probes_addresses(const json_t *endpoints)
+{
+    return json_object_get(json_array_get(json_object_get(endpoints, "subsets"), 0), "addresses");
+}
+
+uint16_t probes_port(const json_t *service, const char *field)
+{
+    const json_t *ports = json_object_get(json_object_get(service, "spec"), "ports");
+
+    return (uint16_t)json_integer_value(json_object_get(json_array_get(ports, 0), field));
+}
+
+bool probes_find_pod(const struct exec_ctx *ctx, const struct step *step, struct parse_pod *pod)
+{
+    struct web_answer a;
+    bool found = api_get_probe(ctx, step->node_name, &a, NULL) == 0 && a.status == 200 &&
+                 parse_pod(a.body, a.n, pod, NULL) == 0;
+
+    free(a.body);
+    return found;
+}
+
+void probes_add_finding(const struct probing *p, enum probe_id id, enum outcome outcome,
+                        struct step_result *result)
+{
+    enum finding_level level = outcome == OUTCOME_PASSED   ? FINDING_GREEN
+                               : outcome == OUTCOME_FAILED ? FINDING_RED
+                                                           : FINDING_WARN;
+    const char *next = outcome < OUTCOME_WARNED ? "" : p->next[0] ? p->next : NULL;
+
+    probe_add(result, probe_finding(id, level, p->detail[0] ? p->detail : NULL, next));
+}
