@@ -227,14 +227,24 @@ def _processes(instance, host):
     return found - {0}
 
 
+def _kill_member(pid, group):
+    """Since it was listed, the process may have exited, and one of another lab may have got its number."""
+    with contextlib.suppress(OSError):  # it is gone, or the number is a thread's now
+        handle = os.pidfd_open(pid)
+        try:
+            if any(group in f"{line}/" for line in pathlib.Path(f"/proc/{pid}/cgroup").read_text().splitlines()):
+                signal.pidfd_send_signal(handle, signal.SIGKILL)
+        finally:
+            os.close(handle)
+
+
 def kill_all(instance, host=None):
     """Ends every process of a host (or of all), frozen ones too, and returns when none is left."""
 
     def none_left():
         left = _processes(instance, host)
         for pid in left:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+            _kill_member(pid, f"/{_top(instance)}/{host.name}/" if host else f"/{_top(instance)}/")
         for top in _tops(instance, host):
             for group in _tree(top):
                 _thaw_group(group)
