@@ -21,7 +21,7 @@ def nothing_is_left(master):
 
 def was_removed(master, done):
     """The objects are gone at once. On a busy machine the volumes may take longer than verify waits for them."""
-    assert re.search(r'removed +(ok|warn) +it is gone|"detail": "it is gone', done.out) and not left(master), done
+    assert re.search(r'removed +(ok|warn) +it was deleted|"detail": "it was deleted', done.out) and not left(master), done
     volumes = ("get", "persistentvolumes", "-o", "json")
     wait_until("the volumes are gone", lambda: "kpeer-verify" not in master.kubectl(*volumes).expect(0).out, 90)
 
@@ -248,7 +248,7 @@ def test_a_worker_that_died_with_the_pod(trial):
     found = checks(done)
     assert found["scheduled"] == [("ok", f"the test pod is on {alive.name}, a worker")], done
     assert [level for level, detail in found["reached"] if detail.startswith(name)] == ["red"], done
-    assert found["removed"][0][1].startswith("it is gone") and not left(master), done  # but for the dead host's volume
+    assert found["removed"][0][1].startswith("it was deleted") and not left(master), done  # but for a volume
 
 
 @seldom
