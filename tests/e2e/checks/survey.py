@@ -158,7 +158,7 @@ def test_clones_with_one_address(trial):
     second.sh(f"ip addr flush dev eth1; ip addr add {first.address}/24 brd + dev eth1").expect(0)
     for job in [host.up("--expect", "2", "--timeout", "20s") for host in lab.hosts]:
         done = job.wait(60).expect(4, f"another machine .* has the address {first.address} of eth1 too", "one machine-id")
-    second.sh(re.search(r"as root: (.*tr .*); sudo reboot", done.text).group(1).replace("sudo ", "")).expect(0)
+    second.sh(re.search(r"on a clone: (.*tr .*); sudo reboot", done.text).group(1).replace("sudo ", "")).expect(0)
     lab.tool("stop", second.name)
     lab.tool("start", second.name)  # with an address of its own, as a new lease is
     lab.refresh()

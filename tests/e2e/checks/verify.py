@@ -248,7 +248,7 @@ def test_a_worker_that_died_with_the_pod(trial):
     found = checks(done)
     assert found["scheduled"] == [("ok", f"the test pod is on {alive.name}, a worker")], done
     assert [level for level, detail in found["reached"] if detail.startswith(name)] == ["red"], done
-    assert found["removed"][0][1].startswith("it was deleted") and not left(master), done  # but for a volume
+    assert found["removed"][0][1].startswith("it was deleted") and not left(master), done  # but for the dead host's volume
 
 
 @seldom
