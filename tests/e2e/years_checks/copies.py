@@ -48,7 +48,7 @@ def check_deleted_node(master, worker, name):
     master.kubectl("delete", "node", name, seconds=60).expect(0)
     worker.run("systemctl", "restart", "kpeer").expect(0)
     wait_until("kpeer reports it", lambda: any(
-        f"the Node {name} was deleted" in (event.get("text") or "") for event in worker.events()), 180)
+        f"no Node {name} any more: it was deleted" in (event.get("text") or "") for event in worker.events()), 180)
     assert name not in master.kubectl("get", "nodes").expect(0).out
     worker.run("systemctl", "restart", "kubelet").expect(0)
     wait_until("it is ready again", lambda: worker.phase() == "ready", BACK_SECONDS)

@@ -6,7 +6,7 @@ from harness.agree import all_ready, master_of, nodes_of
 from harness.asker import Asker
 from harness.lab import wait_until
 from harness.package import ids_of
-from harness.released import give_newer, give_released
+from harness.released import KUBELET_KEEP, give_newer, give_released
 
 FORM_SECONDS = 600
 PROMOTE_SECONDS = 400
@@ -154,7 +154,8 @@ def test_replaced_and_left(trial):
     gone = others[2]
     left = gone.kpeer("leave", seconds=300).expect(0)
     trial.note(f"a master left in {left.seconds:.1f} s")
-    assert not gone.run("find", "/etc/kubernetes", "-type", "f").out, "files of its control plane are left"
+    remaining = gone.run("find", "/etc/kubernetes", "-type", "f").out.split()
+    assert remaining == [KUBELET_KEEP], f"only the package's file should be left: {remaining}"
     assert "KPEER-API" not in gone.run("iptables-save").out
     stay = [host for host in lab.hosts if host.name != gone.name]
     wait_until("the returned one is a master again", lambda: all(
