@@ -58,8 +58,15 @@ def certificate(worker, master):
     return took
 
 
+def has_registered(worker):
+    """A kubelet that has just started has yet to register, and would create a deleted Node again."""
+    pid = worker.run("systemctl", "show", "-p", "MainPID", "--value", "kubelet").expect(0).out.strip()
+    return "Successfully registered node" in worker.run("journalctl", "-u", "kubelet", f"_PID={pid}").out
+
+
 def node(worker, master):
     """Somebody deletes it, and its range of pods is another Node's by the time it is made anew."""
+    wait_until("the kubelet has registered", lambda: has_registered(worker), MINUTE)
     master.kubectl("delete", "node", worker.name, seconds=60).expect(0)
     other = json.dumps({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "other"}})
     master.run("kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "create", "-f", "-", text=other).expect(0)
