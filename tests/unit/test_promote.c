@@ -328,10 +328,12 @@ static void test_who_is_no_master_leaves_etcd(void **state)
     assert_int_equal(backup_step_tidy(&ctx, &step, &result, &err), 0);
     assert_string_equal(members(), FIRST "cccc, started, node2, https://192.168.56.12:2380, , false\n");
     get("/calls", calls, sizeof calls);
-    at("label node/node4 node-role.kubernetes.io/control-plane- "
-       "node.kubernetes.io/exclude-from-external-load-balancers-");
-    at("taint node/node4 node-role.kubernetes.io/master-"); /* pods may come to it again */
-    assert_null(strstr(calls, "label node/node2"));
+    assert_true(at("taint node node4 node-role.kubernetes.io/control-plane-") <
+                at("taint node node4 node-role.kubernetes.io/master-"));
+    assert_true(at("taint node node4 node-role.kubernetes.io/master-") <
+                at("label node node4 node-role.kubernetes.io/control-plane- "
+                   "node.kubernetes.io/exclude-from-external-load-balancers-"));
+    assert_null(strstr(calls, "node node2"));
 }
 
 /* This host, a control plane, has another address by now. */

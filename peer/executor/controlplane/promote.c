@@ -218,25 +218,31 @@ int backup_step_demote(struct exec_ctx *ctx, const struct step *step, struct ste
     return 0;
 }
 
-/* Takes the marks of a control plane off a Node, and what keeps pods away from it. */
-static void unmark_node(struct exec_ctx *ctx, const char *node, const char *mark)
+static const char *const marks[] = {ROLE_LABEL, "node-role.kubernetes.io/master"};
+
+/* Kubernetes 1.24 sets both taints but only one label. `kubectl taint` takes no TYPE/NAME, and removes
+ * nothing if one of its taints is absent. The label goes last, so that an interrupted step finds the Node
+ * again. */
+static void unmark_node(struct exec_ctx *ctx, const char *name, const char *label)
 {
-    const char *remove = TEXTF("%s-", mark);
-    (void)api_request(ctx, (const char *const[]){"label", node, remove, BALANCER_LABEL "-", NULL}, CHANGE_MS,
-                      NULL, NULL);
-    (void)api_request(ctx, (const char *const[]){"taint", node, remove, NULL}, CHANGE_MS, NULL, NULL);
+    for (size_t i = 0; i < COUNT_OF(marks); i++)
+        (void)api_request(ctx, (const char *const[]){"taint", "node", name, TEXTF("%s-", marks[i]), NULL},
+                          CHANGE_MS, NULL, NULL);
+    const char *const argv[] = {"label", "node", name, TEXTF("%s-", label), BALANCER_LABEL "-", NULL};
+    (void)api_request(ctx, argv, CHANGE_MS, NULL, NULL);
 }
 
 static void unmark_others(struct exec_ctx *ctx, const struct planes *planes)
 {
-    static const char *const marks[] = {ROLE_LABEL, "node-role.kubernetes.io/master"};
     for (size_t i = 0; i < COUNT_OF(marks); i++) {
         const char *const argv[] = {"get", "nodes", "-l", marks[i], "-o", "name", NULL};
         cleanup_result struct spawn_result res = {0};
         int rc = api_request(ctx, argv, CHANGE_MS, &res, NULL);
-        for (struct text_lines l = {.rest = rc ? NULL : res.out}; text_next_line(&l);)
-            if (text_after(l.line, "node/") && !planes_has(planes, text_after(l.line, "node/")))
-                unmark_node(ctx, l.line, marks[i]);
+        for (struct text_lines l = {.rest = rc ? NULL : res.out}; text_next_line(&l);) {
+            const char *name = text_after(l.line, "node/");
+            if (name && !planes_has(planes, name))
+                unmark_node(ctx, name, marks[i]);
+        }
     }
 }
 

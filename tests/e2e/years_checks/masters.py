@@ -1,5 +1,6 @@
 """Several masters on real Kubernetes: any one of them may be lost, and all addresses may change."""
 
+import re
 import time
 
 from harness.agree import all_ready, master_of, nodes_of
@@ -35,6 +36,12 @@ spec: {selector: {app: web}, ports: [{port: 80}]}
 
 def masters_of(host):
     return {member["name"] for member in host.members()["members"] if member["role"] == "master"}
+
+
+def roles_of(master, name, field):
+    """The role keys in this field of a Node."""
+    text = master.kubectl("get", "node", name, "-o", f"jsonpath={{.{field}}}").expect(0).out
+    return re.findall(r"node-role\.kubernetes\.io/[\w-]+", text)
 
 
 def await_masters(trial, hosts, count, seconds=PROMOTE_SECONDS):
@@ -135,6 +142,7 @@ def test_replaced_and_left(trial):
     lab.hosts[3].kpeer("masters", "3", seconds=PROMOTE_SECONDS).expect(0, "there are 3 masters")
     await_masters(trial, lab.hosts, 3)
     lost = founder.name
+    assert roles_of(founder, lost, "spec.taints") and roles_of(founder, lost, "metadata.labels")
     others = [host for host in lab.hosts if host.name != lost]
     began = time.monotonic()
     lab.tool("stop", lost)
@@ -147,6 +155,8 @@ def test_replaced_and_left(trial):
     wait_until("it is a worker", lambda: not back.has("/etc/kubernetes/manifests/etcd.yaml"), 200)
     all_ready(lab.hosts, 200)
     wait_until("all Nodes are Ready", lambda: [ready for ready, _ in nodes_of(others[0]).values()] == [True] * 4, 200)
+    assert not roles_of(others[0], lost, "spec.taints"), "a worker still has a master's taint"
+    assert not roles_of(others[0], lost, "metadata.labels"), "a worker still has a master's label"
     back.kpeer("leave", seconds=300).expect(0)
     # Nobody serves at the endpoint's own address now.
     back.kpeer("up", "--timeout", "10m", seconds=FORM_SECONDS).expect(0)
