@@ -361,13 +361,14 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	Example: _load_balancer_ips: [192.168.1.200-192.168.1.220]_.
 
 *failover*
-	Whether the master evicts the pods of a dead host early. Set it on all masters. _auto_ does so in new clusters, and _true_
-	in all. With both, the Node and its pods are marked as not ready at once. _false_ leaves everything to Kubernetes.
+	Whether the master replaces the stateless pods of a dead host early. Set it on all masters. _auto_ does so in new clusters,
+	and _true_ in all. With both, Services that have pods on other hosts stop using the dead one at once. _false_ leaves
+	everything to Kubernetes.
 	Default: _auto_.
 	Example: _failover: true_.
 
 *failover_delay*
-	How long a host is down before its pods are evicted, from 1s to 5m. Default: _10s_.
+	How long a host is down before its stateless pods are replaced, from 1s to 5m. Default: _10s_.
 	Example: _failover_delay: 1m_.
 
 *backup.interval*

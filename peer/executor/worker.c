@@ -11,7 +11,7 @@
 #include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/floating/floating.h"
-#include "peer/executor/health/failover.h"
+#include "peer/executor/failover/failover.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/images/images.h"

@@ -1,7 +1,7 @@
 /*
- * Starts STEP_FAILOVER while members are failed. A member fails only after other members have tried to reach
- * it too (alive.c). That says nothing about its pods yet, since only the agent may be gone: the step finds
- * that out.
+ * Starts STEP_FAILOVER when a member fails or returns, and when this host begins to act, since another master
+ * may have left something to undo. A member fails only after other members have tried to reach it too
+ * (alive.c). That says nothing about its pods yet, since only the agent may be gone: the step finds that out.
  */
 #include <string.h>
 
@@ -44,19 +44,24 @@ static size_t put_hosts(const struct node *n, struct pack_writer *w, bool failed
 
 static void begin_check(struct node *n)
 {
+    struct failover *f = &n->failover;
     struct pack_writer w;
 
-    n->failover.check_ms = UINT64_MAX;
+    f->check_ms = UINT64_MAX;
     pack_writer_init(&w, STEP_BLOB_MAX);
-    pack_put_array(&w, 2);
+    pack_put_array(&w, 3);
     size_t failed = put_hosts(n, &w, true);
-    put_hosts(n, &w, false);
-    if (pack_writer_end(&w, NULL) == 0 && failed) {
+    bool has_majority = put_hosts(n, &w, false) > failed;
+    if (!has_majority || !f->has_majority)
+        f->majority_ms = n->now_ms;
+    f->has_majority = has_majority;
+    pack_put_uint(&w, (n->now_ms - f->majority_ms) / 1000);
+    if (pack_writer_end(&w, NULL) == 0) {
         struct step s = {.kind = STEP_FAILOVER, .blob = w.bytes, .blob_bytes = w.used};
 
-        n->failover.step = out_run(n, &part_failover, &s, &n->me->id, 0);
-        if (!n->failover.step)
-            n->failover.check_ms = n->now_ms + RETRY_MS;
+        f->step = out_run(n, &part_failover, &s, &n->me->id, 0);
+        if (!f->step)
+            f->check_ms = n->now_ms + RETRY_MS;
     }
     pack_writer_fini(&w);
 }
@@ -81,10 +86,12 @@ static void failover_result(struct node *n, const struct running *run, const str
 
 static void failover_tick(struct node *n)
 {
-    if (!is_acting(n))
+    if (!is_acting(n)) {
         failover_recheck(n); /* once this host acts */
-    else if (!n->failover.step && n->now_ms >= n->failover.check_ms)
+        n->failover.has_majority = false;
+    } else if (!n->failover.step && n->now_ms >= n->failover.check_ms) {
         begin_check(n);
+    }
 }
 
 static uint64_t failover_wake(struct node *n)

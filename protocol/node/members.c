@@ -111,7 +111,7 @@ void node_set_state(struct node *n, struct member *m, enum member_state state)
         pulse_soon(n);
         apps_hosts_changed(n, !is_alive(state));
     }
-    if (state == STATE_FAILED)
+    if (state == STATE_FAILED || m->state == STATE_FAILED)
         failover_recheck(n);
     net_stir(n);
     m->state = state;

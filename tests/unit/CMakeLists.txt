@@ -45,6 +45,8 @@ foreach(function malloc calloc realloc free sodium_malloc sodium_free)
   target_link_options(test_node_memory PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+target_sources(test_failover PRIVATE objects.c)
+
 # A made-up host to be mended, and power cuts at each call that changes it.
 target_sources(test_fix PRIVATE host_world.c host_programs.c)
 foreach(function fsync rename unlink mkdir rmdir spawn_check)

@@ -97,6 +97,7 @@ struct api_list {
     const char *kind; /* of its items, which the API server does not repeat in each */
     bool once;        /* as in struct api_retry; an expired list starts again in any case */
     bool loopback;    /* as in struct api_call */
+    bool direct;      /* it is polled: start kubectl only if a request over HTTP fails */
 };
 
 /* Appends all items to the array `items`, or none on failure. To save memory they lack managedFields and
@@ -131,11 +132,17 @@ json_t *api_read_as_admin(const struct exec_ctx *ctx, const char *path);
 /* Either of them, with the cause of a failure. KPEER_ENOTFOUND: 404; KPEER_EREFUSED: 403. */
 int api_get(const struct exec_ctx *ctx, bool as_admin, const char *path, json_t **out, struct err *err);
 
+/* As the administrator. An object that does not exist is no error: *out is then left alone. */
+int api_find(const struct exec_ctx *ctx, const char *path, json_t **out, struct err *err);
+
 /* As this host's kubelet: a merge patch. */
 int api_patch(const struct exec_ctx *ctx, const char *path, const json_t *patch, struct err *err);
 
 /* The same as the administrator, on a master. KPEER_ENOTFOUND: 404. */
 int api_patch_as_admin(const struct exec_ctx *ctx, const char *path, const json_t *patch, struct err *err);
+
+/* Likewise, a strategic merge patch, which merges lists such as conditions. */
+int api_patch_strategic(const struct exec_ctx *ctx, const char *path, const json_t *patch, struct err *err);
 
 /* As the administrator, on a master: server-side apply, which creates or updates the object. */
 int api_apply(const struct exec_ctx *ctx, const char *path, const json_t *object, struct err *err);

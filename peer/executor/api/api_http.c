@@ -115,6 +115,11 @@ int api_patch_as_admin(const struct exec_ctx *ctx, const char *path, const json_
     return patch_as(ctx, true, path, "application/merge-patch+json", patch, err);
 }
 
+int api_patch_strategic(const struct exec_ctx *ctx, const char *path, const json_t *patch, struct err *err)
+{
+    return patch_as(ctx, true, path, "application/strategic-merge-patch+json", patch, err);
+}
+
 int api_apply(const struct exec_ctx *ctx, const char *path, const json_t *object, struct err *err)
 {
     return patch_as(ctx, true, TEXTF("%s?fieldManager=kpeer&force=true", path),
@@ -147,6 +152,14 @@ int api_get(const struct exec_ctx *ctx, bool as_admin, const char *path, json_t 
         return KPEER_EIO;
     code = a.status == 404 ? KPEER_ENOTFOUND : a.status == 403 ? KPEER_EREFUSED : KPEER_EIO;
     return err_set(err, code, "cannot read %s (%d)", path, a.status);
+}
+
+int api_find(const struct exec_ctx *ctx, const char *path, json_t **out, struct err *err)
+{
+    struct err why = {0};
+    int code = api_get(ctx, true, path, out, &why);
+
+    return code == 0 || code == KPEER_ENOTFOUND ? 0 : err_set(err, code, "%s", why.text);
 }
 
 json_t *api_read_as_admin(const struct exec_ctx *ctx, const char *path)

@@ -50,9 +50,8 @@ static void trim_item(json_t *item)
     }
 }
 
-static int take_page(struct pager *p, const struct spawn_result *res, struct err *err)
+static int take_page(struct pager *p, const json_t *page, struct err *err)
 {
-    json_auto_t *page = json_loadb(res->out, res->out_bytes, JSON_ALLOW_NUL, NULL);
     json_t *items = json_object_get(page, "items");
     if (!json_is_array(items) && !json_is_null(items))
         return err_set(err, KPEER_EINVAL, "the response is not a list");
@@ -75,12 +74,18 @@ static int read_page(struct exec_ctx *ctx, struct pager *p, struct err *err)
     cleanup_result struct spawn_result res = {0};
     snprintf(url, sizeof url, "%.400s%climit=%u%s%s", p->list->path, strchr(p->list->path, '?') ? '&' : '?',
              p->limit, p->token[0] ? "&continue=" : "", p->token);
+    json_auto_t *page = p->list->direct ? api_read_as_admin(ctx, url) : NULL;
+    if (page)
+        return take_page(p, page, err);
     const struct api_call call = {.argv = (const char *const[]){"get", "--raw", url, NULL},
                                   .timeout_ms = PAGE_MS,
                                   .once = p->list->once,
                                   .loopback = p->list->loopback};
     int rc = api_call(ctx, &call, &res, err);
-    return rc != 0 || ctx->dry_run ? rc : take_page(p, &res, err);
+    if (rc != 0 || ctx->dry_run)
+        return rc;
+    page = json_loadb(res.out, res.out_bytes, JSON_ALLOW_NUL, NULL);
+    return take_page(p, page, err);
 }
 
 static int read_pages(struct exec_ctx *ctx, struct pager *p, struct err *err)

@@ -42,13 +42,19 @@ struct apps_node *apps_find_host(const struct apps_look *l, const char *name)
     return NULL;
 }
 
-json_t *apps_event(const char *kind, const char *space, const char *name, const char *uid, const char *reason,
-                   const char *message)
+json_t *apps_now(void)
 {
     char now[32];
     struct tm tm;
-    strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&(time_t){time(NULL)}, &tm));
-    return json_pack("{s:s,s:s,s:{s:s,s:s},s:{s:s,s:s,s:s,s:s,s:s},s:s,s:s,s:s,s:{s:s},s:s,s:s,s:i}", //
+    strftime(now, sizeof now, APPS_TIME_FORMAT, gmtime_r(&(time_t){time(NULL)}, &tm));
+    return json_string(now);
+}
+
+json_t *apps_event(const char *kind, const char *space, const char *name, const char *uid, const char *reason,
+                   const char *message)
+{
+    json_auto_t *now = apps_now();
+    return json_pack("{s:s,s:s,s:{s:s,s:s},s:{s:s,s:s,s:s,s:s,s:s},s:s,s:s,s:s,s:{s:s},s:O,s:O,s:i}", //
                      "apiVersion", "v1", "kind", "Event", "metadata", "generateName", "kpeer-", "namespace",
                      space, "involvedObject", "apiVersion", "v1", "kind", kind, "name", name, "namespace",
                      space, "uid", uid, "type", "Warning", "reason", reason, "message", message, //
@@ -59,6 +65,15 @@ int apps_write(struct exec_ctx *ctx, const char *const *argv, const json_t *inpu
 {
     const struct api_call call = {.argv = argv, .object = input, .timeout_ms = WRITE_MS, .once = true};
     return api_call(ctx, &call, NULL, err);
+}
+
+int apps_delete(struct exec_ctx *ctx, const char *api_version, const char *kind, const char *space,
+                const char *name, struct err *err)
+{
+    static const char *const argv[] = {"delete", "-f", "-", "--ignore-not-found", "--wait=false", NULL};
+    json_auto_t *object = json_pack("{s:s,s:s,s:{s:s,s:s}}", "apiVersion", api_version, "kind", kind,
+                                    "metadata", "name", name, "namespace", space);
+    return apps_write(ctx, argv, object, err);
 }
 
 int apps_find_daemonset(struct exec_ctx *ctx, const char *space, const char *name, bool *found,

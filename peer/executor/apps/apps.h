@@ -43,6 +43,11 @@ bool apps_is_kind(const json_t *item, const char *kind);
 /* NULL: no host of this name is heard. */
 struct apps_node *apps_find_host(const struct apps_look *l, const char *name);
 
+#define APPS_TIME_FORMAT "%Y-%m-%dT%H:%M:%SZ"
+
+/* The present time, as a new string. */
+json_t *apps_now(void);
+
 /* A Warning about an object of API version v1, which `kubectl describe` shows. */
 json_t *apps_event(const char *kind, const char *space, const char *name, const char *uid, const char *reason,
                    const char *message);
@@ -50,6 +55,10 @@ json_t *apps_event(const char *kind, const char *space, const char *name, const 
 /* One attempt at a request, with a JSON object as its input, which may be NULL. The agent repeats a step that
  * fails. */
 int apps_write(struct exec_ctx *ctx, const char *const *argv, const json_t *input, struct err *err);
+
+/* Likewise; does not wait until the object is gone. One that does not exist is no error. */
+int apps_delete(struct exec_ctx *ctx, const char *api_version, const char *kind, const char *space,
+                const char *name, struct err *err);
 
 int apps_find_daemonset(struct exec_ctx *ctx, const char *space, const char *name, bool *found,
                         struct err *err);

@@ -48,6 +48,9 @@ int parse_node(const char *text, size_t n, struct parse_node *node, struct err *
 /* That entry of an object's status.conditions, or NULL. */
 const json_t *parse_find_condition(const json_t *object, const char *wanted);
 
+/* Whether a pod with this spec uses its host's network or one of its ports. */
+bool parse_listens_on_host(const json_t *spec);
+
 /* Whether a condition of a Node, "DiskPressure" say, is True. */
 bool parse_condition(const char *text, size_t n, const char *type);
 

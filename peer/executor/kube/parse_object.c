@@ -57,6 +57,20 @@ const json_t *parse_find_condition(const json_t *object, const char *wanted)
     return yamljson_find(yamljson_at(object, "status.conditions"), "type", wanted);
 }
 
+bool parse_listens_on_host(const json_t *spec)
+{
+    const json_t *containers = json_object_get(spec, "containers");
+
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *ports = json_object_get(json_array_get(containers, i), "ports");
+
+        for (size_t k = 0; k < json_array_size(ports); k++)
+            if (json_integer_value(json_object_get(json_array_get(ports, k), "hostPort")))
+                return true;
+    }
+    return json_is_true(json_object_get(spec, "hostNetwork"));
+}
+
 static bool has_text(const json_t *object, const char *path, const char *wanted)
 {
     return strcmp(yamljson_text(object, path), wanted) == 0;
