@@ -32,6 +32,10 @@ struct kubernetes {
     bool slow_kubelet;   /* it looks for its first certificate every 10 s, later every second */
 };
 
+/* The first minor versions in which a field of Services works without a feature gate. */
+#define KUBERNETES_TRAFFIC_POLICY   22 /* internalTrafficPolicy */
+#define KUBERNETES_PREFER_SAME_NODE 34 /* trafficDistribution: PreferSameNode */
+
 /* A program that kubeadm refuses to go on without. */
 struct kubernetes_program {
     const char *name, *package; /* the Debian package that has it */

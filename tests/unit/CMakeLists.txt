@@ -46,6 +46,7 @@ foreach(function malloc calloc realloc free sodium_malloc sodium_free)
 endforeach()
 
 target_sources(test_failover PRIVATE objects.c)
+target_sources(test_dns PRIVATE objects.c)
 
 # A made-up host to be mended, and power cuts at each call that changes it.
 target_sources(test_fix PRIVATE host_world.c host_programs.c)

@@ -104,9 +104,11 @@ struct api_list {
  * annotations longer than API_ANNOTATION_MAX: never write one back. */
 int api_list(struct exec_ctx *ctx, const struct api_list *list, json_t *items, struct err *err);
 
-/* Reports progress (phase "changed") whenever an object at `path` or `second_path` (may be NULL) changes, and
- * at the start. Returns when the watch of `path` ends, after 50 minutes at the latest. */
-int api_watch(struct exec_ctx *ctx, const char *path, const char *second_path, struct err *err);
+#define API_WATCHES_MAX 3
+
+/* Reports progress (phase "changed") whenever an object at one of the paths changes, and at the start. Any
+ * but the first may be NULL. Returns when the watch of the first ends, after 50 minutes at the latest. */
+int api_watch(struct exec_ctx *ctx, const char *const paths[API_WATCHES_MAX], struct err *err);
 
 /* As this host's kubelet: calls `follow` (struct web_request) at the start and for each change. Returns when
  * that says so, or the watch ends. */

@@ -46,18 +46,19 @@ static void __attribute__((noreturn)) watch_in_child(struct exec_ctx *ctx, const
     _exit(0);
 }
 
-int api_watch(struct exec_ctx *ctx, const char *path, const char *second_path, struct err *err)
+int api_watch(struct exec_ctx *ctx, const char *const paths[API_WATCHES_MAX], struct err *err)
 {
-    pid_t parent = getpid();
+    pid_t parent = getpid(), children[API_WATCHES_MAX];
 
-    web_prepare(); /* before the fork, so that both processes share its memory */
-    pid_t child = second_path ? fork() : -1;
-    if (child == 0)
-        watch_in_child(ctx, second_path, parent);
-    int rc = watch_path(ctx, path, err);
-    if (child > 0) {
-        kill(child, SIGTERM);
-        waitpid(child, NULL, 0);
+    web_prepare(); /* before the forks, so that the processes share its memory */
+    for (size_t i = 1; i < API_WATCHES_MAX; i++) {
+        children[i] = paths[i] ? fork() : -1;
+        if (children[i] == 0)
+            watch_in_child(ctx, paths[i], parent);
     }
+    int rc = watch_path(ctx, paths[0], err);
+    for (size_t i = 1; i < API_WATCHES_MAX; i++)
+        if (children[i] > 0 && kill(children[i], SIGTERM) == 0)
+            waitpid(children[i], NULL, 0);
     return rc;
 }

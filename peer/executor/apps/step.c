@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
+#include "peer/executor/apps/dns.h"
 #include "peer/executor/apps/services.h"
 #include "peer/executor/apps/services_pool.h"
 #include "peer/executor/kube/kube.h"
@@ -127,6 +128,7 @@ static const struct part {
     int (*run)(struct apps_look *l, struct err *err);
     struct api_list lists[2];
 } parts[] = {
+    {dns_keep, {{"/api/v1/nodes", "Node", .once = true, .direct = true}}},
     {services_serve, {{SERVICES_PATH, "Service", .once = true, .loopback = true}}},
     {serving_approve,
      {{"/apis/certificates.k8s.io/v1/certificatesigningrequests", "CertificateSigningRequest",
@@ -195,5 +197,7 @@ int kube_apps_watch(struct exec_ctx *ctx, const struct step *step, struct step_r
     if (ctx->dry_run)
         return err_set(err, KPEER_ESTATE, "a dry run has no cluster");
     int rc = kube_need_admin(ctx, err);
-    return rc ? rc : api_watch(ctx, WATCHED_PATH, ctx->cfg->volumes ? APPS_VOLUMES_PATH : NULL, err);
+    const char *const paths[API_WATCHES_MAX] = {WATCHED_PATH, DNS_ENDPOINTS_WATCH,
+                                                ctx->cfg->volumes ? APPS_VOLUMES_PATH : NULL};
+    return rc ? rc : api_watch(ctx, paths, err);
 }

@@ -1,10 +1,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/executor/apps/dns.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/floating/floating.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/host/host.h"
+#include "peer/executor/kube/files.h"
+#include "peer/executor/kubeadm/kubeadm.h"
 
 static void add_hand_edits(const struct exec_ctx *ctx, struct step_result *result)
 {
@@ -13,6 +16,15 @@ static void add_hand_edits(const struct exec_ctx *ctx, struct step_result *resul
     custom_status(ctx, names, sizeof(names));
     result->blob = names[0] ? (uint8_t *)strdup(names) : NULL;
     result->blob_bytes = result->blob ? strlen(names) : 0;
+}
+
+static void check_dns_redundancy(const struct exec_ctx *ctx, struct step_result *result)
+{
+    if (files_exists(ctx, KUBE_ADMIN) && dns_is_at_risk(ctx))
+        probe_add(result, probe_finding(PROBE_DNS_REDUNDANCY, FINDING_WARN,
+                                        "cluster DNS depends on one host: if that host fails, pods on the "
+                                        "others cannot resolve names",
+                                        "run CoreDNS on each host: `" DNS_ENABLE "`"));
 }
 
 int health_look(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
@@ -37,8 +49,10 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     if (certified && runs)
         cause_explain(&h);
     health_names(&h); /* after it: no pod explains this one */
-    if (certified && runs)
+    if (certified && runs) {
         host_compare_registries(ctx, step->node_name, result);
+        check_dns_redundancy(ctx, result);
+    }
     result->floating = floating_is_published(ctx, certified && runs);
     add_hand_edits(ctx, result);
     json_decref(h.pods);

@@ -5,7 +5,7 @@
 
 #include "peer/executor/floating/floating.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
+#include "peer/executor/apps/dns.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -62,7 +62,7 @@ int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result
         return rc;
     /* Each begins with "---". The probe comes last, because it marks a cluster as no longer new. */
     if (asprintf(&all, "%s\n%s\n%s%s", network ? network : "", policy ? policy : "",
-                 is_restored ? "" : MARKER_YAML, probe) < 0) {
+                 is_restored ? "" : MARKER_YAML DNS_SWITCH_YAML, probe) < 0) {
         all = NULL;
         return err_set(err, KPEER_ENOMEM, "out of memory");
     }

@@ -1,0 +1,195 @@
+#include "peer/executor/apps/dns.h"
+
+#include <string.h>
+
+#include "peer/base/text.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/kube/parse.h"
+#include "protocol/base/kubernetes.h"
+
+#define CORE       "/api/v1/namespaces/kube-system"
+#define APPS       "/apis/apps/v1/namespaces/kube-system"
+#define SWITCH     CORE "/services/" DNS_LOCAL
+#define SERVICE    CORE "/services/kube-dns"
+#define ENDPOINTS  CORE "/endpoints/kube-dns"
+#define DEPLOYMENT APPS "/deployments/coredns"
+#define DAEMONSET  APPS "/daemonsets/" DNS_LOCAL
+#define SOURCE     "kpeer/copy-of" /* annotation of the DaemonSet: the Deployment's UID and generation */
+#define ROUTED     "kpeer/routing" /* annotation of kube-dns: kpeer has set its routing */
+#define MASTER     "node-role.kubernetes.io/control-plane"
+
+/* ---- routing ---- */
+
+static bool has_ready_pod(const json_t *endpoints, const json_t *node)
+{
+    const json_t *subsets = json_object_get(endpoints, "subsets");
+
+    for (size_t i = 0; i < json_array_size(subsets); i++)
+        if (yamljson_find(json_object_get(json_array_get(subsets, i), "addresses"), "nodeName",
+                          apps_name(node)))
+            return true;
+    return false;
+}
+
+/* A member's agent is usually back before its kubelet reports. */
+static bool may_run_pods(const struct apps_look *l, const json_t *node)
+{
+    return apps_find_host(l, apps_name(node)) ||
+           strcmp(yamljson_text(parse_find_condition(node, "Ready"), "status"), "Unknown") != 0;
+}
+
+/* The policy Local has no fallback, so it is set only while each host has a ready pod. */
+enum dns_routing dns_choose_routing(const struct apps_look *l, const json_t *endpoints)
+{
+    bool can_prefer = true, can_restrict = true;
+
+    for (size_t i = 0; i < json_array_size(l->items); i++) {
+        const json_t *node = json_array_get(l->items, i);
+        const struct kubernetes *k = kubernetes_of(yamljson_text(node, "status.nodeInfo.kubeletVersion"));
+
+        can_prefer &= k && k->minor >= KUBERNETES_PREFER_SAME_NODE;
+        can_restrict &= k && k->minor >= KUBERNETES_TRAFFIC_POLICY &&
+                        (has_ready_pod(endpoints, node) || !may_run_pods(l, node));
+    }
+    return can_prefer ? DNS_PREFER_OWN_HOST : can_restrict ? DNS_ONLY_OWN_HOST : DNS_ANY_HOST;
+}
+
+static bool is_restricted(const json_t *service)
+{
+    return strcmp(yamljson_text(service, "spec.internalTrafficPolicy"), "Local") == 0;
+}
+
+static bool has_routing(const json_t *service)
+{
+    return is_restricted(service) || yamljson_at(service, "spec.trafficDistribution");
+}
+
+/* The annotation names the field that kpeer has set. A value of the user's in the other one is kept. */
+json_t *dns_routing_patch(const json_t *service, enum dns_routing routing)
+{
+    static const struct {
+        const char *field, *value;
+    } rows[] = {[DNS_ANY_HOST] = {NULL, NULL},
+                [DNS_ONLY_OWN_HOST] = {"internalTrafficPolicy", "Local"},
+                [DNS_PREFER_OWN_HOST] = {"trafficDistribution", "PreferSameNode"}};
+    enum dns_routing present = DNS_ANY_HOST;
+
+    for (enum dns_routing each = DNS_ONLY_OWN_HOST; each <= DNS_PREFER_OWN_HOST; each++)
+        if (strcmp(apps_annotation(service, ROUTED), rows[each].field) == 0 &&
+            strcmp(apps_text(service, "spec", rows[each].field, NULL), rows[each].value) == 0)
+            present = each;
+    if (!service || present == routing || (present == DNS_ANY_HOST && has_routing(service)))
+        return NULL;
+    json_t *spec = json_object();
+    if (present != DNS_ANY_HOST)
+        json_object_set_new(spec, rows[present].field, json_null());
+    if (routing != DNS_ANY_HOST)
+        json_object_set_new(spec, rows[routing].field, json_string(rows[routing].value));
+    return json_pack("{s:{s:{s:s?}},s:o}", "metadata", "annotations", ROUTED, rows[routing].field, "spec",
+                     spec);
+}
+
+static int set_routing(const struct exec_ctx *ctx, enum dns_routing routing, struct err *err)
+{
+    json_auto_t *service = NULL;
+    int rc = api_find(ctx, SERVICE, &service, err);
+    json_auto_t *patch = dns_routing_patch(service, routing);
+
+    return patch ? api_patch_as_admin(ctx, SERVICE, patch, err) : rc;
+}
+
+/* ---- the DaemonSet ---- */
+
+/* A copy would compete with these pods for a host, its ports or a claim. */
+static bool is_exclusive(const json_t *pod)
+{
+    const json_t *volumes = json_object_get(pod, "volumes");
+
+    for (size_t i = 0; i < json_array_size(volumes); i++)
+        if (json_object_get(json_array_get(volumes, i), "persistentVolumeClaim"))
+            return true;
+    return parse_listens_on_host(pod) ||
+           yamljson_at(pod, "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution");
+}
+
+json_t *dns_daemonset(const json_t *deployment)
+{
+    if (!json_integer_value(yamljson_at(deployment, "spec.replicas")) ||
+        is_exclusive(yamljson_at(deployment, "spec.template.spec")))
+        return NULL;
+    json_t *template = json_deep_copy(yamljson_at(deployment, "spec.template"));
+    json_t *pod = json_object_get(template, "spec");
+    json_object_set_new(yamljson_at(template, "metadata.labels"), "app", json_string(DNS_LOCAL));
+    json_object_set_new(pod, "tolerations", json_pack("[{s:s}]", "operator", "Exists"));
+    json_object_del(pod, "topologySpreadConstraints");
+    const char *source = TEXTF("%s/%" JSON_INTEGER_FORMAT, yamljson_text(deployment, "metadata.uid"),
+                               json_integer_value(yamljson_at(deployment, "metadata.generation")));
+    return json_pack("{s:s,s:s,s:{s:s,s:{s:s}},s:{s:{s:{s:s}},s:o}}", "apiVersion", "apps/v1", "kind",
+                     "DaemonSet", "metadata", "name", DNS_LOCAL, "annotations", SOURCE, source, "spec",
+                     "selector", "matchLabels", "app", DNS_LOCAL, "template", template);
+}
+
+static int plan_daemonset(const struct apps_look *l, json_t **wanted, struct err *err)
+{
+    json_auto_t *is_on = NULL, *deployment = NULL;
+    int rc = json_array_size(l->items) > 1 ? api_find(l->ctx, SWITCH, &is_on, err) : 0;
+
+    if (is_on)
+        rc = api_find(l->ctx, DEPLOYMENT, &deployment, err);
+    *wanted = dns_daemonset(deployment);
+    return rc;
+}
+
+/* The user's edits of the DaemonSet last until the Deployment changes. */
+int dns_keep(struct apps_look *l, struct err *err)
+{
+    json_auto_t *wanted = NULL, *present = NULL, *endpoints = NULL;
+    int rc = plan_daemonset(l, &wanted, err);
+
+    if (rc == 0)
+        rc = api_find(l->ctx, DAEMONSET, &present, err);
+    if (rc == 0 && wanted)
+        rc = api_find(l->ctx, ENDPOINTS, &endpoints, err);
+    if (rc == 0)
+        rc = set_routing(l->ctx, wanted ? dns_choose_routing(l, endpoints) : DNS_ANY_HOST, err);
+    const char *source = apps_annotation(present, SOURCE);
+    if (rc != 0 || (present && !source[0]) || strcmp(source, apps_annotation(wanted, SOURCE)) == 0)
+        return rc;
+    return wanted ? api_apply(l->ctx, DAEMONSET, wanted, err)
+                  : apps_delete(l->ctx, "apps/v1", "DaemonSet", "kube-system", DNS_LOCAL, err);
+}
+
+/* ---- the warning ---- */
+
+bool dns_depends_on_one_host(const json_t *nodes, const json_t *endpoints)
+{
+    size_t masters = 0, serving = 0;
+    bool master_serves = false;
+
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        bool is_master = json_object_get(yamljson_at(node, "metadata.labels"), MASTER) != NULL;
+
+        masters += is_master;
+        serving += has_ready_pod(endpoints, node);
+        master_serves |= is_master && has_ready_pod(endpoints, node);
+    }
+    return json_array_size(nodes) > 1 && (serving == 1 || (masters == 1 && master_serves));
+}
+
+bool dns_is_at_risk(const struct exec_ctx *ctx)
+{
+    json_auto_t *is_on = NULL;
+
+    if (api_find(ctx, SWITCH, &is_on, NULL) != 0 || is_on)
+        return false;
+    json_auto_t *service = api_read_as_admin(ctx, SERVICE);
+    json_auto_t *deployment = api_read_as_admin(ctx, DEPLOYMENT);
+    json_auto_t *wanted = dns_daemonset(deployment);
+    if (!wanted || has_routing(service))
+        return false;
+    json_auto_t *nodes = api_read_as_admin(ctx, "/api/v1/nodes");
+    json_auto_t *endpoints = api_read_as_admin(ctx, ENDPOINTS);
+    return dns_depends_on_one_host(json_object_get(nodes, "items"), endpoints);
+}
