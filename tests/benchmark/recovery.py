@@ -10,7 +10,7 @@ from harness.asker import Asker
 from harness.full import FullLab
 from harness.lab import kubernetes, wait_until
 from kpeerlab import state
-from years_checks.failover import workload
+from years_checks.failover import application
 from years_checks.floating import apply
 
 from . import report
@@ -51,7 +51,7 @@ def idle_memory_of(host):
 
 
 def serve(master, victim, other):
-    apply(master, *workload("Deployment", "app", victim))
+    apply(master, *application("app", victim))
     asker = Asker(other, "http://" + master.kubectl("get", "service", "app", "-o", "jsonpath={.spec.clusterIP}").out)
     wait_until("the app answers", lambda: asker.quiet_for() < 1, 120)
     assert master.kubectl("get", "pods", "-l", "app=app", "-o", "jsonpath={.items[*].spec.nodeName}").out == victim.name
