@@ -15,7 +15,7 @@
 #include "protocol/base/mem.h"
 
 #define KUBELET_PORT 10250
-#define SILENCE_MS   1000
+#define SILENCE_S    1 /* the time that it takes to find that port silent */
 /* Seconds until the next check. */
 #define REPLACING_S 1 /* a replacement is starting, and the old pod still gets its share of the traffic */
 #define WATCH_S     2 /* Kubernetes has not noticed yet */
@@ -47,7 +47,7 @@ enum port { PORT_SILENT, PORT_CLOSED, PORT_OPEN };
 /* A kernel answers however busy the host is, with a refusal if the kubelet is stopped. */
 static enum port dial_kubelet(const struct apps_host *host)
 {
-    cleanup_fd int fd = dial_tcp(&(struct dial){DIAL_HOST, host->address, SILENCE_MS, 0}, KUBELET_PORT);
+    cleanup_fd int fd = dial_tcp(&(struct dial){DIAL_HOST, host->address, SILENCE_S * 1000, 0}, KUBELET_PORT);
 
     return fd >= 0 ? PORT_OPEN : fd == -ECONNREFUSED ? PORT_CLOSED : PORT_SILENT;
 }
@@ -128,7 +128,8 @@ static int move_pods(struct check *c, const json_t *node, struct failover_pods *
 /* The delay starts again after this master has been cut off, when the others return one by one. */
 static int fail_over(struct check *c, const json_t *node, struct err *err)
 {
-    time_t dead_s = tainted_for_s(node) < (time_t)c->majority_s ? tainted_for_s(node) : (time_t)c->majority_s;
+    time_t silent_s = tainted_for_s(node) + SILENCE_S;
+    time_t dead_s = silent_s < (time_t)c->majority_s ? silent_s : (time_t)c->majority_s;
     time_t left_s = (time_t)(c->ctx->cfg->failover_delay_ms / 1000) - dead_s;
     struct failover_pods pods = {.may_replace = left_s <= 0};
     int rc = 0;
@@ -140,7 +141,7 @@ static int fail_over(struct check *c, const json_t *node, struct err *err)
     if (rc == 0)
         rc = move_pods(c, node, &pods, err);
     if (pods.has_movable && left_s > 0)
-        check_again(c, left_s);
+        check_again(c, left_s > SILENCE_S ? left_s - SILENCE_S : 1);
     if (pods.is_waiting && failover_has_condition(node, "Ready", "True"))
         check_again(c, REPLACING_S);
     return rc;
