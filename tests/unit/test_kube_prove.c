@@ -49,9 +49,10 @@ static void serve_one(int fd)
            (got = read(fd, request + n, sizeof request - 1 - n)) > 0)
         request[n += (size_t)got] = '\0';
     snprintf(path, sizeof path, "%s/%s", root,
-             strstr(request, "/pods?")               ? "pods"
-             : strstr(request, "resourceVersion=7&") ? "history"
-                                                     : "node");
+             strstr(request, "restartPolicy%21%3DAlways") ? "jobs"
+             : strstr(request, "/pods?")                  ? "pods"
+             : strstr(request, "resourceVersion=7&")      ? "history"
+                                                          : "node");
     FILE *f = fopen(path, "r");
     n = (size_t)snprintf(answer, sizeof answer, "HTTP/1.0 %s\r\n\r\n", f ? "200 OK" : "404 Not Found");
     if (f) {
@@ -145,6 +146,7 @@ static int setup(void **state)
     put_program("/etc/machine-id", "0123456789abcdef0123456789abcdef\n");
     put_node(UUID, "True", "192.168.56.12", "192.168.56.12");
     put_pod("Running", "True", "127.10.1.2");
+    put_program("/jobs", "{\"items\": [{\"metadata\": {\"uid\": \"bbbbbbbbbbbb\"}}]}");
     ctx = (struct exec_ctx){.cfg = &cfg, .step_id = 1, .progress = note};
     memset(&step, 0, sizeof step);
     snprintf(step.node_name, sizeof step.node_name, "node2");
@@ -342,6 +344,49 @@ static void test_silent_pod(void **state)
     proven_when_mended("restart this host");
 }
 
+/* Four sandboxes: of a database, of a Job, on the host's network, and one that is being stopped. */
+static void put_sandboxes(void)
+{
+    put_program("/run/containerd/containerd.sock", "");
+    put_program("/etc/cni/net.d/10-flannel.conflist", "{}");
+    snprintf(cfg.tools[TOOL_CRICTL], sizeof cfg.tools[0], "%s/crictl", root);
+    snprintf(cfg.tools[TOOL_CTR], sizeof cfg.tools[0], "%s/recorder", root);
+    snprintf(cfg.tools[TOOL_IP], sizeof cfg.tools[0], "%s/recorder", root);
+    put_program("/recorder", "#!/bin/sh\necho \"$*\" >>\"${0%/*}/asked\"\n");
+    put_program("/crictl",
+                "#!/bin/sh\nfor id; do :; done\nnetwork=POD state=READY\n"
+                "case $id in c*) network=NODE;; d*) state=NOTREADY;; esac\n"
+                "case $* in\n"
+                "*' pods '*) echo aaaaaaaaaaaa bbbbbbbbbbbb cccccccccccc dddddddddddd;;\n"
+                "*' inspectp '*) printf '{\"status\": {\"state\": \"SANDBOX_%s\", \"metadata\": "
+                "{\"uid\": \"%s\", \"namespace\": \"default\", \"name\": \"%.1s\"}, \"linux\": "
+                "{\"namespaces\": {\"options\": {\"network\": \"%s\"}}}}}' $state $id $id $network;;\n"
+                "*) echo \"$*\" >>\"${0%/*}/asked\";;\n"
+                "esac\n");
+    ctx.deadline_ms = clock_ms() + 60000;
+}
+
+static void test_a_repair_spares_jobs_and_kills_nothing(void **state)
+{
+    put_sandboxes();
+    put_pod("Running", "True", SILENT);
+    snprintf(step.pod_address, sizeof step.pod_address, SILENT);
+    health_mend_network(&ctx, &step, &result);
+    assert_string_equal(get_file("/asked"), "-n k8s.io tasks kill aaaaaaaaaaaa\n");
+    assert_non_null(strstr(told, "the pod default/b keeps running"));
+}
+
+static void test_no_pod_is_restarted_without_an_api_server(void **state)
+{
+    put_sandboxes();
+    run_flannel();
+    put_program("/proc/net/route", "Iface\tDestination\tGateway\ncni0\t00070A7F\t0\n");
+    put_program(KUBE_KUBELET, "clusters:\n- cluster: {server: 'http://127.0.0.1:9'}\n");
+    health_mend_network(&ctx, &step, &result);
+    assert_non_null(strstr(result.findings[1].detail, "a new pod range"));
+    assert_string_equal(get_file("/asked"), "");
+}
+
 static void test_reach(void **state)
 {
     snprintf(step.pod_address, sizeof step.pod_address, "255.255.255.255"); /* refused by the kernel */
@@ -522,6 +567,8 @@ int main(void)
         PROVE_TEST(test_the_bridge_has_a_former_range),
         PROVE_TEST(test_pod),
         PROVE_TEST(test_silent_pod),
+        PROVE_TEST(test_a_repair_spares_jobs_and_kills_nothing),
+        PROVE_TEST(test_no_pod_is_restarted_without_an_api_server),
         PROVE_TEST(test_reach),
         PROVE_TEST(test_another_network),
         PROVE_TEST(test_another_network_is_not_repaired),

@@ -75,8 +75,8 @@ bool health_node_ready(struct health *h);
 /* The probe pod runs and responds; `pod` gets it. */
 bool health_probe_pod(struct health *h, struct parse_pod *pod);
 
-/* Carries out h->remedy. */
-void health_apply_remedy(struct health *h, const char *phase);
+/* Carries out h->remedy. False: it needs the API server, which did not respond. */
+bool health_apply_remedy(struct health *h, const char *phase);
 
 /* The kubelet's client certificate; false: nothing that needs it can be asked. */
 bool health_certificate(struct health *h);

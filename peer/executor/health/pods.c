@@ -16,6 +16,9 @@
 
 #define BRIDGE      "/sys/class/net/" CNI_BRIDGE
 #define CLOSED_PORT 9 /* nothing listens in the pod: to be refused by it is its answer */
+/* A restart ends such a pod permanently, or counts against its Job's backoffLimit. */
+#define RUN_TO_COMPLETION                                                                                    \
+    ",spec.restartPolicy%21%3DAlways,status.phase%21%3DSucceeded,status.phase%21%3DFailed"
 
 static bool pod_answers(const char *address)
 {
@@ -104,8 +107,22 @@ void health_apps(struct health *h)
         (void)probes_run(h->ctx, h->step, pod.uid, NULL, h->result);
 }
 
+/* Not without an API server: the kubelet may need it to start a container again. */
+static bool restart_pods(struct health *h, const char *phase)
+{
+    json_auto_t *kept =
+        api_read(h->ctx, TEXTF("/api/v1%s%s%s", HEALTH_PODS_ON, h->step->node_name, RUN_TO_COMPLETION));
+
+    if (!kept)
+        return false;
+    exec_say(h->ctx, phase, -1, "restarting the pods on this host, because they have no network");
+    cni_drop_former_bridge(h->ctx);
+    sandboxes_restart_networked(h->ctx, json_object_get(kept, "items"));
+    return true;
+}
+
 /* Without the bridge no pod has a network. With it, one that starts gives it its address again. */
-void health_apply_remedy(struct health *h, const char *phase)
+bool health_apply_remedy(struct health *h, const char *phase)
 {
     if (h->remedy == REMEDY_RESTART_NETWORK) {
         cni_restart(h->ctx, phase, "on this host");
@@ -113,10 +130,9 @@ void health_apply_remedy(struct health *h, const char *phase)
         exec_say(h->ctx, phase, -1, "restarting the probe pod on this host");
         sandboxes_each(h->ctx, "^" PROBE_NAME, sandbox_end);
     } else if (h->remedy != REMEDY_NONE) {
-        exec_say(h->ctx, phase, -1, "restarting the pods on this host, because they have no network");
-        cni_drop_former_bridge(h->ctx);
-        sandboxes_each(h->ctx, "", sandbox_end_networked);
+        return restart_pods(h, phase);
     }
+    return true;
 }
 
 void health_mend_network(struct exec_ctx *ctx, const struct step *step, struct step_result *result)
@@ -129,5 +145,5 @@ void health_mend_network(struct exec_ctx *ctx, const struct step *step, struct s
     json_decref(h.pods);
     health_node(&h, true);
     health_pods(&h);
-    health_apply_remedy(&h, "repair");
+    (void)health_apply_remedy(&h, "repair");
 }

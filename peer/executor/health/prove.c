@@ -182,10 +182,8 @@ static bool look_once(struct proof *p, struct step_result *result)
         health_fail(&h, PROBE_API, NULL, "the API server responds with an error");
     p->missing = result->findings[0];
     result->finding_count = 0;
-    if (h.remedy == REMEDY_RESTART_PODS && !p->restarted_pods) { /* a pod that starts needs only time */
-        p->restarted_pods = true;
-        health_apply_remedy(&h, "prove");
-    }
+    if (h.remedy == REMEDY_RESTART_PODS && !p->restarted_pods) /* a pod that starts needs only time */
+        p->restarted_pods = health_apply_remedy(&h, "prove");
     return passed;
 }
 

@@ -1,6 +1,5 @@
 #include "peer/executor/node/sandboxes.h"
 
-#include <jansson.h>
 #include <string.h>
 
 #include "peer/base/text.h"
@@ -13,27 +12,35 @@
 #define ID_MIN  12
 #define ID_MAX  64
 
+static bool next_id(const char **listing, char id[static ID_MAX + 1])
+{
+    while (*listing && text_next_word(listing, TEXT_BLANKS, id, ID_MAX + 1))
+        if (strlen(id) >= ID_MIN && !id[strspn(id, "0123456789abcdef")])
+            return true;
+    return false;
+}
+
 void sandboxes_each_id(const char *listing, struct exec_ctx *ctx, sandbox_act *act)
 {
-    char word[ID_MAX + 1];
-    for (size_t count = 0;
-         listing && count < IDS_MAX && text_next_word(&listing, TEXT_BLANKS, word, sizeof word);) {
-        if (strlen(word) < ID_MIN || word[strspn(word, "0123456789abcdef")])
-            continue;
-        act(ctx, word);
-        count++;
-    }
+    char id[ID_MAX + 1];
+    for (size_t count = 0; count < IDS_MAX && next_id(&listing, id); count++)
+        act(ctx, id);
+}
+
+/* Returns res->out, or NULL. */
+static const char *list_ids(struct exec_ctx *ctx, const char *name, struct spawn_result *res)
+{
+    const char *socket = kubeadm_cri_socket(ctx);
+    const char *const argv[] = {"crictl", "--runtime-endpoint", socket, "pods", "-q", "--name", name, NULL};
+    if (!socket[0] || !files_exists(ctx, socket + strlen("unix://")))
+        return NULL;
+    return exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, res, NULL) == 0 ? res->out : NULL;
 }
 
 void sandboxes_each(struct exec_ctx *ctx, const char *name, sandbox_act *act)
 {
-    const char *socket = kubeadm_cri_socket(ctx);
-    const char *const argv[] = {"crictl", "--runtime-endpoint", socket, "pods", "-q", "--name", name, NULL};
     cleanup_result struct spawn_result res = {0};
-    if (!socket[0] || !files_exists(ctx, socket + strlen("unix://")))
-        return;
-    if (exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL) == 0)
-        sandboxes_each_id(res.out, ctx, act);
+    sandboxes_each_id(list_ids(ctx, name, &res), ctx, act);
 }
 
 void sandbox_end(struct exec_ctx *ctx, const char *id)
@@ -49,7 +56,19 @@ void sandbox_end(struct exec_ctx *ctx, const char *id)
         exec_say(ctx, NULL, -1, "%s", err.text);
 }
 
-void sandbox_end_networked(struct exec_ctx *ctx, const char *id)
+/* Stopping a sandbox kills its containers at once. If only its pause process exits, the kubelet stops them,
+ * with their hooks and grace periods. */
+static void restart_gracefully(struct exec_ctx *ctx, const char *id)
+{
+    struct err err = {0};
+    if (!strstr(kubeadm_cri_socket(ctx), "containerd"))
+        sandbox_end(ctx, id);
+    else if (exec_do(ctx, TOOL_CTR, (const char *const[]){"", "-n", "k8s.io", "tasks", "kill", id, NULL},
+                     CALL_MS, &err) != 0)
+        exec_say(ctx, NULL, -1, "%s", err.text);
+}
+
+static void restart_if_networked(struct exec_ctx *ctx, const char *id, const json_t *kept)
 {
     const char *const argv[] = {"crictl", "--runtime-endpoint", kubeadm_cri_socket(ctx), "inspectp", id,
                                 NULL};
@@ -57,6 +76,23 @@ void sandbox_end_networked(struct exec_ctx *ctx, const char *id)
     json_auto_t *sandbox = exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL) == 0
                                ? json_loadb(res.out, res.out_bytes, 0, NULL)
                                : NULL;
-    if (strcmp(yamljson_text(sandbox, "status.linux.namespaces.options.network"), "POD") == 0) /* else NODE */
-        sandbox_end(ctx, id);
+    if (strcmp(yamljson_text(sandbox, "status.state"), "SANDBOX_READY") != 0 ||
+        strcmp(yamljson_text(sandbox, "status.linux.namespaces.options.network"), "POD") != 0) /* else NODE */
+        return;
+    if (yamljson_find(kept, "metadata.uid", yamljson_text(sandbox, "status.metadata.uid")))
+        exec_say(ctx, NULL, -1,
+                 "the pod %s/%s keeps running without a network, because a restart could fail it",
+                 yamljson_text(sandbox, "status.metadata.namespace"),
+                 yamljson_text(sandbox, "status.metadata.name"));
+    else
+        restart_gracefully(ctx, id);
+}
+
+void sandboxes_restart_networked(struct exec_ctx *ctx, const json_t *kept)
+{
+    cleanup_result struct spawn_result res = {0};
+    const char *listing = list_ids(ctx, "", &res);
+    char id[ID_MAX + 1];
+    for (size_t count = 0; count < IDS_MAX && next_id(&listing, id); count++)
+        restart_if_networked(ctx, id, kept);
 }

@@ -5,6 +5,8 @@
 #ifndef KPEER_SANDBOXES_H
 #define KPEER_SANDBOXES_H
 
+#include <jansson.h>
+
 #include "peer/executor/context.h"
 
 typedef void sandbox_act(struct exec_ctx *ctx, const char *id);
@@ -15,9 +17,11 @@ void sandboxes_each_id(const char *listing, struct exec_ctx *ctx, sandbox_act *a
 /* Calls `act` for each pod whose name matches the regular expression; "": for all of them. */
 void sandboxes_each(struct exec_ctx *ctx, const char *name, sandbox_act *act);
 
+/* Kills the pod's containers without a grace period. */
 void sandbox_end(struct exec_ctx *ctx, const char *id);
 
-/* Ends it, unless it shares the host's network. */
-void sandbox_end_networked(struct exec_ctx *ctx, const char *id);
+/* Has the kubelet restart the running pods, except those that share the host's network and those in `kept`,
+ * an array of Pods. Does not wait for that. */
+void sandboxes_restart_networked(struct exec_ctx *ctx, const json_t *kept);
 
 #endif

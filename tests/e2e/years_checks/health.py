@@ -8,12 +8,36 @@ from checks.health import (end_certificate, fill_disk, is_renewed, lose_name_ser
 from harness.agree import master_of, worker_of
 from harness.hold import compiled
 from harness.lab import wait_until
+from harness.run import Trial
 
 FORM_SECONDS = 600
 MINUTE = 60
 CONTROLLERS = "/etc/kubernetes/manifests/kube-controller-manager.yaml"
 CLOCK = "/etc/systemd/system/kpeer.service.d/clock.conf"
 PRELOADED = "/var/lib/clock.so"
+# A pod without a controller that needs three seconds to stop, and a Job that must not fail.
+APPLICATIONS = """
+apiVersion: v1
+kind: Pod
+metadata: {name: db}
+spec:
+  nodeName: NODE
+  containers:
+  - name: db
+    image: docker.io/kpeer/web:1
+    command: [sh, -c, 'trap "sleep 3; exit 0" TERM; while :; do sleep 1; done']
+---
+apiVersion: batch/v1
+kind: Job
+metadata: {name: long}
+spec:
+  backoffLimit: 0
+  template:
+    spec:
+      nodeName: NODE
+      restartPolicy: Never
+      containers: [{name: long, image: "docker.io/kpeer/web:1", command: [sleep, "3600"]}]
+"""
 ROUTES = "ip route show dev flannel.1 | grep via"  # to the pods of the other hosts
 
 
@@ -148,3 +172,21 @@ def test_each_part_breaks(trial):
         told = f"told after {took:.0f} s, " if took else ""
         trial.note(f"{name}: {told}well after {time.monotonic() - began:.0f} s")
     assert not failed, failed
+
+
+def test_a_repair_spares_applications(trial: Trial) -> None:
+    lab = trial.full(2)
+    lab.form("--expect", "2", seconds=FORM_SECONDS)
+    master, worker = master_of(lab.hosts), worker_of(lab.hosts)
+
+    def states(field: str) -> list[str]:
+        path = f"jsonpath={{.items[*].status.containerStatuses[0].{field}}}"
+        return master.kubectl("get", "pods", "-o", path).expect(0).out.split()
+
+    master.run("kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "create", "-f", "-",
+               text=APPLICATIONS.replace("NODE", worker.name)).expect(0)
+    wait_until("both pods run", lambda: states("ready") == ["true", "true"], 3 * MINUTE)
+    mended(worker, "ip link del cni0", "^pods on this host do not answer")
+    wait_until("only db has restarted", lambda: states("restartCount") == ["1", "0"], 2 * MINUTE)
+    assert states("lastState.terminated.exitCode") == ["0"], "db was killed"
+    wait_until("both pods run", lambda: states("ready") == ["true", "true"], MINUTE)

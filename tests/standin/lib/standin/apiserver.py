@@ -56,6 +56,7 @@ def selected(each, fields, labels):
         "metadata.name": each["metadata"]["name"],
         "metadata.namespace": each["metadata"].get("namespace", ""),
         "spec.nodeName": each.get("spec", {}).get("nodeName", ""),
+        "spec.restartPolicy": each.get("spec", {}).get("restartPolicy", "Always"),
         "status.phase": each.get("status", {}).get("phase", ""),
     }
     mine = each["metadata"].get("labels") or {}

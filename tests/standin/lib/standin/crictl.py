@@ -106,9 +106,10 @@ def find_pod(word, doing):
 
 
 def inspect_pod(word):
-    _, name, shares = find_pod(word, "getting the status of")
+    uid, name, shares = find_pod(word, "getting the status of")
     options = {"ipc": "POD", "network": "NODE" if shares else "POD", "pid": "CONTAINER"}
-    host.say(host.in_json({"status": {"metadata": {"name": name}, "linux": {"namespaces": {"options": options}}}}))
+    status = {"metadata": {"name": name, "uid": uid}, "state": "SANDBOX_READY"}
+    host.say(host.in_json({"status": {**status, "linux": {"namespaces": {"options": options}}}}))
 
 
 def stop_pod(word):
@@ -222,6 +223,8 @@ def ctr(words, argv):
         # Pods are addresses here; there are no containers to list.
         if "-q" not in argv:
             host.say("CONTAINER    IMAGE    RUNTIME" if words[0][0] == "c" else "TASK    PID    STATUS")
+    elif words[:2] == ["tasks", "kill"] and len(words) == 3:
+        stop_pod(words[2])
     elif words[:2] == ["plugins", "ls"] and "-d" in argv:
         host.say("Type:          io.containerd.grpc.v1\nID:            cri")
     elif words[:1] == ["content"]:
