@@ -95,6 +95,34 @@ static void test_a_worker_moves_with_its_node(void **state)
     world_free(w);
 }
 
+static void give_address(struct world *w, size_t who, const char *address)
+{
+    struct node_event ev = {.kind = EV_ADDRESS, .interface = "eth1"};
+    strcpy(ev.address, address);
+    strcpy(w->peer[who].address, address);
+    world_feed(w, who, &ev);
+    world_run(w, 20000);
+}
+
+/* The other address was temporary. The second time, the move to it is interrupted. */
+static void test_a_worker_moves_back_to_its_first_address(void **state)
+{
+    struct world *w = members();
+    size_t who = node_is_acting(w->peer[0].node) ? 1 : 0;
+    char first[STEP_ADDRESS_BYTES];
+    strcpy(first, w->peer[who].address);
+    for (int i = 0; i < 2; i++) {
+        moved = 0;
+        w->slow = i ? STEP_MOVE : STEP_NONE;
+        give_address(w, who, "192.168.56.77");
+        w->slow = STEP_NONE;
+        give_address(w, who, first);
+        assert_int_equal(moved, 2);
+        assert_true(world_run_ready(w, READY_MS));
+    }
+    world_free(w);
+}
+
 static void test_a_copy_gives_it_up(void **state)
 {
     struct world *w = members();
@@ -272,6 +300,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_who_is_at_home_keeps_it),
         cmocka_unit_test(test_a_worker_moves_with_its_node),
+        cmocka_unit_test(test_a_worker_moves_back_to_its_first_address),
         cmocka_unit_test(test_a_copy_gives_it_up),
         cmocka_unit_test(test_a_new_card_or_a_new_address_is_no_loss),
         cmocka_unit_test(test_two_of_one_moment_come_to_an_end),
