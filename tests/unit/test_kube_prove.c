@@ -17,6 +17,7 @@
 #include <cmocka.h>
 
 #include "peer/executor/health/health.h"
+#include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/maintenance.h"
 #include "tests/unit/temp_root.h"
@@ -387,6 +388,24 @@ static void test_no_pod_is_restarted_without_an_api_server(void **state)
     assert_string_equal(get_file("/asked"), "");
 }
 
+/* Without the API server, neither the kubelet nor kube-proxy would resume its work. */
+static void test_a_worker_moves_only_with_an_api_server(void **state)
+{
+    put_sandboxes();
+    snprintf(cfg.tools[TOOL_SYSTEMCTL], sizeof cfg.tools[0], "%s/recorder", root);
+    snprintf(cfg.tools[TOOL_KUBECTL], sizeof cfg.tools[0], "%s/kubectl", root);
+    put_program("/kubectl", "#!/bin/sh\n");
+    put_program("/var/lib/kubelet/kubeadm-flags.env", "KUBELET_KUBEADM_ARGS=--node-ip=192.168.56.77\n");
+    put_program(KUBE_KUBELET, "clusters:\n- cluster: {server: 'http://127.0.0.1:9'}\n");
+    ctx.deadline_ms = clock_ms() + 1000;
+    assert_int_equal(kube_move(&ctx, &step, &result, &err), KPEER_ETIMEOUT);
+    assert_string_equal(get_file("/asked"), "");
+    put_program(KUBE_KUBELET, kubelet_conf);
+    ctx.deadline_ms = clock_ms() + 60000;
+    assert_int_equal(kube_move(&ctx, &step, &result, &err), 0);
+    assert_non_null(strstr(get_file("/asked"), "restart kubelet"));
+}
+
 static void test_reach(void **state)
 {
     snprintf(step.pod_address, sizeof step.pod_address, "255.255.255.255"); /* refused by the kernel */
@@ -569,6 +588,7 @@ int main(void)
         PROVE_TEST(test_silent_pod),
         PROVE_TEST(test_a_repair_spares_jobs_and_kills_nothing),
         PROVE_TEST(test_no_pod_is_restarted_without_an_api_server),
+        PROVE_TEST(test_a_worker_moves_only_with_an_api_server),
         PROVE_TEST(test_reach),
         PROVE_TEST(test_another_network),
         PROVE_TEST(test_another_network_is_not_repaired),

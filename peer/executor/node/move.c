@@ -1,6 +1,7 @@
 /* A Node whose host has another address by now: the kubelet says so, and the pod network's pod here
  * restarts, since it told the others the old one. The pods of this host go on. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"
@@ -20,6 +21,7 @@
 #define FLAGS_MAX 16384
 #define API_MS    120000
 #define LOOK_MS   2000
+#define POLL_MS   500
 
 /* 1: changed, 0: it is so already. */
 static int write_flags(const struct exec_ctx *ctx, const char *address, struct err *err)
@@ -77,6 +79,25 @@ int kube_move_kubelet(struct exec_ctx *ctx, const char *address, bool *changed, 
     return rc < 0 ? rc : 0;
 }
 
+/* A kubelet or kube-proxy that restarts without an API server does nothing for the pods until there is one.
+ */
+static int await_api(struct exec_ctx *ctx, const char *name, struct err *err)
+{
+    struct err last = {0};
+    for (uint64_t until_ms = clock_ms() + API_MS; clock_ms() < until_ms;) {
+        struct web_answer answer;
+        int rc = api_get_node(ctx, name, &answer, &last);
+        free(answer.body);
+        if (rc == 0 || rc == KPEER_EAUTH)
+            return 0;
+        rc = exec_pause(ctx, POLL_MS, err);
+        if (rc)
+            return rc;
+    }
+    err_set(err, KPEER_ETIMEOUT, "the Node still has this host's old address: %.200s", last.text);
+    return err_hint(err, "kpeer retries; check the master: `kpeer members`");
+}
+
 int kube_move(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     (void)result;
@@ -84,7 +105,9 @@ int kube_move(struct exec_ctx *ctx, const struct step *step, struct step_result 
         return 0;
     bool anew = false;
     original_release_kubelet(ctx);
-    int rc = kube_move_kubelet(ctx, step->address, &anew, err);
+    int rc = files_exists(ctx, KUBE_ADMIN) ? 0 : await_api(ctx, step->node_name, err);
+    if (rc == 0)
+        rc = kube_move_kubelet(ctx, step->address, &anew, err);
     if (anew)
         rc = exec_systemctl(ctx, "restart", "kubelet", err);
     return rc ? rc : move_network(ctx, step->node_name, step->address, anew, err);
