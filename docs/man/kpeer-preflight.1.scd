@@ -99,7 +99,7 @@ Checks that *--fix* repairs:
 	The Kubernetes packages, a container runtime and their dependencies are installed in the requested version, pinned
 	and held.
 *swap*, *swap-boot*
-	Swap is off, now and when the kubelet starts.
+	Swap is off, now and when the kubelet starts, unless this host is a Node whose kubelet allows swap.
 *modules*, *modules-boot*
 	_overlay_ and _br_netfilter_ are loaded, now and after a restart.
 *inotify*

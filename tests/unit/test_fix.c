@@ -610,6 +610,56 @@ static void test_what_was_put_back(void **state)
     assert_false(world_has(w, "/proc/swaps", "swapfile"));
 }
 
+/* A prepared host that has joined, and has swap again. */
+static void join_with_swap(struct world *w)
+{
+    assert_int_equal(world_fix(w), 0);
+    assert_int_equal(journal_begin(w->ctx.journal, STEP_JOIN, "ffffffffffffffffffffffffffffffff", NULL), 0);
+    assert_int_equal(journal_end(w->ctx.journal, STEP_JOIN, 0, NULL), 0);
+    world_write(w, "/etc/kubernetes/kubelet.conf", "", 0600);
+    world_write(w, "/proc/swaps", "Filename\n/swapfile\tfile\t1\t0\t-2\n", 0644);
+}
+
+/* By the step of an agent that starts, and by the repair. */
+static bool keeps_swap(struct world *w)
+{
+    assert_int_equal(world_fix(w), 0);
+    w->result.finding_count = 0;
+    host_watch(&w->ctx, true, &w->result);
+    return world_has(w, "/proc/swaps", "swapfile");
+}
+
+static void test_swap_that_the_kubelet_allows_stays_on(void **state)
+{
+    static const char drop_in[] = "/etc/systemd/system/kubelet.service.d/05-kpeer-swap.conf";
+    struct world *w = *state;
+
+    join_with_swap(w);
+    world_remove(exec_at(&w->ctx, drop_in));
+    world_write(w, "/var/lib/kubelet/config.yaml", "failSwapOn: false\n", 0644);
+    assert_true(keeps_swap(w));
+    world_write(w, "/var/lib/kubelet/config.yaml", "", 0644);
+    world_write(w, "/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--fail-swap-on=false\n", 0644);
+    assert_true(keeps_swap(w));
+    assert_int_equal(w->result.finding_count, 0);
+    assert_false(world_has(w, drop_in, "swapoff"));
+    world_write(w, "/etc/default/kubelet", "", 0644);
+    assert_false(keeps_swap(w));
+}
+
+static void test_swap_stays_on_while_memory_is_short(void **state)
+{
+#define MEMINFO "MemTotal: 4000000 kB\nMemAvailable: 500000 kB\nSwapTotal: 1000000 kB\nSwapFree: "
+    struct world *w = *state;
+
+    join_with_swap(w);
+    world_write(w, "/proc/meminfo", MEMINFO "550000 kB\n", 0644);
+    assert_true(keeps_swap(w));
+    assert_non_null(strstr(w->said, "439 MB of swap are in use, and only 488 MB of memory are available"));
+    world_write(w, "/proc/meminfo", MEMINFO "900000 kB\n", 0644);
+    assert_false(keeps_swap(w));
+}
+
 static void test_rename(void **state)
 {
     struct world *w = *state;
@@ -746,6 +796,8 @@ int main(void)
         WITH_WORLD(test_a_kernel_without_vxlan),
         WITH_WORLD(test_a_runtime_that_does_not_answer),
         WITH_WORLD(test_what_was_put_back),
+        WITH_WORLD(test_swap_that_the_kubelet_allows_stays_on),
+        WITH_WORLD(test_swap_stays_on_while_memory_is_short),
         WITH_WORLD(test_hosts_file_of_cloud_init),
         WITH_WORLD(test_rename),
         cmocka_unit_test(test_cut_then_undo),

@@ -1,5 +1,6 @@
 /* Swap: off now, and after the next start. */
 #include <stdio.h>
+#include <string.h>
 
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
@@ -7,6 +8,8 @@
 #include "peer/executor/host/parse.h"
 #include "peer/executor/host/parse_boot.h"
 #include "peer/executor/host/unit.h"
+#include "peer/executor/host/unit_command.h"
+#include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 
 #define FSTAB   "/etc/fstab"
@@ -20,6 +23,19 @@ static const char drop_in[] =
     "[Service]\n"
     "ExecStartPre=-/sbin/swapoff -a\n";
 
+/* A flag overrides the file. */
+static bool kubelet_allows_swap(const struct exec_ctx *ctx)
+{
+    struct unit_command command;
+
+    if (!look_exists(ctx, KUBE_KUBELET))
+        return false;
+    unit_command_kubelet(ctx, &command);
+    const char *flag = unit_command_value(&command, "--fail-swap-on").text;
+    cleanup_free char *config = look_text(ctx, "/var/lib/kubelet/config.yaml");
+    return flag ? strcmp(flag, "false") == 0 : config && strstr(config, "failSwapOn: false");
+}
+
 static void look_swap(struct check_run *s)
 {
     cleanup_free char *text = look_text(s->ctx, "/proc/swaps");
@@ -28,6 +44,8 @@ static void look_swap(struct check_run *s)
 
     if (count == 0)
         check_tell(s, FINDING_GREEN, "", "swap is off");
+    else if (kubelet_allows_swap(s->ctx))
+        check_tell(s, FINDING_GREEN, "", "the kubelet allows swap");
     else
         check_tell(s, FINDING_RED, "`sudo swapoff -a`", "swap is on (%s)", first);
 }
@@ -60,6 +78,20 @@ static int write_drop_in(struct exec_ctx *ctx, struct err *err)
     return code ? code : mend_do(ctx, TOOL_SYSTEMCTL, reload, err);
 }
 
+/* A running kubelet does not mind swap, but it evicts pods when swapoff takes the rest of the memory. */
+static int check_memory_for_swap(const struct exec_ctx *ctx, struct err *err)
+{
+    cleanup_free char *text = look_exists(ctx, KUBE_KUBELET) ? look_text(ctx, "/proc/meminfo") : NULL;
+    uint32_t available_mb = parse_memory_mb(text, "MemAvailable:");
+    uint32_t used_mb = parse_memory_mb(text, "SwapTotal:") - parse_memory_mb(text, "SwapFree:");
+
+    if (used_mb <= available_mb / 2)
+        return 0;
+    return err_set(err, KPEER_EREFUSED,
+                   "not disabled: %u MB of swap are in use, and only %u MB of memory are available", used_mb,
+                   available_mb);
+}
+
 static int fix_swap(struct check_run *s, struct err *err)
 {
     cleanup_free char *text = look_text(s->ctx, "/proc/swaps");
@@ -67,6 +99,8 @@ static int fix_swap(struct check_run *s, struct err *err)
     int priority, code = write_drop_in(s->ctx, err);
     bool found;
 
+    if (code == 0)
+        code = check_memory_for_swap(s->ctx, err);
     for (const char *at = text; at && code == 0;) {
         at = parse_swap_next(at, area, sizeof(area), &priority, &found);
         if (found)
@@ -89,7 +123,9 @@ static void look_swap_boot(struct check_run *s)
     cleanup_free char *fstab = look_text(s->ctx, FSTAB);
     char first[48];
 
-    if (!look_exists(s->ctx, DROP_IN) && fstab && parse_fstab_swaps(fstab, first, sizeof(first)))
+    if (!look_exists(s->ctx, DROP_IN) && kubelet_allows_swap(s->ctx))
+        check_tell(s, FINDING_GREEN, "", "the kubelet allows swap");
+    else if (!look_exists(s->ctx, DROP_IN) && fstab && parse_fstab_swaps(fstab, first, sizeof(first)))
         check_tell(s, unit_systemd(s->ctx) ? FINDING_RED : FINDING_WARN, NOAUTO,
                    "/etc/fstab enables swap at boot (%s)", first);
     else

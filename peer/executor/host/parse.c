@@ -9,16 +9,21 @@
 #include "peer/executor/spawn.h"
 #include "protocol/base/wanted.h"
 
-uint32_t parse_meminfo(const char *text)
+uint32_t parse_memory_mb(const char *text, const char *field)
 {
     unsigned long long kb;
 
     for (struct text_lines l = {.rest = text}; text_next_line(&l);)
-        if (text_after(l.line, "MemTotal:"))
-            return sscanf(l.line, "MemTotal: %18llu", &kb) == 1 && kb / 1024 <= UINT32_MAX
+        if (text_after(l.line, field))
+            return sscanf(l.line, "%*[^:]:%18llu", &kb) == 1 && kb / 1024 <= UINT32_MAX
                        ? (uint32_t)(kb / 1024)
                        : 0;
     return 0;
+}
+
+uint32_t parse_meminfo(const char *text)
+{
+    return parse_memory_mb(text, "MemTotal:");
 }
 
 void parse_os_release(const char *text, char *out, size_t out_bytes)

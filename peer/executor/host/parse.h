@@ -11,7 +11,10 @@
 
 #include "protocol/base/err.h"
 
-/* MemTotal of /proc/meminfo in MB, rounded down; 0 where it is not there. */
+/* A field of /proc/meminfo, such as "SwapFree:", in MB, rounded down; 0 where it is not there. */
+uint32_t parse_memory_mb(const char *text, const char *field);
+
+/* The same for MemTotal. */
 uint32_t parse_meminfo(const char *text);
 
 /* PRETTY_NAME of /etc/os-release, unquoted, cut to fit; empty where it is not there. */

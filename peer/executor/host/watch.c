@@ -1,22 +1,11 @@
 /* What a member needs of its host for as long as it is one, and what an update or another program may take
  * away. These checks read files alone. */
-#include <string.h>
-
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/host.h"
-#include "peer/executor/host/look.h"
 #include "protocol/base/mem.h"
 
 static const struct check *const watched[] = {&check_disk, &check_modules, &check_bridge, &check_ip_forward,
                                               &check_swap};
-
-/* Somebody set the kubelet up for it since. */
-static bool kubelet_takes_swap(const struct exec_ctx *ctx)
-{
-    cleanup_free char *config = look_text(ctx, "/var/lib/kubelet/config.yaml");
-
-    return config && strstr(config, "failSwapOn: false");
-}
 
 static bool is_red(const struct check_run *s, size_t at)
 {
@@ -47,8 +36,6 @@ void host_watch(struct exec_ctx *ctx, bool mend, struct step_result *result)
         size_t at = s.count;
 
         s.check = watched[i];
-        if (s.check == &check_swap && kubelet_takes_swap(ctx))
-            continue;
         s.check->look(&s);
         if (!mend || !is_red(&s, at) || !s.check->fix)
             continue;
