@@ -660,6 +660,24 @@ static void test_swap_stays_on_while_memory_is_short(void **state)
     assert_false(keeps_swap(w));
 }
 
+static void test_a_proxy_does_not_kill_the_pods_of_a_node(void **state)
+{
+    struct world *w = *state;
+
+    join_with_swap(w);
+    world_write(w, "/etc/environment", "HTTPS_PROXY=http://p:3128\nNO_PROXY=*\n", 0644);
+    world_tool(w, TOOL_SYSTEMCTL,
+               "echo \"$*\" >>$R/calls\n"
+               "printf 'Id=containerd.service\\nLoadState=loaded\\nActiveState=active\\n'; cat $R/kill-mode");
+    world_write(w, "/kill-mode", "KillMode=control-group\n", 0644);
+    assert_int_equal(world_fix(w), 0);
+    assert_false(world_has(w, "/calls", "restart"));
+    assert_non_null(strstr(world_finding(w, "proxy")->next, "KillMode=process"));
+    world_write(w, "/kill-mode", "KillMode=process\n", 0644);
+    assert_int_equal(world_fix(w), 0);
+    assert_true(world_has(w, "/calls", "restart -- containerd.service"));
+}
+
 static void test_rename(void **state)
 {
     struct world *w = *state;
@@ -798,6 +816,7 @@ int main(void)
         WITH_WORLD(test_what_was_put_back),
         WITH_WORLD(test_swap_that_the_kubelet_allows_stays_on),
         WITH_WORLD(test_swap_stays_on_while_memory_is_short),
+        WITH_WORLD(test_a_proxy_does_not_kill_the_pods_of_a_node),
         WITH_WORLD(test_hosts_file_of_cloud_init),
         WITH_WORLD(test_rename),
         cmocka_unit_test(test_cut_then_undo),

@@ -405,15 +405,21 @@ int host_sandbox_set(struct exec_ctx *ctx, const char *image, struct err *err)
 
 /* ---- for other checks ---- */
 
+int runtime_check_restart(struct check_run *s, const char *unit, struct err *err)
+{
+    if (!s->member || strcmp(unit, UNIT) != 0 || !restart_kills_pods(s->ctx))
+        return 0;
+    err_set(err, KPEER_EREFUSED, "containerd must restart, and its unit would kill all pods with it");
+    return err_hint(err, "set KillMode=process: `sudo systemctl edit containerd`");
+}
+
 int runtime_write_containerd(struct check_run *s, const struct containerd_config *c, struct err *err)
 {
     struct cri_status status;
+    int code = runtime_check_restart(s, UNIT, err);
 
-    if (s->member && restart_kills_pods(s->ctx)) {
-        err_set(err, KPEER_EREFUSED, "containerd must restart, and its unit would kill all pods with it");
-        return err_hint(err, "set KillMode=process: `sudo systemctl edit containerd`");
-    }
-    int code = replace_changed(s, c, err);
+    if (code == 0)
+        code = replace_changed(s, c, err);
     if (code == 0)
         cri_await(s, &status);
     return code;

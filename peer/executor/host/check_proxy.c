@@ -166,7 +166,8 @@ static int fix_proxy(struct check_run *s, struct err *err)
     if (!text)
         return err_set(err, KPEER_EINVAL, "the proxy in " ENVIRONMENT " cannot be written into a unit");
     const struct runtime_file file = {.path = runtimes[untold].file, .text = text, .n = strlen(text)};
-    return runtime_configure(s, runtimes[untold].unit, &file, 1, err);
+    int code = runtime_check_restart(s, runtimes[untold].unit, err);
+    return code ? code : runtime_configure(s, runtimes[untold].unit, &file, 1, err);
 }
 
 const struct check check_proxy = {

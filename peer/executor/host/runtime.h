@@ -22,6 +22,9 @@ bool runtime_has_program(const struct exec_ctx *ctx, const char *name);
 /* Docker is what kubelet uses: through cri-dockerd, or by itself where it has no choice up to 1.23. */
 bool runtime_is_docker(const struct check_run *s);
 
+/* KPEER_EREFUSED: this host is a Node, and restarting the unit would kill its pods. */
+int runtime_check_restart(struct check_run *s, const char *unit, struct err *err);
+
 /* Replaces the files through the journal and restarts the unit. Where it does not start with them the old
  * ones are put back, and the same is not tried again until somebody changes the files. */
 int runtime_configure(struct check_run *s, const char *unit, const struct runtime_file *files, size_t count,
