@@ -17,12 +17,25 @@
 #define SPARE_BYTES ((uint64_t)256 << 20)
 #define FRESH_BYTES (CONTENT_NAME_BYTES + 4)
 
-/* The agent's own state is on this disk. */
+/* The kubelet's default eviction thresholds. Where the disk is already below one, they may have been lowered.
+ */
+#define IMAGEFS_PERCENT 15
+#define NODEFS_PERCENT  10
+
+static bool crosses_threshold(const struct statvfs *fs, uint64_t bytes, unsigned percent)
+{
+    uint64_t available = (uint64_t)fs->f_bavail * fs->f_frsize;
+    uint64_t threshold = (uint64_t)fs->f_blocks * fs->f_frsize / 100 * percent;
+    return available >= threshold && available - threshold < bytes;
+}
+
+/* The agent's own state is on this disk, and usually the pods are too. */
 bool store_has_room(const struct exec_ctx *ctx, uint64_t bytes)
 {
     struct statvfs fs;
     return statvfs(ctx->cfg->state_dir, &fs) == 0 &&
-           (uint64_t)fs.f_bavail * fs.f_frsize >= bytes + SPARE_BYTES;
+           (uint64_t)fs.f_bavail * fs.f_frsize >= bytes + SPARE_BYTES &&
+           !crosses_threshold(&fs, bytes, IMAGEFS_PERCENT) && !crosses_threshold(&fs, bytes, NODEFS_PERCENT);
 }
 
 /* Never through a symbolic link: what is below the agent's folder is the agent's to change. */

@@ -27,6 +27,8 @@
 
 /* ---- the disk ---- */
 
+#define DISK_BYTES ((uint64_t)100 << 30)
+
 static uint64_t free_bytes = UINT64_MAX; /* UINT64_MAX: as it is */
 
 int __real_statvfs(const char *path, struct statvfs *out);
@@ -35,8 +37,10 @@ int __wrap_statvfs(const char *path, struct statvfs *out);
 int __wrap_statvfs(const char *path, struct statvfs *out)
 {
     int rc = __real_statvfs(path, out);
-    if (free_bytes != UINT64_MAX)
+    if (free_bytes != UINT64_MAX) {
+        out->f_blocks = DISK_BYTES / out->f_frsize;
         out->f_bavail = free_bytes / out->f_frsize;
+    }
     return rc;
 }
 
@@ -234,6 +238,22 @@ static void test_no_room(void **state)
     assert_non_null(strstr(err.text, "too little free space for a backup"));
     assert_non_null(strstr(err.hint, "free up space on that disk"));
     assert_int_equal(access(in_root("/calls"), F_OK), -1); /* etcd was not asked for a snapshot */
+    free_bytes = UINT64_MAX;
+}
+
+/* The kubelet evicts pods when less than 15 % or 10 % of the disk is free. */
+static void test_a_backup_causes_no_eviction(void **state)
+{
+    const uint32_t database_bytes = 100 << 20;
+    make_plane();
+    put_file("/var/lib/etcd/member/snap/db", "", S_IRUSR | S_IWUSR);
+    assert_int_equal(truncate(in_root("/var/lib/etcd/member/snap/db"), database_bytes), 0);
+    free_bytes = DISK_BYTES / 100 * 15 + database_bytes;
+    assert_int_equal(take_one(), KPEER_ENOSPC);
+    free_bytes = DISK_BYTES / 100 * 10 + database_bytes;
+    assert_int_equal(take_one(), KPEER_ENOSPC);
+    free_bytes = DISK_BYTES / 100 * 5; /* the administrator may have lowered the thresholds */
+    assert_int_equal(take_one(), 0);
     free_bytes = UINT64_MAX;
 }
 
@@ -450,6 +470,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_oldest_go, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pruned_ones_leave_the_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(test_no_room, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_backup_causes_no_eviction, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_clock_that_was_ahead, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_broken_snapshot, setup, teardown),
         cmocka_unit_test_setup_teardown(test_why_etcd_is_not_restored, setup, teardown),
