@@ -102,6 +102,9 @@ target_sources(test_promote PRIVATE backup_world.c)
 target_link_options(test_backup PRIVATE -Wl,--wrap=statvfs)
 target_link_options(test_disk_check PRIVATE -Wl,--wrap=statvfs)
 
+# A clock that skips.
+target_link_options(test_kube_prove PRIVATE -Wl,--wrap=clock_gettime)
+
 # All ways in which the root side starts a program or changes a file.
 foreach(function execve open fopen mkostemp mkdir rename remove rmdir unlink symlink chmod chown utimensat sethostname)
   target_link_options(test_taken_over PRIVATE -Wl,--wrap=${function})

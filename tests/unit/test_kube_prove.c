@@ -34,6 +34,17 @@ static struct step step;
 static struct step_result result;
 static struct err err;
 
+static time_t skipped_s; /* by the clock */
+
+int __real_clock_gettime(clockid_t clock, struct timespec *out);
+int __wrap_clock_gettime(clockid_t clock, struct timespec *out);
+int __wrap_clock_gettime(clockid_t clock, struct timespec *out)
+{
+    int rc = __real_clock_gettime(clock, out);
+    out->tv_sec += skipped_s;
+    return rc;
+}
+
 static void note(void *arg, const struct step_progress *p)
 {
     size_t n = strlen(told);
@@ -557,6 +568,26 @@ static void test_a_kubelet_that_missed_the_api_server(void **state)
     mended_by_a_start("the kubelet started before the API server: restarting it");
 }
 
+static void note_and_skip(void *arg, const struct step_progress *p)
+{
+    note(arg, p);
+    skipped_s += strstr(p->line, "restarting it") ? 60 : 0;
+}
+
+/* On a busy host, the Node keeps its old message for a long time after the restart. */
+static void test_a_slow_kubelet_is_restarted_once(void **state)
+{
+    ready_message = "failed to initialize CSINode: error updating CSINode annotation: timed out";
+    put_node(UUID, "False", "192.168.56.12", "192.168.56.12");
+    ready_message = "why";
+    snprintf(cfg.tools[TOOL_SYSTEMCTL], sizeof cfg.tools[0], "%s/systemctl", root);
+    put_program("/systemctl", "#!/bin/sh\n[ $1 = show ] || echo \"$@\" >>\"${0%/*}/asked\"\n");
+    ctx.progress = note_and_skip;
+    assert_int_equal(prove(76000), KPEER_ETIMEOUT);
+    assert_string_equal(get_file("/asked"), "restart kubelet\n");
+    assert_null(strstr(strstr(told, "restarting it") + 1, "restarting it"));
+}
+
 /* It says the same until its certificate is signed. */
 static void test_a_kubelet_that_has_just_joined_is_left_alone(void **state)
 {
@@ -599,6 +630,7 @@ int main(void)
         PROVE_TEST(test_a_node_that_a_rollback_lost),
         PROVE_TEST(test_a_node_that_was_deleted_stays_deleted),
         PROVE_TEST(test_a_kubelet_that_missed_the_api_server),
+        PROVE_TEST(test_a_slow_kubelet_is_restarted_once),
         PROVE_TEST(test_a_kubelet_that_has_just_joined_is_left_alone),
     };
     return cmocka_run_group_tests(tests, start_server, stop_server);

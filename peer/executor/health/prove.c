@@ -22,7 +22,6 @@
 #define ASK_MS        15000 /* what lasts so long has a reason, which the kubelet may know */
 #define BACKOFF_S     300   /* the longest pause between two starts of a container */
 #define LASTS_MS      60000 /* what no waiting will change */
-#define HURRY_MS      30000 /* between two starts of the kubelet */
 #define MISSED_MS     6000  /* a kubelet tries four times in 2 s, and tells how it is every 3 s */
 #define UNTOLD_MS     15000 /* a pod network that runs has set up the Node by then */
 #define NO_NETWORK_MS 3000  /* for a network's DaemonSet to put a pod beside the probe's … */
@@ -45,7 +44,7 @@ struct proof {
     struct node_gone gone;
     time_t began;
     char words[LAST_WORDS_BYTES + 32]; /* the last error of the component behind it */
-    bool restarted_pods, restarted_network, requested_settings;
+    bool restarted_pods, restarted_network, restarted_kubelet, requested_settings;
     uint64_t hurry_ms;  /* when the kubelet is restarted, if it still misses the API server; 0: it does not */
     uint64_t untold_ms; /* since when the Node has not been set up by the pod network */
     uint64_t no_network_ms;   /* since when it has no pod network */
@@ -69,17 +68,18 @@ static bool is_own(const struct self *self, const struct parse_node *node)
 
 /* A kubelet that found no API server as it started tries again after longer and longer pauses, up to two
  * minutes, and its Node is not Ready before (initializeCSINode in Kubernetes' csi_plugin.go). One that has
- * just joined says the same for a moment, until its certificate is signed. */
+ * just joined says the same for a moment, until its certificate is signed. One restart only: the Node keeps
+ * the message until the new kubelet reports, which takes long on a busy host. */
 static void hurry_kubelet(struct proof *p, const struct parse_node *node)
 {
-    if (!strstr(node->ready_reason, "failed to initialize CSINode")) {
+    if (p->restarted_kubelet || !strstr(node->ready_reason, "failed to initialize CSINode")) {
         p->hurry_ms = clock_ms() < p->hurry_ms ? p->hurry_ms : 0;
         return;
     }
     p->hurry_ms = p->hurry_ms ? p->hurry_ms : clock_ms() + MISSED_MS;
     if (clock_ms() < p->hurry_ms)
         return;
-    p->hurry_ms = clock_ms() + HURRY_MS;
+    p->restarted_kubelet = true;
     exec_say(p->ctx, "prove", -1, "the kubelet started before the API server: restarting it");
     (void)maintenance_restart_kubelet(p->ctx, NULL);
 }
