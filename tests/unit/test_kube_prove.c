@@ -62,9 +62,12 @@ static void serve_one(int fd)
         request[n += (size_t)got] = '\0';
     snprintf(path, sizeof path, "%s/%s", root,
              strstr(request, "restartPolicy%21%3DAlways") ? "jobs"
+             : strstr(request, "/kube-system/pods?")      ? "system-pods"
              : strstr(request, "/pods?")                  ? "pods"
              : strstr(request, "resourceVersion=7&")      ? "history"
                                                           : "node");
+    if (strncmp(request, "PATCH", 5) == 0)
+        put_program("/patched", "");
     FILE *f = fopen(path, "r");
     n = (size_t)snprintf(answer, sizeof answer, "HTTP/1.0 %s\r\n\r\n", f ? "200 OK" : "404 Not Found");
     if (f) {
@@ -399,6 +402,25 @@ static void test_no_pod_is_restarted_without_an_api_server(void **state)
     assert_string_equal(get_file("/asked"), "");
 }
 
+/* The list of all pods fails, as when it is too long. The user's controller is not in kube-system. */
+static void test_a_partial_list_starts_no_second_policy_controller(void **state)
+{
+    struct health h = {.ctx = &ctx, .step = &step, .node = {.name = "node2", .policy_label = "other"}};
+
+    h.result = &result;
+    put_program("/system-pods", "{\"items\": []}");
+    drop_file("/pods");
+    health_identify(&h);
+    health_policy(&h);
+    json_decref(h.pods);
+    assert_int_equal(access(in_root("/patched"), F_OK), -1);
+    put_pod("Running", "True", "127.10.1.2");
+    health_identify(&h);
+    health_policy(&h);
+    json_decref(h.pods);
+    assert_int_equal(access(in_root("/patched"), F_OK), 0);
+}
+
 /* Without the API server, neither the kubelet nor kube-proxy would resume its work. */
 static void test_a_worker_moves_only_with_an_api_server(void **state)
 {
@@ -619,6 +641,7 @@ int main(void)
         PROVE_TEST(test_silent_pod),
         PROVE_TEST(test_a_repair_spares_jobs_and_kills_nothing),
         PROVE_TEST(test_no_pod_is_restarted_without_an_api_server),
+        PROVE_TEST(test_a_partial_list_starts_no_second_policy_controller),
         PROVE_TEST(test_a_worker_moves_only_with_an_api_server),
         PROVE_TEST(test_reach),
         PROVE_TEST(test_another_network),

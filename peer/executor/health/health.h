@@ -48,6 +48,7 @@ struct health {
     const struct step *step;
     struct step_result *result;
     json_t *pods;              /* of this Node, set by health_identify; may be NULL */
+    bool pods_partial;         /* … or only those of kube-system */
     struct parse_node node;    /* set by health_read_node */
     bool node_missing;         /* likewise */
     enum health_remedy remedy; /* for the first fault that has one */

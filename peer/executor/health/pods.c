@@ -32,7 +32,8 @@ void health_identify(struct health *h)
 {
     h->pods = api_read(h->ctx, TEXTF("/api/v1%s%s", HEALTH_PODS_ON, h->step->node_name));
     h->result->network = cni_identify(h->ctx, h->pods);
-    if (!h->pods)
+    h->pods_partial = !h->pods;
+    if (h->pods_partial)
         h->pods =
             api_read(h->ctx, TEXTF("/api/v1/namespaces/kube-system%s%s", HEALTH_PODS_ON, h->step->node_name));
 }

@@ -145,6 +145,8 @@ void health_policy(struct health *h)
     if (!h->node.name[0] || !h->pods)
         return;
     const char *label = policy_choose_label(h->ctx, h->node.policy_label, h->pods);
+    if (h->pods_partial && state_of(h->node.policy_label) == HOST_OTHER)
+        label = h->node.policy_label; /* that controller may be in another namespace */
     if (strcmp(label, h->node.policy_label) != 0)
         set_label(h->ctx, h->step->node_name, label);
     json_auto_t *canary = cni_of(h->ctx)->needs_policy_controller ? api_read(h->ctx, CANARY) : NULL;
