@@ -4,16 +4,18 @@ import re
 import time
 
 from harness import internet
-from harness.agree import all_ready
+from harness.agree import all_ready, master_of
 from harness.document import CODE, furnish, lines, play
-from harness.lab import kubernetes, wait_until
+from harness.lab import Lab, kubernetes, wait_until
 from harness.package import bring
-from harness.run import seldom
+from harness.run import Trial, seldom
+from harness.workload import Workload
 from ready_checks.formation import UP_SECONDS
 from years_checks.upgrade import NEXT, OWN, offer, upgrade_one_minor
 
 # A person walks to the second host, and then to the third. Seconds after the first command.
 ARRIVALS = (120, 140)
+CUT_SECONDS = 20
 WARNING = re.compile(r"^.*(warning|\bcause:|\bnote:|\btry:|\berror\b|\bfailed\b|unhealthy|has problems).*$",
                      re.I | re.M)
 # From "Installing kubeadm" in Kubernetes' documentation; the bare hosts have neither curl nor gpg.
@@ -81,9 +83,30 @@ def follow_readme(trial, lab):
     play(lab, host, "kubectl delete service,deployment web")
 
 
+def survive_a_cut(trial: Trial, lab: Lab) -> None:
+    """The test workload runs, and the cable of the worker with its servers is pulled."""
+    master = master_of(lab.hosts)
+    servers, clients = (host for host in lab.hosts if host is not master)
+    with Workload(master, servers, clients) as workload:
+        began = time.time()
+        lab.cut(servers)
+        time.sleep(CUT_SECONDS)
+        lab.heal()
+        try:
+            workload.wait_until_recovered()
+        finally:
+            report = workload.check(began)
+            trial.note(f"after a cut of {CUT_SECONDS} s: {report}")
+        assert report.services["solo"].share < 1, "the cut had no effect"
+        assert not report.harm(), report
+        workload.remove()  # a pod without a controller blocks an upgrade
+    all_ready(lab.hosts)
+
+
 def test_an_app_and_then_an_upgrade(trial):
     lab = install(trial)
     follow_readme(trial, lab)
+    survive_a_cut(trial, lab)
     if config_for(NEXT):
         for host in lab.hosts:
             host.configure(config_for(NEXT))
