@@ -115,6 +115,25 @@ static void free_report(struct member *m)
     m->apps.used = false;
 }
 
+static bool is_missed(const struct node *n, const struct member *m)
+{
+    return node_in_cluster(n, m) && m->state == STATE_FAILED && m->profile.leave_nonce == 0;
+}
+
+/* Their hosts may still run, and serve. */
+static void put_missed(const struct node *n, struct pack_writer *w)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < n->member_count; i++)
+        count += count < APPS_MISSED_MAX && is_missed(n, n->member[i]);
+    pack_put_array(w, count);
+    for (size_t i = 0; count > 0; i++)
+        if (is_missed(n, n->member[i])) {
+            pack_put_str(w, n->member[i]->profile.address);
+            count--;
+        }
+}
+
 /* Hosts beyond what fits have no part in it; their names and addresses are short as a rule. */
 static void begin_look(struct node *n)
 {
@@ -124,7 +143,7 @@ static void begin_look(struct node *n)
     for (size_t i = 0; i < n->member_count; i++)
         count += is_served(n, n->member[i]);
     pack_writer_init(&w, STEP_BLOB_MAX);
-    pack_put_array(&w, 2);
+    pack_put_array(&w, 3);
     pack_put_bool(&w, a->waited);
     pack_put_array(&w, count);
     for (size_t i = 0; i < n->member_count; i++) {
@@ -135,11 +154,13 @@ static void begin_look(struct node *n)
             continue;
         memcpy(h.name, m->profile.name, sizeof h.name);
         memcpy(h.address, m->profile.address, sizeof h.address);
-        m->apps.used = m->apps.report && w.used + m->apps.report_bytes + count * 96 < STEP_BLOB_MAX;
+        m->apps.used =
+            m->apps.report && w.used + m->apps.report_bytes + (count + APPS_MISSED_MAX) * 96 < STEP_BLOB_MAX;
         h.note = m->apps.used ? m->apps.report : NULL;
         h.note_bytes = m->apps.used ? m->apps.report_bytes : 0;
         apps_put_host(&w, &h);
     }
+    put_missed(n, &w);
     /* A look without some reports asks no host anything: the next one does. */
     a->look_ms = n->now_ms + (!a->waited ? REST_MS : a->changed ? SOON_MS : AGAIN_MS);
     a->waited = a->changed = false;

@@ -11,6 +11,7 @@
 #include "protocol/wire/schema.h"
 #include "protocol/wire/step.h"
 
+#define APPS_MISSED_MAX   16 /* failed members in a look */
 #define APPS_PORTS_MAX    512
 #define APPS_PORTS_ASKED  32 /* in one order: older agents decode no more */
 #define APPS_VOLUMES_MAX  64 /* of one host */

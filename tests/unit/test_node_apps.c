@@ -40,7 +40,7 @@ static void watch(struct world *w, size_t who, const struct action *a)
     s->looks[who]++;
     s->look_ms = w->now_ms;
     assert_int_equal(pack_open(&r, a->step->blob, a->step->blob_bytes, 3, NULL), 0);
-    pack_array(&r, 2, 2);
+    pack_array(&r, 3, 3);
     pack_bool(&r);
     s->hosts = pack_array(&r, 1, WORLD_PEERS);
     s->reports = s->due = 0;
@@ -49,6 +49,10 @@ static void watch(struct world *w, size_t who, const struct action *a)
         apps_read_host(&r, &h);
         s->reports += h.note != NULL;
         s->due += h.due;
+    }
+    for (uint32_t missed = pack_array(&r, 0, WORLD_PEERS - (uint32_t)s->hosts); missed > 0; missed--) {
+        char address[STEP_ADDRESS_BYTES];
+        pack_str(&r, address, sizeof address);
     }
     assert_int_equal(pack_close(&r, NULL), 0);
 }

@@ -30,6 +30,8 @@ struct apps_look {
     bool owes;              /* a reservation waits until its old PersistentVolume is gone */
     struct apps_node *node; /* by name */
     size_t nodes;
+    char missed[APPS_MISSED_MAX][STEP_ADDRESS_BYTES]; /* the addresses of members whose agent is silent */
+    size_t missed_count;
     json_t *items; /* of the kinds that the present part needs */
 };
 

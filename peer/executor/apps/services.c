@@ -9,16 +9,21 @@
  */
 #include "peer/executor/apps/services.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/health/dial.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 
 #define ADDRESSES_MAX 16 /* more serve nobody, and each costs a rule on every host */
 #define REASON_BYTES  256
+#define KUBELET_PORT  10250
+#define KERNEL_MS     300
 
 /* ---- the current state ---- */
 
@@ -260,6 +265,9 @@ static void choose_addresses(const struct apps_look *l, struct service *s, bool 
             memcpy(left_out, reason, sizeof left_out);
         s->gains |= adds && !listed;
     }
+    for (size_t i = 0; running && s->standing == SERVICE_CHECKED && i < l->missed_count; i++)
+        if (has_word(s->has, l->missed[i]) && !has_word(s->wanted, l->missed[i]))
+            text_append(s->wanted, sizeof s->wanted, ",", "%s", l->missed[i]);
     s->decided = !s->pinned && (s->has[0] || s->wanted[0]);
     if (awaited)
         mem_clip_text(s->wanted_check, sizeof s->wanted_check, s->check);
@@ -307,6 +315,22 @@ static void ask_hosts(struct apps_look *l, const struct service *all, size_t cou
 
 /* ---- all Services ---- */
 
+/* A host whose agent is stopped or starved still serves: its kernel has kube-proxy's rules, and answers. */
+static void forget_dead_hosts(struct apps_look *l, const struct service *all, size_t count)
+{
+    for (size_t i = 0; i < l->missed_count; i++) {
+        bool is_listed = false;
+        for (const struct service *s = all; s < all + count; s++)
+            is_listed |= s->ours && has_word(s->has, l->missed[i]);
+        cleanup_fd int fd =
+            is_listed ? dial_tcp(&(struct dial){DIAL_HOST, l->missed[i], KERNEL_MS, 0}, KUBELET_PORT) : -1;
+        if (is_listed && (fd >= 0 || fd == -ECONNREFUSED))
+            l->again = true; /* no agent will report its end */
+        else
+            l->missed[i][0] = '\0';
+    }
+}
+
 /* Returns whether the hosts have answered and a Service has or gets an address from kpeer. */
 static bool decide_all(struct apps_look *l, struct service *all, size_t count)
 {
@@ -337,6 +361,7 @@ int services_give_host_addresses(struct apps_look *l, struct err *err)
         count += all[count].wants || all[count].ours;
     }
     qsort(all, count, sizeof *all, compare_claims);
+    forget_dead_hosts(l, all, count);
     bool publishes = decide_all(l, all, count);
     int rc = services_write(l->ctx, all, count, err);
     if (rc == 0 && publishes && services_guard_reserved(l->ctx, &why) != 0)

@@ -42,7 +42,7 @@ static int read_hosts(struct apps_look *l, const struct step *step, struct err *
     int rc = pack_open(&r, step->blob, step->blob_bytes, 3, err);
     if (rc != 0)
         return rc;
-    pack_array(&r, 2, 2);
+    bool has_missed = pack_array(&r, 2, 3) == 3;
     l->waited = pack_bool(&r);
     uint32_t count = pack_array(&r, 1, UINT16_MAX);
     l->node = calloc(count + 1, sizeof *l->node);
@@ -54,6 +54,9 @@ static int read_hosts(struct apps_look *l, const struct step *step, struct err *
         if (node->host.note)
             read_report(node);
     }
+    l->missed_count = has_missed ? pack_array(&r, 0, APPS_MISSED_MAX) : 0;
+    for (size_t i = 0; i < l->missed_count; i++)
+        pack_str(&r, l->missed[i], sizeof l->missed[i]);
     qsort(l->node, l->nodes, sizeof *l->node, compare_names);
     return pack_close(&r, err);
 }

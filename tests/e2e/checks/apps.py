@@ -1,6 +1,7 @@
 """What applications get from the hosts: addresses for Services, volumes for claims."""
 
 import json
+import signal
 import time
 
 from harness.agree import master_of
@@ -57,6 +58,24 @@ def test_services_have_the_hosts_addresses(trial):
     begun = time.monotonic()
     wait_until("its address is gone", lambda: service(master, "web")[0] == every - {address}, 20)
     trial.note(f"lost address out after {time.monotonic() - begun:.1f} s")
+
+
+@seldom
+def test_a_host_without_its_agent_keeps_its_address(trial):
+    lab = trial.lab(3)
+    lab.form("--expect", "3")
+    master = master_of(lab.hosts)
+    silent = next(host for host in lab.hosts if host is not master)
+    every = {host.address for host in lab.hosts}
+    serve(master, "web", 8080)
+    wait_until("the Service has all addresses", lambda: service(master, "web")[0] == every, 20)
+    silent.signal_agent(signal.SIGSTOP, everything=True)
+    wait_until("its agent is missed", lambda: "failed" in {each["state"] for each in master.members()["members"]}, 20)
+    serve(master, "later", 8081)
+    wait_until("a later check is done", lambda: service(master, "later")[0] == every - {silent.address}, 20)
+    assert service(master, "web")[0] == every
+    lab.cut(silent)
+    wait_until("its address is gone", lambda: service(master, "web")[0] == every - {silent.address}, 40)
 
 
 def volumes(master, host):
