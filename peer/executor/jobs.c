@@ -143,22 +143,22 @@ int jobs_note(struct jobs *jobs, const uint8_t *bytes, size_t n, struct err *err
     return code;
 }
 
-static void tell_to_end(struct job *job, int why)
+static void tell_to_end(struct job *job, int why, int signal_number)
 {
     if (job->kill_ms)
         return;
     job->why = why;
     job->kill_ms = clock_ms() + END_MS;
     if (!job->reaped)
-        kill(job->pid, SIGTERM);
+        kill(job->pid, signal_number);
 }
 
-static void cancel_job(struct job *job)
+static void cancel_job(struct job *job, int signal_number)
 {
     struct err e = {0};
 
     if (job->state == JOB_RUNNING) {
-        tell_to_end(job, KPEER_ECANCELED);
+        tell_to_end(job, KPEER_ECANCELED, signal_number);
     } else if (job->state == JOB_QUEUED) {
         err_set(&e, KPEER_ECANCELED, "step %s was stopped before it began", step_word(job->kind));
         fail_job(job, &e);
@@ -170,13 +170,14 @@ void jobs_cancel(struct jobs *jobs, uint32_t id)
     struct job *job = find_job(jobs, id);
 
     if (job)
-        cancel_job(job);
+        cancel_job(job, SIGTERM);
 }
 
+/* SIGHUP tells a step that the agent stops, and may run the step again when it is back. */
 void jobs_cancel_all(struct jobs *jobs)
 {
     for (size_t i = 0; i < JOBS_MAX; i++)
-        cancel_job(&jobs->job[i]);
+        cancel_job(&jobs->job[i], SIGHUP);
 }
 
 static void on_term(int signal_number)
@@ -229,9 +230,10 @@ static void worker_main(const struct jobs *jobs, const struct job *job, int fd, 
 
     setsid();
     sigaction(SIGTERM, &on, NULL);
+    sigaction(SIGHUP, &on, NULL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    prctl(PR_SET_PDEATHSIG, SIGTERM);
+    prctl(PR_SET_PDEATHSIG, SIGHUP);
     prctl(PR_SET_NAME, "kpeer-step");
     if (getppid() != executor)
         _exit(1);
@@ -411,7 +413,7 @@ int jobs_tick(struct jobs *jobs)
         if (job->state != JOB_RUNNING)
             continue;
         if (!job->kill_ms && now >= job->end_ms)
-            tell_to_end(job, KPEER_ETIMEOUT);
+            tell_to_end(job, KPEER_ETIMEOUT, SIGTERM);
         if (job->kill_ms && now >= job->kill_ms) {
             kill_session(job->pid);
             job->kill_ms = now + END_MS;

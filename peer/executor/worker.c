@@ -53,6 +53,7 @@ static int run_inspect(struct exec_ctx *ctx, const struct step *step, struct ste
 
     (void)step;
     result->have_facts = code == 0;
+    result->floating = floating_is_published(ctx, false); /* other hosts wait only briefly for a restart */
     if (files_has_entry(ctx, CNI_FOLDER, cni_is_read))
         result->network = STEP_NETWORK_OTHER;
     return code;

@@ -93,7 +93,11 @@
       "each of two holders thinks that it outranks the other")                                               \
     X(HOLDER_FIGHTS_DEVICE, "holder-fights-device", 12,                                                      \
       "a holder keeps an address that another device uses")                                                  \
-    X(HOLDER_EPOCH_KEPT, "holder-epoch-kept", 12, "claims go on vouching for an address that was given up")
+    X(HOLDER_EPOCH_KEPT, "holder-epoch-kept", 12, "claims go on vouching for an address that was given up")  \
+    X(HOLDER_IGNORES_CLIENTS, "holder-ignores-clients", 12,                                                  \
+      "a holder that has served clients does not stay")                                                      \
+    X(HOLDER_NO_GRACE, "holder-no-grace", 12, "an address moves when its holder's agent restarts")           \
+    X(HOLDER_FLOODS, "holder-floods", 12, "a host sends frames as fast as it can")
 
 #define FAULTS(X)                                                                                            \
     FAULTS_OF_PROMISES(X)                                                                                    \

@@ -22,7 +22,6 @@ static void begin_step(struct node *n)
     struct step s = work_step(n, STEP_FLOATING);
 
     memcpy(f->address, n->address, sizeof f->address);
-    f->was_master = node_is_master(n);
     f->canceled = false;
     f->retry_ms = n->now_ms + RETRY_MS;
     f->step = out_run(n, &part_floating, &s, &n->me->id, 0);
@@ -35,8 +34,7 @@ static void floating_tick(struct node *n)
     if (!f->step) {
         if (is_wanted(n) && n->now_ms >= f->retry_ms)
             begin_step(n);
-    } else if (!f->canceled && (!is_member(n) || strcmp(f->address, n->address) != 0 ||
-                                (node_is_master(n) && !f->was_master))) {
+    } else if (!f->canceled && (!is_member(n) || strcmp(f->address, n->address) != 0)) {
         f->canceled = true;
         out_cancel(n, f->step);
     }

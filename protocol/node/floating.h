@@ -6,12 +6,11 @@
 #include "protocol/node/part.h"
 
 struct floating {
-    bool published; /* the last health check has seen that the cluster has such addresses */
+    bool published; /* a check has seen that the cluster has such addresses */
     uint32_t step;  /* 0: none runs */
     bool canceled;
     uint64_t retry_ms;
     char address[STEP_ADDRESS_BYTES]; /* of this host when the step began */
-    bool was_master;                  /* likewise */
     struct floating_status status;
 };
 

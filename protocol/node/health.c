@@ -358,7 +358,6 @@ static void health_result(struct node *n, const struct running *run, const struc
         h->look_ms = soon_ms(n);
         return;
     }
-    n->floating.published |= r->floating;
     if (update_registries(n, r))
         return;
     if (r->pod_address[0])

@@ -253,6 +253,7 @@ static void take_result(struct node *n, const struct step_result *r)
         a->code = r->code;
         a->took_ms = (uint32_t)(n->now_ms - run.started_ms);
     }
+    n->floating.published |= r->floating;
     run.by->result(n, &run, r);
 }
 

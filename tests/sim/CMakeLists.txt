@@ -30,8 +30,8 @@ add_test(NAME sim.masters-finds-each-fault COMMAND sim-masters-faulty --faults -
 set_tests_properties(sim.masters sim.masters-finds-each-fault PROPERTIES LABELS sim TIMEOUT 900)
 
 # Who answers for a floating address.
-add_executable(sim-holders holders.c)
-add_executable(sim-holders-faulty holders.c)
+add_executable(sim-holders holders.c holders_world.c holders_older.c)
+add_executable(sim-holders-faulty holders.c holders_world.c holders_older.c)
 target_link_libraries(sim-holders PRIVATE kpeer_protocol)
 target_link_libraries(sim-holders-faulty PRIVATE kpeer_protocol_faulty)
 add_test(NAME sim.holders COMMAND sim-holders 2000)

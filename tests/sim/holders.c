@@ -1,8 +1,11 @@
 /*
- * sim-holders: hosts on one link run protocol/formation/holder.c on a virtual clock, through partitions,
- * crashes, pauses, packet loss and a device that takes an address. Invariant 12: soon after each such event,
- * every address has exactly one holder in each partition that has an eligible host, and none beside the
- * device.
+ * sim-holders: hosts on one link run protocol/formation/holder.c on a virtual clock. Invariant 12 has three
+ * parts:
+ *
+ *   - Soon after each of many random events, every address has exactly one holder in each partition that has
+ *     an able host, and none beside a device.
+ *   - After a single fault, each address is where it breaks the fewest connections.
+ *   - No host sends more than RATE_MAX frames in a second, unless an older agent makes it.
  *
  *   sim-holders RUNS          no seed may break it
  *   sim-holders-faulty RUNS   each fault of FAULTS_OF_HOLDERS has to break it
@@ -14,206 +17,324 @@
 
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
-#include "protocol/formation/holder.h"
+#include "tests/sim/holders.h"
 
-#define HOSTS_MAX     6
-#define ADDRESSES_MAX 12
-#define ISLANDS       3
-#define FRAMES_MAX    1024
+#define FEW_ADDRESSES 12
 #define EVENTS        12
-#define STEP_MS       10
-#define MOVE_MS       3000  /* the promise */
+#define MOVE_MS       3000 /* the promise, for a dead holder's first MOVED_AT_ONCE addresses */
+#define MOVED_AT_ONCE 6
+#define FURTHER_MS    120   /* for each further one */
+#define UNKNOWN_MS    500   /* for each address that needs its own probes */
 #define DEVICE_MS     1000  /* more, because an address that a device had is probed less often */
 #define LOSSY_MS      25000 /* with a fifth of all frames lost */
-#define DEVICE_GAP_MS 2000
+#define LONG_FAULT_MS 20000
 
-struct host {
-    struct world *world;
-    struct holder holder;
-    struct holder_wish wish[ADDRESSES_MAX];
-    bool runs;
-    unsigned island;
-    uint64_t wake_ms;
-};
-
-struct sent {
-    struct holder_frame frame;
-    unsigned island;
-};
-
-struct world {
-    uint64_t random;
-    uint64_t now_ms;
-    unsigned loss; /* percent */
-    size_t hosts;
-    size_t addresses;
-    struct host host[HOSTS_MAX];
-    uint32_t device; /* its address; 0: it is off. It is in island 0 */
-    struct sent wire[FRAMES_MAX];
-    size_t frames;
-    uint64_t right_ms[ISLANDS][ADDRESSES_MAX]; /* when the invariant held last, or the last event */
-    uint64_t longest_ms;
-};
-
-static unsigned draw_below(struct world *w, size_t limit)
-{
-    w->random = w->random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-    return limit ? (unsigned)((w->random >> 33) % limit) : 0;
-}
-
-static void put_frame(struct world *w, const struct holder_frame *frame, unsigned island)
-{
-    if (w->frames == FRAMES_MAX)
-        abort(); /* a storm */
-    w->wire[w->frames++] = (struct sent){*frame, island};
-}
-
-static void send_frame(void *arg, const struct holder_frame *frame)
-{
-    struct host *h = arg;
-
-    put_frame(h->world, frame, h->island);
-}
-
-static void send_as_device(struct world *w)
-{
-    put_frame(w, &(struct holder_frame){.word = HOLDER_USE, .address = w->device, .mac = {2, 0, 0, 0, 9, 9}},
-              0);
-}
-
-static void start_host(struct world *w, struct host *h)
-{
-    h->holder = (struct holder){.mac = {2, 0, 0, 0, 0, (uint8_t)(h - w->host)},
-                                .epoch = (uint16_t)draw_below(w, UINT16_MAX),
-                                .send = send_frame,
-                                .arg = h};
-    h->world = w;
-    h->runs = true;
-    holder_set(&h->holder, h->wish, w->addresses, w->now_ms);
-}
-
-static void deliver_frames(struct world *w)
-{
-    static struct sent arrived[FRAMES_MAX];
-    size_t count = w->frames;
-
-    memcpy(arrived, w->wire, count * sizeof *arrived);
-    w->frames = 0;
-    for (const struct sent *s = arrived; s < arrived + count; s++) {
-        if (s->island == 0 && s->frame.word == HOLDER_PROBE && s->frame.address == w->device)
-            send_as_device(w);
-        for (struct host *h = w->host; h < w->host + w->hosts; h++) {
-            if (!h->runs || h->island != s->island || draw_below(w, 100) < w->loss ||
-                memcmp(s->frame.mac, h->holder.mac, HOLDER_MAC_BYTES) == 0)
-                continue;
-            holder_hear(&h->holder, &s->frame, w->now_ms);
-            h->wake_ms = 0;
-        }
-    }
-}
+/* ---- holders ---- */
 
 static bool is_right(const struct world *w, unsigned island, size_t k)
 {
-    uint32_t address = w->host[0].wish[k].address;
     size_t holders = 0;
     bool is_wanted = false;
 
     for (const struct host *h = w->host; h < w->host + w->hosts; h++) {
         if (!h->runs || h->island != island)
             continue;
-        is_wanted |= h->wish[k].eligible;
-        holders += holder_holds(&h->holder, address) ? (h->wish[k].eligible ? 1U : 2U) : 0U;
+        is_wanted |= h->wish[k].fitness != HOLDER_BARRED;
+        holders += world_holds(h, k) ? (h->wish[k].fitness != HOLDER_BARRED ? 1U : 2U) : 0U;
     }
-    return holders == (is_wanted && (island != 0 || address != w->device));
+    return holders == (is_wanted && (island != 0 || FIRST_ADDRESS + k != w->device));
 }
 
-/* False: the invariant is broken. */
-static bool run_for(struct world *w, uint64_t ms, uint64_t allowed_ms)
+/* False: an address was wrong for longer than `allowed_ms`. */
+static bool run_checked(struct world *w, uint64_t ms, uint64_t allowed_ms)
 {
-    for (uint64_t until_ms = w->now_ms + ms; w->now_ms < until_ms; w->now_ms += STEP_MS) {
-        bool moves = w->frames > 0 || w->now_ms % 100 == 0;
+    uint64_t wrong_ms[ISLANDS][FEW_ADDRESSES] = {{0}};
 
-        deliver_frames(w);
-        if (w->device && w->now_ms % DEVICE_GAP_MS == 0)
-            send_as_device(w);
-        for (struct host *h = w->host; h < w->host + w->hosts; h++)
-            if (h->runs && w->now_ms >= h->wake_ms)
-                h->wake_ms = holder_tick(&h->holder, w->now_ms);
-        for (size_t i = 0; moves && i < ISLANDS * w->addresses; i++) {
-            uint64_t *right_ms = &w->right_ms[i % ISLANDS][i / ISLANDS];
+    for (uint64_t until_ms = w->now_ms + ms; w->now_ms < until_ms;) {
+        world_step(w);
+        for (size_t i = 0; w->now_ms % 50 == 0 && i < 3 * w->addresses; i++) {
+            uint64_t *one = &wrong_ms[i % 3][i / 3];
 
-            if (is_right(w, (unsigned)(i % ISLANDS), i / ISLANDS))
-                *right_ms = w->now_ms;
-            if (w->now_ms - *right_ms > allowed_ms)
+            *one = is_right(w, (unsigned)(i % 3), i / 3) ? 0 : *one + 50;
+            if (*one > allowed_ms)
                 return false;
-            if (allowed_ms == MOVE_MS && w->now_ms - *right_ms > w->longest_ms)
-                w->longest_ms = w->now_ms - *right_ms;
         }
     }
     return true;
 }
+
+static void run_for(struct world *w, uint64_t ms)
+{
+    for (uint64_t until_ms = w->now_ms + ms; w->now_ms < until_ms;)
+        world_step(w);
+}
+
+/* ---- many random events ---- */
 
 enum event { PARTITION, HEAL, STOP, RESTART, RESUME, ELIGIBILITY, DEVICE, EVENT_KINDS };
 
 /* A host that is resumed continues with the state that it had when it stopped. */
 static void cause_event(struct world *w, enum event event)
 {
-    struct host *h = &w->host[draw_below(w, w->hosts)];
-    struct holder_wish *wish = &h->wish[draw_below(w, w->addresses)];
+    struct host *h = &w->host[world_draw(w, w->hosts)];
+    struct holder_wish *wish = &h->wish[world_draw(w, w->addresses)];
 
     for (size_t i = 0; event <= HEAL && i < w->hosts; i++)
-        w->host[i].island = event == HEAL ? 0 : draw_below(w, ISLANDS);
+        w->host[i].island = event == HEAL ? 0 : world_draw(w, 3);
     if (event == STOP || event == RESUME)
         h->runs = event == RESUME;
-    if (event == RESTART || event == ELIGIBILITY) {
-        wish->eligible = !wish->eligible;
+    if (event == RESTART || (event == ELIGIBILITY && !h->is_older)) {
+        wish->fitness = wish->fitness == HOLDER_BARRED ? HOLDER_ABLE : HOLDER_BARRED;
         holder_set(&h->holder, h->wish, w->addresses, w->now_ms);
     }
     if (event == RESTART)
-        start_host(w, h);
-    if (event == DEVICE)
+        world_start_host(w, h);
+    if (event == DEVICE && !w->has_older)
         w->device = w->device ? 0 : wish->address;
     h->wake_ms = 0;
-    for (size_t i = 0; i < ISLANDS * w->addresses; i++)
-        w->right_ms[i % ISLANDS][i / ISLANDS] = w->now_ms;
 }
 
-static bool run_seed(uint64_t seed, uint64_t *longest_ms)
+static bool try_random_events(struct world *w)
 {
-    static struct world world;
-    struct world *w = &world;
     bool had_device = false;
     bool holds = true;
 
-    *w = (struct world){.random = seed, .loss = seed % 4 == 0 ? 20 : 0, .longest_ms = *longest_ms};
-    w->hosts = 2 + draw_below(w, HOSTS_MAX - 1);
-    w->addresses = 1 + draw_below(w, ADDRESSES_MAX);
+    w->loss = world_draw(w, 4) == 0 ? 20 : 0;
+    w->addresses = 1 + world_draw(w, FEW_ADDRESSES);
     for (struct host *h = w->host; h < w->host + w->hosts; h++) {
         for (size_t k = 0; k < w->addresses; k++)
-            h->wish[k] = (struct holder_wish){.address = (uint32_t)k + 1, .eligible = draw_below(w, 4) > 0};
-        start_host(w, h);
+            h->wish[k].fitness = world_draw(w, 4) > 0 ? HOLDER_ABLE : HOLDER_BARRED;
+        h->is_older = w->has_older && world_draw(w, 2);
+        world_start_host(w, h);
     }
     for (int i = 0; holds && i < EVENTS; i++) {
         had_device |= w->device != 0;
-        uint64_t allowed_ms = w->loss ? LOSSY_MS : MOVE_MS + (had_device ? DEVICE_MS : 0);
+        uint64_t allowed_ms =
+            w->loss ? LOSSY_MS : MOVE_MS + (w->addresses - 1) * UNKNOWN_MS + (had_device ? DEVICE_MS : 0);
 
-        holds = run_for(w, (uint64_t)draw_below(w, 2 * allowed_ms / STEP_MS) * STEP_MS, allowed_ms);
-        cause_event(w, (enum event)draw_below(w, EVENT_KINDS));
+        holds = run_checked(w, world_draw(w, 2 * allowed_ms), allowed_ms);
+        cause_event(w, (enum event)world_draw(w, EVENT_KINDS));
     }
-    *longest_ms = w->longest_ms;
     return holds;
 }
 
-/* 0: none breaks it. */
+/* ---- single faults ---- */
+
+static uint64_t takeover_ms(const struct world *w)
+{
+    return MOVE_MS + (w->addresses > MOVED_AT_ONCE ? (w->addresses - MOVED_AT_ONCE) * FURTHER_MS : 0);
+}
+
+static bool holds_all(const struct world *w, const struct host *h)
+{
+    for (size_t k = 0; k < w->addresses; k++)
+        if (w->cache[k] != h)
+            return false;
+    return true;
+}
+
+/* Each address has one holder, which the client knows, and which is not `excluded`. */
+static bool is_settled(const struct world *w, const struct host *excluded)
+{
+    for (size_t k = 0; k < w->addresses; k++)
+        if (!is_right(w, 0, k) || !w->cache[k] || w->cache[k] == excluded || !world_holds(w->cache[k], k))
+            return false;
+    return true;
+}
+
+static void set_fitness(struct world *w, struct host *h, enum holder_fitness fitness)
+{
+    for (size_t k = 0; k < w->addresses; k++)
+        h->wish[k].fitness = fitness;
+    holder_set(&h->holder, h->wish, w->addresses, w->now_ms);
+}
+
+/* Returns the host that holds all addresses. Only the others may be older. */
+static struct host *settle_on_one(struct world *w)
+{
+    struct host *first = &w->host[world_draw(w, w->hosts)];
+
+    world_start_host(w, first);
+    run_for(w, MOVE_MS + w->addresses * 2 * UNKNOWN_MS);
+    for (struct host *h = w->host; h < w->host + w->hosts; h++) {
+        h->is_older = w->has_older && h != first;
+        if (h != first)
+            world_start_host(w, h);
+    }
+    w->cache_changes = 0;
+    run_for(w, LONG_FAULT_MS + world_draw(w, 2000));
+    return first;
+}
+
+static struct host *choose_other(struct world *w, const struct host *h)
+{
+    return &w->host[((size_t)(h - w->host) + 1 + world_draw(w, w->hosts - 1)) % w->hosts];
+}
+
+static bool try_rest(struct world *w)
+{
+    struct host *first = settle_on_one(w);
+
+    w->client_asks = world_draw(w, 2);
+    world_start_host(w, choose_other(w, first));
+    run_for(w, LONG_FAULT_MS);
+    return w->cache_changes == 0 && is_settled(w, NULL);
+}
+
+static bool try_dead_holder(struct world *w)
+{
+    struct host *first = settle_on_one(w);
+
+    first->runs = false;
+    run_for(w, takeover_ms(w));
+    return is_settled(w, first);
+}
+
+/* An older agent with a lower MAC address never yields. */
+static bool try_cut_standby(struct world *w)
+{
+    struct host *first = settle_on_one(w);
+    struct host *other = choose_other(w, first);
+
+    other->island = 1;
+    if (w->hosts > 3 && world_draw(w, 2))
+        choose_other(w, first)->island = 1;
+    run_for(w, world_draw(w, LONG_FAULT_MS));
+    for (size_t i = 0; i < w->hosts; i++)
+        w->host[i].island = 0;
+    run_for(w, takeover_ms(w) + LONG_FAULT_MS);
+    return is_settled(w, NULL) && (w->has_older || holds_all(w, first));
+}
+
+static bool try_cut_holder(struct world *w)
+{
+    struct host *first = settle_on_one(w);
+    struct host *other = choose_other(w, first);
+    bool is_paused = world_draw(w, 2);
+
+    w->client_gap_ms = w->client_gap_ms ? w->client_gap_ms : 1000;
+    first->island = !is_paused;
+    first->runs = !is_paused;
+    if (!is_paused && !w->has_older && w->hosts > 2 && world_draw(w, 2))
+        other->island = 1;
+    run_for(w, takeover_ms(w) + 2 * w->client_gap_ms + world_draw(w, LONG_FAULT_MS));
+    first->island = other->island = 0;
+    first->runs = true;
+    run_for(w, takeover_ms(w) + LONG_FAULT_MS);
+    return is_settled(w, first);
+}
+
+static bool try_switch_reboot(struct world *w)
+{
+    struct host *first = settle_on_one(w);
+
+    for (unsigned i = 0; i < w->hosts; i++)
+        w->host[i].island = i + 1;
+    run_for(w, takeover_ms(w) + world_draw(w, LONG_FAULT_MS));
+    for (size_t i = 0, at = world_draw(w, w->hosts); i < w->hosts; i++) {
+        w->host[(at + i) % w->hosts].island = 0;
+        run_for(w, world_draw(w, 100));
+    }
+    run_for(w, takeover_ms(w) + LONG_FAULT_MS);
+    return is_settled(w, NULL) && (w->has_older || holds_all(w, first));
+}
+
+/* The agent is starved, or restarts, while the kernel keeps forwarding. */
+static bool try_silent_agent(struct world *w)
+{
+    struct host *first = settle_on_one(w);
+    bool is_brief = world_draw(w, 2);
+
+    w->client_gap_ms = w->client_gap_ms || is_brief ? w->client_gap_ms : 1000;
+    first->runs = false;
+    first->kernel_runs = true;
+    run_for(w, is_brief ? world_draw(w, HOLDER_GRACE_MS - 1000) : HOLDER_GRACE_MS + takeover_ms(w));
+    first->runs = true;
+    if (world_draw(w, 2)) {
+        world_start_host(w, first);
+        for (size_t k = 0; is_brief && k < w->addresses; k++)
+            holder_resume(&first->holder, first->wish[k].address, w->now_ms);
+    }
+    run_for(w, takeover_ms(w) + LONG_FAULT_MS);
+    return is_settled(w, is_brief ? NULL : first) && (!is_brief || w->has_older || w->cache_changes == 0);
+}
+
+static bool try_unable_holder(struct world *w)
+{
+    struct host *first = settle_on_one(w);
+    struct host *able = choose_other(w, first);
+
+    for (struct host *h = w->host; h < w->host + w->hosts; h++)
+        set_fitness(w, h, h->is_older ? HOLDER_UNABLE : HOLDER_UNABLE + world_draw(w, h == first ? 2 : 3));
+    run_for(w, LONG_FAULT_MS);
+    if (w->cache_changes || !is_settled(w, NULL))
+        return false;
+    set_fitness(w, able, HOLDER_ABLE);
+    run_for(w, takeover_ms(w) + LONG_FAULT_MS);
+    return is_settled(w, NULL) && holds_all(w, able);
+}
+
+/* The holder keeps only its last block of addresses, and no host hears about that. */
+static bool try_lost_release(struct world *w)
+{
+    struct host *first = settle_on_one(w);
+    uint32_t last_block = first->wish[w->addresses - 1].address / HOLDER_BLOCK;
+
+    for (size_t k = 0; k < w->addresses; k++)
+        if (first->wish[k].address / HOLDER_BLOCK != last_block)
+            first->wish[k].fitness = HOLDER_BARRED;
+    holder_set(&first->holder, first->wish, w->addresses, w->now_ms);
+    first->wake_ms = 0;
+    first->island = 1;
+    run_for(w, 500);
+    first->island = 0;
+    run_for(w, LONG_FAULT_MS + w->addresses * UNKNOWN_MS);
+    return is_settled(w, NULL);
+}
+
+/* ---- seeds ---- */
+
+static const struct scenario {
+    const char *name;
+    bool (*holds)(struct world *w);
+} scenarios[] = {
+    {"random events", try_random_events}, {"rest", try_rest},
+    {"dead holder", try_dead_holder},     {"cut standby", try_cut_standby},
+    {"cut holder", try_cut_holder},       {"switch reboot", try_switch_reboot},
+    {"silent agent", try_silent_agent},   {"unable holder", try_unable_holder},
+    {"lost release", try_lost_release},
+};
+
+static bool run_scenario(const struct scenario *scenario, uint64_t seed)
+{
+    static struct world world;
+    struct world *w = &world;
+
+    memset(w, 0, offsetof(struct world, wire));
+    w->random = seed;
+    w->now_ms = 100000;
+    w->hosts = 2 + world_draw(w, HOSTS_MAX - 1);
+    w->addresses = seed % 50 == 0 ? IPSET_MAX : 1 + world_draw(w, seed % 10 == 0 ? 60 : FEW_ADDRESSES);
+    w->has_older = world_draw(w, 4) == 0;
+    w->client_gap_ms = (uint64_t)world_draw(w, 3) * world_draw(w, 8) * 200;
+    for (struct host *h = w->host; h < w->host + w->hosts; h++)
+        for (size_t k = 0; k < IPSET_MAX; k++)
+            h->wish[k] = (struct holder_wish){.address = FIRST_ADDRESS + (uint32_t)k, .fitness = HOLDER_ABLE};
+    if (scenario->holds(w) && !w->has_flooded)
+        return true;
+    printf("%s: %zu hosts, %zu addresses%s%s\n", scenario->name, w->hosts, w->addresses,
+           w->has_older ? ", older agents" : "", w->has_flooded ? ", too many frames" : "");
+    return false;
+}
+
+/* 0: none breaks it. Single faults vary less, so a quarter of the seeds is enough for them. */
 static uint64_t find_breaking_seed(uint64_t runs)
 {
-    uint64_t longest_ms = 0;
-
     for (uint64_t seed = 1; seed <= runs; seed++)
-        if (!run_seed(seed, &longest_ms))
-            return seed;
-    printf("%" PRIu64 " seeds hold; without loss or a device an address settled within %" PRIu64 " ms\n",
-           runs, longest_ms);
+        for (size_t i = 0; i < (seed <= runs / 4 ? COUNT_OF(scenarios) : 1); i++)
+            if (!run_scenario(&scenarios[i], seed))
+                return seed;
+    printf("%" PRIu64 " seeds hold\n", runs);
     return 0;
 }
 

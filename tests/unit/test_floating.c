@@ -43,9 +43,10 @@ static void test_invalid_sets(void **state)
             fail_msg("%s is accepted", texts[i]);
 }
 
+static const struct floating_link own = {.mac = {2, 0, 0, 0, 0, 1}, .tag = {1, 2, 3}};
+
 static void test_words_are_arp_probes_and_announcements(void **state)
 {
-    const struct floating_link own = {.mac = {2, 0, 0, 0, 0, 1}, .tag = {1, 2, 3}};
     const struct floating_link other_cluster = {.tag = {1, 2, 4}};
     const uint8_t address[] = {10, 0, 0, 7};
     const uint8_t none[4] = {0};
@@ -54,18 +55,50 @@ static void test_words_are_arp_probes_and_announcements(void **state)
         const struct holder_frame sent = {
             .word = word, .address = ipset_parse_address("10.0.0.7"), .epoch = 0x1234};
         struct holder_frame got;
-        struct ether_arp packet;
+        struct link_packet packet;
 
         link_encode(&own, &sent, &packet);
-        assert_memory_equal(packet.arp_tpa, address, sizeof address);
-        assert_memory_equal(packet.arp_spa, word == HOLDER_CLAIM ? address : none, sizeof address);
-        assert_int_equal(link_question(&packet), word == HOLDER_CLAIM ? 0 : sent.address);
+        assert_memory_equal(packet.arp.arp_tpa, address, sizeof address);
+        assert_memory_equal(packet.arp.arp_spa, word == HOLDER_CLAIM ? address : none, sizeof address);
+        assert_false(link_decode_question(&own, &packet, &got));
+        assert_int_equal(link_decode_question(&other_cluster, &packet, &got), word != HOLDER_CLAIM);
         assert_true(link_decode(&own, &packet, &got));
         assert_true(got.word == word && got.address == sent.address && got.epoch == sent.epoch);
+        assert_false(got.summary.present || got.host);
         assert_memory_equal(got.mac, own.mac, sizeof own.mac);
         assert_int_equal(link_decode(&other_cluster, &packet, &got), word == HOLDER_CLAIM);
         assert_int_equal(got.word, HOLDER_USE);
     }
+}
+
+static void test_a_quiet_claim_has_a_summary_and_changes_no_cache(void **state)
+{
+    const struct holder_frame sent = {.word = HOLDER_CLAIM,
+                                      .address = ipset_parse_address("10.0.0.7"),
+                                      .host = ipset_parse_address("10.0.0.2"),
+                                      .summary = {.present = true,
+                                                  .owes = true,
+                                                  .held = 0x800001,
+                                                  .changed = 0x800000,
+                                                  .offered = 1,
+                                                  .took_ms = 86400000,
+                                                  .served_ms = 1299,
+                                                  .absent_ms = 86400000}};
+    const uint8_t host[] = {10, 0, 0, 2};
+    struct holder_frame got;
+    struct link_packet packet;
+
+    assert_int_equal(sizeof packet, ETH_ZLEN - ETH_HLEN);
+    link_encode(&own, &sent, &packet);
+    assert_memory_equal(packet.arp.arp_spa, host, sizeof host);
+    assert_true(link_decode(&own, &packet, &got));
+    assert_true(got.address == sent.address && got.host == sent.host && got.summary.present &&
+                got.summary.owes);
+    assert_true(got.summary.held == 0x800001 && got.summary.changed == 0x800000 && got.summary.offered == 1);
+    assert_true(got.summary.took_ms == 86400000 && got.summary.served_ms == 1200);
+    assert_int_equal(got.summary.absent_ms, HOLDER_LONG_AGO);
+    memset(packet.summary, UINT8_MAX, sizeof packet.summary); /* some devices pad with garbage */
+    assert_true(link_decode(&own, &packet, &got) && !got.summary.present);
 }
 
 static void test_only_host_addresses_of_the_link(void **state)
@@ -115,6 +148,7 @@ int main(void)
         cmocka_unit_test(test_forms_of_a_set),
         cmocka_unit_test(test_invalid_sets),
         cmocka_unit_test(test_words_are_arp_probes_and_announcements),
+        cmocka_unit_test(test_a_quiet_claim_has_a_summary_and_changes_no_cache),
         cmocka_unit_test(test_only_host_addresses_of_the_link),
         cmocka_unit_test(test_the_latest_change_of_any_master_counts),
     };

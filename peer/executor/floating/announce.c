@@ -3,7 +3,8 @@
  * follows the API, the other asks the local programs.
  *
  * A Service's address is on no interface: kube-proxy's rules take its packets. The virtual IP is on the
- * loopback interface of its holder.
+ * loopback interface of its holder. So the kernel keeps serving both while the agent restarts, and the next
+ * agent continues with the addresses in HELD.
  */
 #include <errno.h>
 #include <poll.h>
@@ -18,13 +19,17 @@
 
 #include "peer/base/file.h"
 #include "peer/executor/floating/floating.h"
+#include "peer/executor/floating/kernel.h"
 #include "peer/executor/floating/link.h"
+#include "peer/executor/kube/files.h"
 #include "peer/executor/web.h"
 #include "protocol/base/mem.h"
 
 #define LOCAL_S        5
 #define LOCAL_RENEW_MS 2000
-#define WAKE_MS        1000
+#define HELD           FLOATING_DIR "/held.json" /* [when it was written, address...] */
+#define SAVE_MS        1000
+#define SAMPLES_MAX    8
 #define PACKETS_MAX    1024 /* in a row */
 #define LISTED_MAX     8
 #define LINE_BYTES     200
@@ -35,12 +40,50 @@ struct announcer {
     struct holder holder;
     struct floating_wishes wishes;
     int wishes_fd;
+    int traffic_fd[2];       /* samples of all packets, and of those that may come from clients */
+    uint64_t save_ms;        /* 0: no wishes have arrived yet */
     pid_t follower, watcher; /* 0: none */
     uint32_t local;          /* the address on the loopback interface; 0: none */
     uint64_t renew_ms;
     struct err local_error;
     char virtual_ip[LINE_BYTES], held[LINE_BYTES], problem[LINE_BYTES]; /* as last reported */
 };
+
+static volatile sig_atomic_t agent_stops;
+
+static void on_hangup(int signal_number)
+{
+    (void)signal_number;
+    agent_stops = 1;
+    spawn_cancel();
+}
+
+/* ---- restarts ---- */
+
+static void save_held(struct announcer *a)
+{
+    json_auto_t *list = json_pack("[I]", (json_int_t)clock_ms());
+
+    for (size_t i = 0; i < a->holder.count; i++)
+        if (a->holder.address[i].state == HOLDER_HOLDING)
+            json_array_append_new(list, json_integer(a->holder.address[i].wish.address));
+    cleanup_free char *text = json_dumps(list, JSON_COMPACT);
+    if (text && json_array_size(list) > 1)
+        (void)files_put(a->ctx, HELD, text, 0600, NULL);
+    else
+        (void)file_remove(exec_at(a->ctx, HELD), NULL);
+    a->save_ms = clock_ms() + SAVE_MS;
+}
+
+static void resume_held(struct announcer *a)
+{
+    json_auto_t *list = json_load_file(exec_at(a->ctx, HELD), 0, NULL);
+    uint64_t saved_ms = (uint64_t)json_integer_value(json_array_get(list, 0));
+
+    for (size_t i = 1; i < json_array_size(list) && clock_ms() - saved_ms < HOLDER_GRACE_MS; i++)
+        holder_resume(&a->holder, (uint32_t)json_integer_value(json_array_get(list, i)), clock_ms());
+    a->save_ms = clock_ms();
+}
 
 /* ---- reports ---- */
 
@@ -62,7 +105,7 @@ static void list_held(const struct holder *h, char out[static LINE_BYTES])
     for (size_t i = 0; i < h->count; i++)
         if (h->address[i].state == HOLDER_HOLDING && count++ < LISTED_MAX)
             snprintf(out + strlen(out), LINE_BYTES - strlen(out), "%s%s", count > 1 ? ", " : "",
-                     ipset_address_text(h->address[i].address, text));
+                     ipset_address_text(h->address[i].wish.address, text));
     if (count > LISTED_MAX)
         snprintf(out + strlen(out), LINE_BYTES - strlen(out), " and %zu more", count - LISTED_MAX);
 }
@@ -76,7 +119,7 @@ static void find_problem(const struct announcer *a, char out[static LINE_BYTES])
     for (size_t i = 0; !out[0] && i < a->holder.count; i++)
         if (holder_is_foreign(&a->holder.address[i]))
             snprintf(out, LINE_BYTES, "%s is not announced, because another device (%s) uses it",
-                     ipset_address_text(a->holder.address[i].address, text),
+                     ipset_address_text(a->holder.address[i].wish.address, text),
                      link_mac_text(a->holder.address[i].other, mac));
 }
 
@@ -120,16 +163,18 @@ static void send_frame(void *arg, const struct holder_frame *frame)
 
 static void receive_packets(struct announcer *a)
 {
-    struct ether_arp packet;
+    struct link_packet packet;
     struct holder_frame frame;
+    uint32_t address = 0;
 
+    for (size_t k = 0; k < COUNT_OF(a->traffic_fd); k++)
+        for (int i = 0; i < SAMPLES_MAX && kernel_read_sample(a->traffic_fd[k], &address); i++)
+            holder_note_traffic(&a->holder, k ? address : 0, clock_ms());
     for (int i = 0; i < PACKETS_MAX && link_receive(&a->link, &packet); i++) {
-        bool decoded = link_decode(&a->link, &packet, &frame);
-
-        if (decoded)
+        if (link_decode(&a->link, &packet, &frame))
             holder_hear(&a->holder, &frame, clock_ms());
-        if ((!decoded || frame.word == HOLDER_USE) && holder_holds(&a->holder, link_question(&packet)))
-            link_answer(&a->link, &packet);
+        if (link_decode_question(&a->link, &packet, &frame))
+            holder_hear(&a->holder, &frame, clock_ms());
     }
 }
 
@@ -142,20 +187,37 @@ static void serve_round(struct announcer *a)
     uint64_t wake_ms = holder_tick(&a->holder, now_ms);
     update_local(a);
     report_changes(a);
-    (void)poll(items, COUNT_OF(items), wake_ms - now_ms < WAKE_MS ? (int)(wake_ms - now_ms) : WAKE_MS);
-    if (items[1].revents & POLLIN &&
-        recv(a->wishes_fd, &a->wishes, sizeof a->wishes, 0) == (ssize_t)sizeof a->wishes)
-        holder_set(&a->holder, a->wishes.wish, a->wishes.count, clock_ms());
+    if (a->save_ms && now_ms >= a->save_ms)
+        save_held(a);
+    (void)poll(items, COUNT_OF(items), (int)(wake_ms - now_ms));
+    if (!(items[1].revents & POLLIN) ||
+        recv(a->wishes_fd, &a->wishes, sizeof a->wishes, 0) != (ssize_t)sizeof a->wishes)
+        return;
+    holder_set(&a->holder, a->wishes.wish, a->wishes.count, clock_ms());
+    if (!a->save_ms)
+        resume_held(a);
 }
 
 static void release_all(struct announcer *a)
 {
-    file_close(&a->wishes_fd);
-    a->wishes_fd = -1;
     holder_set(&a->holder, NULL, 0, clock_ms());
     while (a->holder.count)
         serve_round(a);
+}
+
+static void stop_serving(struct announcer *a)
+{
+    file_close(&a->wishes_fd);
+    a->wishes_fd = -1;
+    if (!agent_stops)
+        release_all(a);
+    a->renew_ms = 0;
     update_local(a);
+    if (a->save_ms)
+        save_held(a);
+    for (size_t k = 0; k < COUNT_OF(a->traffic_fd); k++)
+        file_close(&a->traffic_fd[k]);
+    link_close(&a->link);
 }
 
 /* ---- the children ---- */
@@ -234,17 +296,20 @@ int floating_hold(struct exec_ctx *ctx, const struct step *step, struct step_res
     (void)sodium_hex2bin(a->link.tag, LINK_TAG_BYTES, step->cluster_id, (size_t)2 * LINK_TAG_BYTES, NULL,
                          NULL, NULL);
     memcpy(a->holder.mac, a->link.mac, sizeof a->holder.mac);
+    a->holder.host = a->link.address;
     a->holder.epoch = (uint16_t)randombytes_random();
     a->holder.send = send_frame;
     a->holder.arg = a;
     a->ctx = ctx;
     a->wishes_fd = -1;
+    sigaction(SIGHUP, &(struct sigaction){.sa_handler = on_hangup}, NULL);
     rc = start_children(a, step->node_name, err);
+    for (size_t k = 0; k < COUNT_OF(a->traffic_fd); k++)
+        a->traffic_fd[k] = kernel_open_sampler(&a->link, k > 0);
     if (rc == 0)
         rc = serve_addresses(a, err);
     end_child(a->follower);
     end_child(a->watcher);
-    release_all(a);
-    link_close(&a->link);
+    stop_serving(a);
     return rc;
 }

@@ -3,6 +3,7 @@
  *
  *   table.c        which addresses there are; the API has that, and each host a copy
  *   eligible.c     which of them this host can serve
+ *   kernel.c       what the kernel shows about that: rules, traffic, addresses on interfaces
  *   certificate.c  the virtual IP in the API server's certificate
  *   announce.c     the step, which takes them by the rules of protocol/formation/holder.h
  *   link.c         ARP and the loopback interface

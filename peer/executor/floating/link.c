@@ -17,8 +17,11 @@
 #include "protocol/base/mem.h"
 
 #define WORD_BASE    0x68
-#define PROBES       3
-#define PROBE_GAP_MS 100
+#define PROBES       2
+#define PROBE_GAP_MS 340     /* three packets a second, beside those of the holder */
+#define SUMMARY_MARK 0xb75aU /* tells a summary from padding */
+#define SUMMARY_OWES 1U
+#define AGE_UNIT_MS  100
 
 /* ---- the interface ---- */
 
@@ -137,15 +140,86 @@ static void begin_packet(const struct floating_link *link, uint16_t operation, s
     memcpy(out->arp_sha, link->mac, sizeof out->arp_sha);
 }
 
-void link_encode(const struct floating_link *link, const struct holder_frame *frame, struct ether_arp *out)
+static uint8_t *put_number(uint8_t *at, size_t bytes, uint32_t value)
 {
-    begin_packet(link, ARPOP_REQUEST, out);
-    write_ipv4(out->arp_spa, frame->word == HOLDER_CLAIM ? frame->address : 0);
-    write_ipv4(out->arp_tpa, frame->address);
-    out->arp_tha[0] = (uint8_t)(WORD_BASE + frame->word);
-    memcpy(out->arp_tha + 1, link->tag, LINK_TAG_BYTES);
-    out->arp_tha[4] = (uint8_t)(frame->epoch >> 8);
-    out->arp_tha[5] = (uint8_t)frame->epoch;
+    while (bytes-- > 0)
+        *at++ = (uint8_t)(value >> 8 * bytes);
+    return at;
+}
+
+static uint32_t take_number(const uint8_t **at, size_t bytes)
+{
+    uint32_t value = 0;
+
+    while (bytes-- > 0)
+        value = value << 8 | *(*at)++;
+    return value;
+}
+
+static uint32_t largest_number(size_t bytes)
+{
+    return (UINT32_C(1) << 8 * bytes) - 1;
+}
+
+static uint8_t *put_age(uint8_t *at, size_t bytes, uint32_t ms)
+{
+    return put_number(at, bytes,
+                      ms / AGE_UNIT_MS < largest_number(bytes) ? ms / AGE_UNIT_MS : largest_number(bytes));
+}
+
+static uint32_t take_age(const uint8_t **at, size_t bytes)
+{
+    uint32_t units = take_number(at, bytes);
+
+    return units == largest_number(bytes) ? HOLDER_LONG_AGO : units * AGE_UNIT_MS;
+}
+
+static void encode_summary(const struct holder_summary *s, uint8_t *at)
+{
+    at = put_number(at, 2, SUMMARY_MARK | (s->owes ? SUMMARY_OWES : 0));
+    at = put_number(at, HOLDER_BLOCK / 8, s->held);
+    at = put_number(at, HOLDER_BLOCK / 8, s->changed);
+    at = put_number(at, HOLDER_BLOCK / 8, s->offered);
+    at = put_age(at, 3, s->took_ms);
+    at = put_age(at, 2, s->served_ms);
+    (void)put_age(at, 2, s->absent_ms);
+}
+
+static void decode_summary(const uint8_t *at, struct holder_summary *out)
+{
+    uint32_t mark = take_number(&at, 2);
+
+    if ((mark & ~SUMMARY_OWES) != SUMMARY_MARK)
+        return;
+    out->present = true;
+    out->owes = mark & SUMMARY_OWES;
+    out->held = take_number(&at, HOLDER_BLOCK / 8);
+    out->changed = take_number(&at, HOLDER_BLOCK / 8);
+    out->offered = take_number(&at, HOLDER_BLOCK / 8);
+    out->took_ms = take_age(&at, 3);
+    out->served_ms = take_age(&at, 2);
+    out->absent_ms = take_age(&at, 2);
+}
+
+void link_encode(const struct floating_link *link, const struct holder_frame *frame, struct link_packet *out)
+{
+    struct ether_arp *arp = &out->arp;
+
+    memset(out, 0, sizeof *out);
+    begin_packet(link, frame->word == HOLDER_ANSWER ? ARPOP_REPLY : ARPOP_REQUEST, arp);
+    if (frame->word == HOLDER_ANSWER) {
+        write_ipv4(arp->arp_spa, frame->address);
+        write_ipv4(arp->arp_tpa, frame->host);
+        memcpy(arp->arp_tha, frame->mac, sizeof arp->arp_tha);
+        return;
+    }
+    write_ipv4(arp->arp_spa, frame->word == HOLDER_CLAIM && !frame->host ? frame->address : frame->host);
+    write_ipv4(arp->arp_tpa, frame->address);
+    arp->arp_tha[0] = (uint8_t)(WORD_BASE + frame->word);
+    memcpy(arp->arp_tha + 1, link->tag, LINK_TAG_BYTES);
+    (void)put_number(arp->arp_tha + 1 + LINK_TAG_BYTES, 2, frame->epoch);
+    if (frame->summary.present)
+        encode_summary(&frame->summary, out->summary);
 }
 
 static bool is_word(const struct ether_arp *packet)
@@ -154,38 +228,54 @@ static bool is_word(const struct ether_arp *packet)
            packet->arp_tha[0] < WORD_BASE + HOLDER_USE;
 }
 
-bool link_decode(const struct floating_link *link, const struct ether_arp *packet, struct holder_frame *out)
+static bool is_word_of_cluster(const struct floating_link *link, const struct ether_arp *packet)
 {
-    *out = (struct holder_frame){.word = HOLDER_USE, .address = read_ipv4(packet->arp_spa)};
-    memcpy(out->mac, packet->arp_sha, sizeof out->mac);
-    if (is_word(packet) && memcmp(packet->arp_tha + 1, link->tag, LINK_TAG_BYTES) == 0) {
-        out->word = (enum holder_word)(packet->arp_tha[0] - WORD_BASE);
-        out->address = read_ipv4(packet->arp_tpa);
-        out->epoch = (uint16_t)(packet->arp_tha[4] << 8 | packet->arp_tha[5]);
+    return is_word(packet) && memcmp(packet->arp_tha + 1, link->tag, LINK_TAG_BYTES) == 0;
+}
+
+bool link_decode(const struct floating_link *link, const struct link_packet *packet, struct holder_frame *out)
+{
+    const struct ether_arp *arp = &packet->arp;
+    uint32_t sender = read_ipv4(arp->arp_spa);
+
+    *out = (struct holder_frame){.word = HOLDER_USE, .address = sender};
+    memcpy(out->mac, arp->arp_sha, sizeof out->mac);
+    if (is_word_of_cluster(link, arp)) {
+        out->word = (enum holder_word)(arp->arp_tha[0] - WORD_BASE);
+        out->address = read_ipv4(arp->arp_tpa);
+        out->host = sender == out->address ? 0 : sender;
+        out->epoch = (uint16_t)(arp->arp_tha[4] << 8 | arp->arp_tha[5]);
+        decode_summary(packet->summary, &out->summary);
     }
     return out->address != 0;
 }
 
-/* `mac` NULL: to all. */
-static void send_packet(const struct floating_link *link, const struct ether_arp *packet, const uint8_t *mac)
+/* Another cluster is no client. It gets an announcement, so that preflight can tell kpeer from a device. */
+bool link_decode_question(const struct floating_link *link, const struct link_packet *packet,
+                          struct holder_frame *out)
 {
+    const struct ether_arp *arp = &packet->arp;
+    uint32_t sender = read_ipv4(arp->arp_spa);
+
+    *out = (struct holder_frame){
+        .word = HOLDER_QUESTION, .address = read_ipv4(arp->arp_tpa), .host = is_word(arp) ? 0 : sender};
+    memcpy(out->mac, arp->arp_sha, sizeof out->mac);
+    return arp->arp_op == htons(ARPOP_REQUEST) && sender != out->address && !is_word_of_cluster(link, arp);
+}
+
+void link_send(const struct floating_link *link, const struct holder_frame *frame)
+{
+    struct link_packet packet;
     struct sockaddr_ll to = {.sll_family = AF_PACKET,
                              .sll_protocol = htons(ETH_P_ARP),
                              .sll_ifindex = link->index,
                              .sll_halen = ETH_ALEN};
 
-    memset(to.sll_addr, UINT8_MAX, ETH_ALEN);
-    if (mac)
-        memcpy(to.sll_addr, mac, ETH_ALEN);
-    (void)sendto(link->fd, packet, sizeof *packet, 0, (const struct sockaddr *)&to, sizeof to);
-}
-
-void link_send(const struct floating_link *link, const struct holder_frame *frame)
-{
-    struct ether_arp packet;
-
     link_encode(link, frame, &packet);
-    send_packet(link, &packet, NULL);
+    memset(to.sll_addr, UINT8_MAX, ETH_ALEN);
+    if (frame->word == HOLDER_ANSWER)
+        memcpy(to.sll_addr, frame->mac, ETH_ALEN);
+    (void)sendto(link->fd, &packet, sizeof packet, 0, (const struct sockaddr *)&to, sizeof to);
 }
 
 static bool is_own(const struct floating_link *link, const uint8_t *mac)
@@ -197,61 +287,40 @@ static bool is_own(const struct floating_link *link, const uint8_t *mac)
 }
 
 /* A packet for another machine or VLAN arrives too where the interface is promiscuous. */
-bool link_receive(const struct floating_link *link, struct ether_arp *out)
+bool link_receive(const struct floating_link *link, struct link_packet *out)
 {
+    const struct ether_arp *arp = &out->arp;
+
     for (;;) {
         struct sockaddr_ll from = {0};
         socklen_t from_bytes = sizeof from;
-        ssize_t n = recvfrom(link->fd, out, sizeof *out, 0, (struct sockaddr *)&from, &from_bytes);
 
+        memset(out, 0, sizeof *out);
+        ssize_t n = recvfrom(link->fd, out, sizeof *out, 0, (struct sockaddr *)&from, &from_bytes);
         if (n < 0)
             return false;
-        if ((size_t)n == sizeof *out && from.sll_pkttype != PACKET_OTHERHOST &&
-            from.sll_ifindex == link->index && out->arp_pro == htons(ETHERTYPE_IP) &&
-            out->arp_hln == sizeof out->arp_sha && out->arp_pln == sizeof out->arp_spa &&
-            !is_own(link, out->arp_sha))
+        if ((size_t)n >= sizeof *arp && from.sll_pkttype != PACKET_OTHERHOST &&
+            from.sll_ifindex == link->index && arp->arp_pro == htons(ETHERTYPE_IP) &&
+            arp->arp_hln == sizeof arp->arp_sha && arp->arp_pln == sizeof arp->arp_spa &&
+            !is_own(link, arp->arp_sha))
             return true;
     }
-}
-
-uint32_t link_question(const struct ether_arp *packet)
-{
-    uint32_t target = read_ipv4(packet->arp_tpa);
-
-    return packet->arp_op == htons(ARPOP_REQUEST) && read_ipv4(packet->arp_spa) != target ? target : 0;
-}
-
-/* Another cluster's probe gets a claim too, so that preflight can tell kpeer from other devices. */
-void link_answer(const struct floating_link *link, const struct ether_arp *question)
-{
-    struct ether_arp answer;
-
-    if (is_word(question)) {
-        link_encode(link, &(struct holder_frame){.word = HOLDER_CLAIM, .address = link_question(question)},
-                    &answer);
-    } else {
-        begin_packet(link, ARPOP_REPLY, &answer);
-        memcpy(answer.arp_spa, question->arp_tpa, sizeof answer.arp_spa);
-        memcpy(answer.arp_tha, question->arp_sha, sizeof answer.arp_tha);
-        memcpy(answer.arp_tpa, question->arp_spa, sizeof answer.arp_tpa);
-    }
-    send_packet(link, &answer, question->arp_sha);
 }
 
 enum link_user link_probe(const struct floating_link *link, uint32_t address,
                           char mac[static LINK_MAC_TEXT_BYTES])
 {
     enum link_user user = LINK_UNUSED;
-    struct ether_arp packet;
+    struct link_packet packet;
 
     for (int i = 0; i < PROBES && user != LINK_USED_BY_KPEER; i++) {
         link_send(link, &(struct holder_frame){.word = HOLDER_PROBE, .address = address});
         (void)poll(NULL, 0, PROBE_GAP_MS);
         while (user != LINK_USED_BY_KPEER && link_receive(link, &packet)) {
-            if (read_ipv4(packet.arp_spa) != address)
+            if (read_ipv4(packet.arp.arp_spa) != address)
                 continue;
-            user = is_word(&packet) ? LINK_USED_BY_KPEER : LINK_USED_BY_DEVICE;
-            link_mac_text(packet.arp_sha, mac);
+            user = is_word(&packet.arp) ? LINK_USED_BY_KPEER : LINK_USED_BY_DEVICE;
+            link_mac_text(packet.arp.arp_sha, mac);
         }
     }
     return user;

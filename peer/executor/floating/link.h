@@ -10,6 +10,13 @@
 #define LINK_TAG_BYTES      3
 #define LINK_MACS_MAX       64
 #define LINK_MAC_TEXT_BYTES 18
+#define LINK_SUMMARY_BYTES  18
+
+/* The summary is where Ethernet pads an ARP packet to its minimum size. */
+struct link_packet {
+    struct ether_arp arp;
+    uint8_t summary[LINK_SUMMARY_BYTES];
+};
 
 struct floating_link {
     int fd; /* negative: closed */
@@ -34,23 +41,24 @@ void link_close(struct floating_link *link);
 /* Whether a host on this link could have the address. */
 bool link_contains(const struct floating_link *link, uint32_t address);
 
-/* The words are ordinary ARP probes and announcements. The target hardware address, which receivers of a
- * request ignore, carries the word, the cluster's tag and the epoch. Both functions are pure. */
-void link_encode(const struct floating_link *link, const struct holder_frame *frame, struct ether_arp *out);
-bool link_decode(const struct floating_link *link, const struct ether_arp *packet, struct holder_frame *out);
+/* The words are ordinary ARP requests. The target hardware address, which receivers of a request ignore,
+ * carries the word, the cluster's tag and the epoch. Both functions are pure. */
+void link_encode(const struct floating_link *link, const struct holder_frame *frame, struct link_packet *out);
+bool link_decode(const struct floating_link *link, const struct link_packet *packet,
+                 struct holder_frame *out);
+
+/* Whether a packet asks for an address and is not one of this cluster's words. Pure. */
+bool link_decode_question(const struct floating_link *link, const struct link_packet *packet,
+                          struct holder_frame *out);
 
 void link_send(const struct floating_link *link, const struct holder_frame *frame);
 
 /* The next valid packet from another machine; false if none is waiting. */
-bool link_receive(const struct floating_link *link, struct ether_arp *out);
-
-/* The address that a packet asks for; 0 if it is no question. */
-uint32_t link_question(const struct ether_arp *packet);
-void link_answer(const struct floating_link *link, const struct ether_arp *question);
+bool link_receive(const struct floating_link *link, struct link_packet *out);
 
 enum link_user { LINK_UNUSED, LINK_USED_BY_KPEER, LINK_USED_BY_DEVICE };
 
-/* Probes for 0.3 s. `mac` is set unless the address is unused. */
+/* Probes for 0.7 s. `mac` is set unless the address is unused. */
 enum link_user link_probe(const struct floating_link *link, uint32_t address,
                           char mac[static LINK_MAC_TEXT_BYTES]);
 

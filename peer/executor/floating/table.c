@@ -21,6 +21,7 @@ struct follower {
     struct exec_ctx *ctx;
     const char *node_name;
     bool is_empty;
+    bool has_published;
 };
 
 static json_t *annotations_of(const json_t *object)
@@ -120,14 +121,16 @@ static bool refresh_copy(void *arg, bool changed)
 {
     struct follower *f = arg;
     json_auto_t *object = NULL;
+    bool is_master = files_exists(f->ctx, KUBE_ADMIN);
 
-    if (!changed)
+    if (!changed && is_master == f->has_published)
         return !spawn_canceled();
     int rc = api_get(f->ctx, false, FLOATING_PATH, &object, NULL);
     if (rc != 0 && rc != KPEER_ENOTFOUND)
         return false;
-    if (files_exists(f->ctx, KUBE_ADMIN) && publish_settings(f, &object) != 0)
+    if (is_master && publish_settings(f, &object) != 0)
         return false;
+    f->has_published = is_master;
     f->is_empty = !has_addresses(annotations_of(object));
     if (f->is_empty)
         (void)file_remove(exec_at(f->ctx, COPY), NULL);

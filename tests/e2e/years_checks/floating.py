@@ -157,10 +157,14 @@ def test_a_running_cluster_gets_them(trial):
     yield_to_device(lab, outside, POOL[3])
 
     holder = await_holder(lab.hosts, POOL[1])
+    assert holder.has("/run/kpeer-floating/had-rules"), "kube-proxy's rules are not recognized"
+    holder.run("systemctl", "restart", "kpeer").expect(0)
+    assert await_holder(lab.hosts, POOL[1]) is holder
     lab.cut(holder)
     wait_until("both sides announce it", lambda: len(holders_of(lab.hosts, POOL[1])) == 2, 30)
     lab.heal()
     wait_until("one is left", lambda: len(outside.who_answers(POOL[1])) == 1, 20)
+    assert await_holder(lab.hosts, POOL[1]) is not holder
     all_ready(lab.hosts, 120)
     wait_until("all pods serve again", lambda: all(outside.get(address) for address in [POOL[1]] * 6 + [local]), 120)
 
