@@ -198,9 +198,10 @@ static bool is_set_up(SSL_CTX *tls, const struct web_client *client)
 {
     if (!client->ca)
         return tls != NULL;
+    const char *key_file = client->key_file ? client->key_file : client->own_file;
     return tls && SSL_CTX_load_verify_file(tls, client->ca) == 1 &&
            SSL_CTX_use_certificate_chain_file(tls, client->own_file) == 1 &&
-           SSL_CTX_use_PrivateKey_file(tls, client->own_file, SSL_FILETYPE_PEM) == 1;
+           SSL_CTX_use_PrivateKey_file(tls, key_file, SSL_FILETYPE_PEM) == 1;
 }
 
 static int ask_by_tls(int fd, const struct web_request *r, struct web_answer *out, struct err *err)

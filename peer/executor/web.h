@@ -16,6 +16,7 @@
 struct web_client {
     const char *ca;       /* authorities of the server */
     const char *own_file; /* certificate and key */
+    const char *key_file; /* NULL, unless the key has a file of its own */
 };
 
 struct web_answer {

@@ -73,9 +73,10 @@ unsigned home_rank(const struct node *n, const struct home *home, bool address_h
  */
 bool home_has_moved(const struct node *n)
 {
+    const char *last = n->masters.plane_at; /* it may have returned to its home address from there */
     return n->work.joined[0] && !node_is_master(n) && n->home.address[0] && n->address[0] &&
-           strcmp(n->address, n->home.address) != 0 && strcmp(n->address, n->work.moved_to) != 0 &&
-           home_is_same_host(n) && !n->cfg.dry_run;
+           (strcmp(n->address, n->home.address) != 0 || (last[0] && strcmp(n->address, last) != 0)) &&
+           strcmp(n->address, n->work.moved_to) != 0 && home_is_same_host(n) && !n->cfg.dry_run;
 }
 
 bool home_is_same_host(const struct node *n)

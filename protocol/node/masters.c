@@ -222,7 +222,7 @@ bool masters_plane_moved(const struct node *n)
 
 struct wish {
     uint8_t wanted;
-    bool moved;
+    bool moved; /* set only by older agents */
 };
 static const struct schema_field wish_fields[] = {
     SCHEMA_FIELD(wish, wanted, .max = MASTERS_WANTED_MAX),
@@ -245,12 +245,10 @@ static void tell_wish(struct node *n)
 {
     struct masters *m = &n->masters;
     uint8_t wanted = n->cfg.masters > 1 ? n->cfg.masters : 0;
-    bool moved = m->list.count > 1 && masters_plane_moved(n);
-    if (m->told_wanted == wanted && m->told_moved == moved)
+    if (m->told_wanted == wanted)
         return;
     m->told_wanted = wanted;
-    m->told_moved = moved;
-    further_publish(n, STATEMENT_MASTERS_WISH, &wish_schema, &(struct wish){wanted, moved});
+    further_publish(n, STATEMENT_MASTERS_WISH, &wish_schema, &(struct wish){.wanted = wanted});
 }
 
 /* Nobody may have heard what we promised before we went down. */
@@ -380,6 +378,7 @@ static void masters_tick(struct node *n)
     if (n->stopped || !n->committed)
         return;
     masters_begin(n);
+    masters_move_tick(n);
     tell_wish(n);
     if (m->list.number == 0 && !m->acting.mine.accepted_term)
         return;

@@ -5,6 +5,7 @@
  *   masters_plan.c    what that one does so that there are as many as are wanted
  *   masters_order.c   users' wishes on their way to it, and a worker that becomes a master
  *   masters_errand.c  what it does for users of other members: another key, an eviction, a backup
+ *   masters_move.c    a master that has a new address
  *   masters_way.c     by which master this host reaches the API
  *   masters_word.c    why there are fewer than are wanted
  */
@@ -34,6 +35,13 @@ struct masters_word {
     struct masters_news news; /* its answer: why there are fewer masters than are wanted */
 };
 
+/* This master has a new address: masters_move.c. */
+struct masters_move {
+    char restarted_at[STEP_ADDRESS_BYTES]; /* its control plane, in this run */
+    uint8_t planes[PLANES_BYTES];          /* the living masters, as the last STEP_ETCD_REJOIN got them */
+    size_t planes_bytes;
+};
+
 /* Which members are masters, and who of them acts: masters.c. */
 struct masters {
     struct master_base base;
@@ -46,9 +54,9 @@ struct masters {
         PLANE_MADE,
         PLANE_GONE
     } plane;                           /* what this host has of one; durable */
-    char plane_at[STEP_ADDRESS_BYTES]; /* where; durable; empty: where it was founded or restored */
-    uint8_t told_wanted;               /* what others were told: how many are configured here … */
-    bool told_moved;                   /* … and that this host has left the address of its control plane */
+    char plane_at[STEP_ADDRESS_BYTES]; /* where, or where a worker has moved; durable; empty: not moved */
+    uint8_t told_wanted;               /* what others were told: how many are configured here */
+    struct masters_move move;
     struct masters_word word;
     uint32_t demote_failures; /* in a row … */
     char demote_error[200];   /* … and the last one */
@@ -85,15 +93,15 @@ struct plan {
     struct masters_order order; /* under way … */
     struct peer_id who;         /* … to this member */
     uint64_t asked_ms, again_ms, heard_ms;
-    uint64_t retry_ms; /* make nobody a master before */
-    uint32_t failures; /* in a row */
-    char error[200];   /* of the last one */
-    char said[120];    /* by who becomes a master, how it goes */
-    bool backed_up;    /* a backup was asked for, to make one from */
-    uint64_t stuck_ms; /* since when etcd has no majority, where this host is the only master; 0: it has */
-    uint32_t step;     /* that looks after etcd's members; 0: none runs */
-    bool tidy;         /* one is due … */
-    uint64_t tidy_ms;  /* … no earlier than this */
+    uint64_t retry_ms;   /* make nobody a master before */
+    uint32_t failures;   /* in a row */
+    char error[200];     /* of the last one */
+    char said[120];      /* by who becomes a master, how it goes */
+    bool backed_up;      /* a backup was asked for, to make one from */
+    uint64_t stuck_ms;   /* since when etcd has no majority, where this host is the only master; 0: it has */
+    uint32_t step;       /* that looks after etcd's members; 0: none runs */
+    bool tidy;           /* one is due … */
+    uint64_t tidy_ms;    /* … no earlier than this */
 };
 
 /* By which master this host reaches the API: masters_way.c. */
@@ -184,6 +192,14 @@ bool masters_want_more(const struct node *n);
 void masters_plan_word(const struct node *n, struct masters_news *out);
 /* The only master's etcd counts on hosts that are gone for good. */
 bool masters_is_stuck(const struct node *n);
+
+/* ---- masters_move.c ---- */
+
+enum step_kind masters_move_next(const struct node *n); /* STEP_NONE: its control plane need not move */
+/* Before any main step runs. `s` may borrow from the node. */
+void masters_move_begin(struct node *n, struct step *s);
+void masters_move_done(struct node *n, enum step_kind kind);
+void masters_move_tick(struct node *n);
 
 /* ---- masters_way.c ---- */
 

@@ -74,22 +74,11 @@ static uint64_t silent_ms(const struct node *n, const struct member *m)
     return node_lives(m) || n->now_ms < since ? 0 : n->now_ms - since;
 }
 
-static bool has_moved(const struct node *n, const struct member *m)
-{
-    return m->self ? masters_plane_moved(n) : m->plane_moved;
-}
-
-/* Where one master has another address by now, its etcd is of no use to the others: it is made anew. Where
- * all have, this host takes the others off the list and moves by itself (work.c); then they are made anew,
- * too. */
+/* An older kpeer cannot move its etcd member to a new address, so that master is demoted and promoted again.
+ */
 static bool is_adrift(const struct node *n, const struct member *m)
 {
-    bool anchored = false;
-    for (size_t i = 0; i < n->masters.list.count; i++) {
-        const struct member *o = node_member(n, &n->masters.list.member[i]);
-        anchored |= o && (o->self || node_lives(o)) && !has_moved(n, o);
-    }
-    return n->masters.list.count > 1 && has_moved(n, m) && (!m->self || anchored);
+    return n->masters.list.count > 1 && !m->self && m->plane_moved;
 }
 
 /* Gone for good, as it said itself or as its silence is taken; or it asks to leave. */

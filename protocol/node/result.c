@@ -98,9 +98,10 @@ void work_address_changed(struct node *n)
 
 /* How far a host is when a step of this kind has ended well. */
 static const uint8_t stage[STEP_KIND_COUNT] = {
-    [STEP_RESET] = 0,     [STEP_INSPECT] = 1, [STEP_MACHINE_ID] = 2, [STEP_RENAME] = 2,    [STEP_FIX] = 3,
-    [STEP_PREFLIGHT] = 4, [STEP_PREPARE] = 5, [STEP_CA] = 6,         [STEP_INIT] = 7,      [STEP_APPLY] = 8,
-    [STEP_JOIN] = 9,      [STEP_PROVE] = 10,  [STEP_MOVE] = 9,       [STEP_MOVE_PLANE] = 9};
+    [STEP_RESET] = 0, [STEP_INSPECT] = 1,    [STEP_MACHINE_ID] = 2,  [STEP_RENAME] = 2,
+    [STEP_FIX] = 3,   [STEP_PREFLIGHT] = 4,  [STEP_PREPARE] = 5,     [STEP_CA] = 6,
+    [STEP_INIT] = 7,  [STEP_APPLY] = 8,      [STEP_JOIN] = 9,        [STEP_PROVE] = 10,
+    [STEP_MOVE] = 9,  [STEP_MOVE_PLANE] = 9, [STEP_MOVE_MEMBER] = 9, [STEP_ETCD_REJOIN] = 9};
 
 bool work_failed(const struct work *w)
 {
@@ -325,22 +326,6 @@ static void rename_ended(struct node *n, enum step_kind kind, const struct step_
     }
 }
 
-static void end_move(struct node *n, const struct step_result *r)
-{
-    struct work *w = &n->work;
-    if (r->code) {
-        note_failure(n, r);
-        return;
-    }
-    memcpy(w->moved_to, w->step_address, sizeof w->moved_to);
-    w->proved = false;
-    if (r->kind != STEP_MOVE_PLANE)
-        return;
-    memcpy(n->masters.plane_at, w->step_address, sizeof n->masters.plane_at);
-    n->plan.stuck_ms = 0;
-    masters_persist(n);
-}
-
 void work_result(struct node *n, const struct running *run, const struct step_result *r)
 {
     struct work *w = &n->work;
@@ -412,7 +397,12 @@ void work_result(struct node *n, const struct running *run, const struct step_re
         break;
     case STEP_MOVE:
     case STEP_MOVE_PLANE:
-        end_move(n, r);
+    case STEP_MOVE_MEMBER:
+    case STEP_ETCD_REJOIN:
+        if (r->code == 0)
+            masters_move_done(n, run->kind);
+        else
+            note_failure(n, r);
         break;
     case STEP_RESET:
         reset_done(n, r);

@@ -61,13 +61,6 @@ static bool is_proof_old(const struct node *n)
            work_acting_start(n) > n->work.proof_start;
 }
 
-/* home_has_moved does not notice the return to the first address. */
-static bool has_moved_again(const struct node *n)
-{
-    return n->work.has_moved && strcmp(n->address, n->work.moved_to) != 0 && !node_is_master(n) &&
-           home_is_same_host(n);
-}
-
 static enum step_kind next_in_cluster(const struct node *n)
 {
     const struct work *w = &n->work;
@@ -75,10 +68,10 @@ static enum step_kind next_in_cluster(const struct node *n)
         return STEP_NONE; /* the way to the API is not there yet */
     if (w->joined[0] == '\0' && !node_is_master(n))
         return w->have_ticket && masters_way_is_there(n) ? STEP_JOIN : STEP_NONE;
-    if (home_has_moved(n) || has_moved_again(n))
+    if (home_has_moved(n))
         return STEP_MOVE;
-    if (n->masters.list.count == 1 && (masters_plane_moved(n) || masters_is_stuck(n)))
-        return STEP_MOVE_PLANE;
+    if (masters_move_next(n) != STEP_NONE)
+        return masters_move_next(n);
     return w->proved && !is_proof_old(n) ? STEP_NONE : STEP_PROVE;
 }
 
@@ -206,10 +199,6 @@ static void begin_step(struct node *n, enum step_kind kind)
         s.role = w->leaving && w->joined[0] && home_is_same_host(n) ? STEP_ROLE_MASTER : STEP_ROLE_WORKER;
     if (kind == STEP_FIX)
         choose_version(n, &s);
-    if (kind == STEP_MOVE) { /* even one that is interrupted may have changed the kubelet's address */
-        w->has_moved = true;
-        w->moved_to[0] = '\0';
-    }
     if (kind == STEP_RENAME || kind == STEP_MACHINE_ID)
         w->ticket_nonce = 0; /* whoever was let in under a name that is shared must ask again */
     if (kind == STEP_RENAME) {
@@ -218,6 +207,7 @@ static void begin_step(struct node *n, enum step_kind kind)
     }
     if (kind == STEP_JOIN)
         work_use_ticket(n, &s);
+    masters_move_begin(n, &s);
     if (kind == STEP_INIT)
         out_event(n, EVENT_INIT_STARTED, &n->me->id)->term = n->formation.mine.term;
     if (kind == STEP_JOIN)

@@ -98,7 +98,6 @@ struct work {
     size_t blocked_count; /* whom that concerns */
     struct peer_id blocked_host[STATUS_HOSTS_MAX];
     char moved_to[STEP_ADDRESS_BYTES]; /* where the Node of this host was last led in this run */
-    bool has_moved;                    /* a STEP_MOVE was begun in this run */
 };
 
 extern const struct part part_work;

@@ -35,10 +35,15 @@ int planes_decode(const uint8_t *bytes, size_t n, struct planes *out, struct err
     return rc;
 }
 
-bool planes_has(const struct planes *p, const char *name)
+const struct plane *planes_find(const struct planes *p, const char *name)
 {
     for (size_t i = 0; i < p->count; i++)
         if (strcmp(p->host[i].name, name) == 0)
-            return true;
-    return false;
+            return &p->host[i];
+    return NULL;
+}
+
+bool planes_has(const struct planes *p, const char *name)
+{
+    return planes_find(p, name) != NULL;
 }

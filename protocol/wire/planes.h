@@ -21,6 +21,7 @@ struct planes {
 /* Returns the length. */
 size_t planes_encode(const struct planes *p, uint8_t out[static PLANES_BYTES]);
 int planes_decode(const uint8_t *bytes, size_t n, struct planes *out, struct err *err);
+const struct plane *planes_find(const struct planes *p, const char *name); /* NULL: it is none of them */
 bool planes_has(const struct planes *p, const char *name);
 
 #endif

@@ -99,6 +99,9 @@ target_link_options(test_images_steps PRIVATE -Wl,--wrap=syncfs)
 # A control plane that is made up.
 target_sources(test_backup PRIVATE backup_world.c)
 target_sources(test_promote PRIVATE backup_world.c)
+target_sources(test_rejoin PRIVATE backup_world.c)
+target_link_options(test_promote PRIVATE -Wl,--wrap=web_get)
+target_link_options(test_rejoin PRIVATE -Wl,--wrap=web_get)
 target_link_options(test_backup PRIVATE -Wl,--wrap=statvfs)
 target_link_options(test_disk_check PRIVATE -Wl,--wrap=statvfs)
 

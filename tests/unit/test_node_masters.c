@@ -21,7 +21,8 @@
 
 struct seen {
     size_t runs[STEP_KIND_COUNT][WORLD_PEERS];
-    int promote_code, backup_code, tidy_code;
+    int promote_code, backup_code, tidy_code, rejoin_code;
+    struct planes rejoined[WORLD_PEERS]; /* what each host was last told to reconnect to */
     size_t backups_before_promotion;
     size_t apart;                 /* messages that older agents do not know */
     uint8_t blob[SUCCESSION_MAX]; /* of the last restore, signed as it is */
@@ -50,6 +51,8 @@ static void watch(struct world *w, size_t who, const struct action *a)
         return;
     assert_int_equal(step_check(a->step, NULL), 0);
     s->runs[a->step->kind][who]++;
+    if (a->step->kind == STEP_ETCD_REJOIN)
+        assert_int_equal(planes_decode(a->step->blob, a->step->blob_bytes, &s->rejoined[who], NULL), 0);
     if (a->step->kind == STEP_BACKUP)
         seal(w, a->step);
     if (a->step->kind == STEP_PROMOTE && !s->backups_before_promotion)
@@ -80,6 +83,8 @@ static void fill(struct world *w, size_t who, struct step_result *r)
         r->code = s->backup_code;
     if (r->kind == STEP_ETCD_TIDY)
         r->code = s->tidy_code;
+    if (r->kind == STEP_ETCD_REJOIN && r->code == 0)
+        r->code = s->rejoin_code;
     if (r->kind == STEP_MOVE_PLANE)
         s->tidy_code = 0;
     if (r->kind == STEP_HEALTH && strcmp(w->peer[who].node->way.led, s->silent) == 0)
@@ -584,23 +589,45 @@ static void test_a_worker_leaves_a_master_whose_api_is_silent(void **state)
     world_free(w);
 }
 
-static void test_one_master_has_another_address(void **state)
+static size_t runs_of(const struct seen *s, enum step_kind kind)
+{
+    size_t sum = 0;
+    for (size_t i = 0; i < WORLD_PEERS; i++)
+        sum += s->runs[kind][i];
+    return sum;
+}
+
+static void assert_well(struct world *w, size_t masters)
+{
+    assert_agreed(w, masters);
+    assert_true(world_run_ready(w, READY_MS));
+    for (size_t i = 0; i < w->count; i++) {
+        struct node_status st;
+        node_status_view(w->peer[i].node, w->now_ms, &st);
+        assert_string_equal(st.error, "");
+    }
+    assert_led(w);
+}
+
+static void test_masters_stay_masters_at_new_addresses(void **state)
 {
     struct seen s;
-    struct world *w = formed(&s, HOSTS, 3);
-    world_run(w, 30000);
-    assert_led(w);
-    size_t who = acting(w);
-    readdress(w, who, "192.168.99");
-    world_run(w, 120000);
-    assert_agreed(w, 3);
-    assert_int_equal(s.runs[STEP_DEMOTE][who], 1);
-    assert_int_equal(s.runs[STEP_MOVE][who], 1);
-    assert_int_equal(s.runs[STEP_MOVE_PLANE][who], 0);
-    assert_true(world_run_ready(w, READY_MS));
-    assert_led(w);
-    free(w->holders);
-    world_free(w);
+    for (size_t count = 1; count <= 3; count++) {
+        struct world *w = formed(&s, HOSTS, 3);
+        world_run(w, 30000);
+        uint32_t list = list_of(w, 0)->number;
+        for (size_t i = 0, moved = 0; moved < count; i++)
+            if (is_master(w, i) && ++moved)
+                readdress(w, i, "192.168.99");
+        world_run(w, 700000);
+        assert_well(w, 3);
+        assert_int_equal(list_of(w, 0)->number, list);
+        assert_int_equal(runs_of(&s, STEP_MOVE_MEMBER), count);
+        assert_true(runs_of(&s, STEP_ETCD_REJOIN) >= count);
+        assert_int_equal(runs_of(&s, STEP_MOVE_PLANE) + runs_of(&s, STEP_DEMOTE), 0);
+        free(w->holders);
+        world_free(w);
+    }
 }
 
 /* The laptop with all of them moves to another network. */
@@ -609,24 +636,96 @@ static void test_all_addresses_change_at_once(void **state)
     struct seen s;
     for (uint8_t masters = 1; masters <= 3; masters += 2) {
         struct world *w = formed(&s, HOSTS, masters);
-        size_t moved = 0;
         world_run(w, 15000);
         for (size_t i = 0; i < HOSTS; i++)
             readdress(w, i, "172.20.7");
-        world_run(w, 200000);
-        assert_agreed(w, masters);
-        assert_true(world_run_ready(w, READY_MS));
-        for (size_t i = 0; i < HOSTS; i++) {
-            struct node_status st;
-            node_status_view(w->peer[i].node, w->now_ms, &st);
-            assert_string_equal(st.error, "");
-            moved += s.runs[STEP_MOVE_PLANE][i];
-        }
-        assert_int_equal(moved, 1);
-        assert_led(w);
+        world_run(w, 20000);
+        assert_well(w, masters);
+        assert_int_equal(runs_of(&s, masters == 1 ? STEP_MOVE_PLANE : STEP_MOVE_MEMBER), masters);
         free(w->holders);
         world_free(w);
     }
+}
+
+static void test_a_master_learns_of_one_that_moves_later(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 3);
+    world_run(w, 30000);
+    size_t first = acting(w), later = other_master(w, first);
+    w->slow = STEP_ETCD_REJOIN;
+    readdress(w, first, "192.168.99");
+    world_run(w, 10000);
+    w->peer[later].node->work.retry_ms = w->now_ms + 60000; /* the world has one slow step at a time */
+    readdress(w, later, "192.168.99");
+    world_run(w, 3000);
+    assert_string_equal(planes_find(&s.rejoined[first], w->peer[later].cfg.name)->address,
+                        w->peer[later].address);
+    assert_int_equal(s.runs[STEP_MOVE_MEMBER][first], 1);
+    free(w->holders);
+    world_free(w);
+}
+
+/* Its files name the address that it had for a moment. */
+static void test_a_host_moves_back_after_a_restart(void **state)
+{
+    static const enum step_kind kinds[] = {STEP_MOVE_PLANE, STEP_MOVE_MEMBER, STEP_MOVE};
+    struct seen s;
+    for (size_t i = 0; i < 2 * COUNT_OF(kinds); i++) {
+        enum step_kind kind = kinds[i / 2];
+        struct world *w = formed(&s, HOSTS, kind == STEP_MOVE_MEMBER ? 3 : 1);
+        char old[STEP_ADDRESS_BYTES];
+        world_run(w, 30000);
+        size_t who = (acting(w) + (kind == STEP_MOVE)) % HOSTS;
+        memcpy(old, w->peer[who].address, sizeof old);
+        w->slow = i % 2 ? kind : STEP_NONE; /* interrupted, or not */
+        readdress(w, who, "192.168.99");
+        world_run(w, 10000);
+        world_stop(w, who);
+        w->slow = STEP_NONE;
+        memcpy(w->peer[who].address, old, sizeof old);
+        world_start(w, who);
+        world_run(w, 30000);
+        assert_int_equal(s.runs[kind][who], 2);
+        free(w->holders);
+        world_free(w);
+    }
+}
+
+/* Its hosts may only be overloaded, and a new etcd cluster could lack the last writes. */
+static void test_masters_that_are_slow_to_move_stay(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 3);
+    world_run(w, 30000);
+    s.rejoin_code = KPEER_ETIMEOUT;
+    for (size_t i = 0; i < HOSTS; i++)
+        readdress(w, i, "192.168.99");
+    world_run(w, 900000);
+    s.rejoin_code = 0;
+    world_run(w, 130000);
+    assert_well(w, 3);
+    assert_int_equal(runs_of(&s, STEP_MOVE_PLANE) + runs_of(&s, STEP_DEMOTE), 0);
+    free(w->holders);
+    world_free(w);
+}
+
+static void test_a_moved_master_with_an_older_kpeer_is_replaced(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 3);
+    world_run(w, 30000);
+    size_t first = acting(w), older = other_master(w, first);
+    struct member *m = node_member(w->peer[first].node, &w->peer[older].me->id);
+    m->plane_moved = true; /* as it announces */
+    for (int i = 0; i < 300 && is_master(w, older); i++)
+        world_run(w, 10);
+    assert_false(is_master(w, older));
+    m->plane_moved = false;
+    world_run(w, 120000);
+    assert_well(w, 3);
+    free(w->holders);
+    world_free(w);
 }
 
 static void test_a_promotion_that_fails_is_tried_elsewhere(void **state)
@@ -837,7 +936,11 @@ int main(void)
         cmocka_unit_test(test_a_master_that_is_upgraded_uses_another_one),
         cmocka_unit_test(test_a_worker_avoids_a_master_that_is_reconfigured),
         cmocka_unit_test(test_a_worker_leaves_a_master_whose_api_is_silent),
-        cmocka_unit_test(test_one_master_has_another_address),
+        cmocka_unit_test(test_masters_stay_masters_at_new_addresses),
+        cmocka_unit_test(test_a_master_learns_of_one_that_moves_later),
+        cmocka_unit_test(test_a_host_moves_back_after_a_restart),
+        cmocka_unit_test(test_masters_that_are_slow_to_move_stay),
+        cmocka_unit_test(test_a_moved_master_with_an_older_kpeer_is_replaced),
         cmocka_unit_test(test_all_addresses_change_at_once),
         cmocka_unit_test(test_a_promotion_that_fails_is_tried_elsewhere),
         cmocka_unit_test(test_a_promotion_that_never_ends_is_given_up),

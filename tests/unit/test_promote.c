@@ -19,6 +19,7 @@
 #include "peer/executor/controlplane/way.h"
 #include "peer/executor/controlplane/aside.h"
 #include "peer/executor/kube/kube.h"
+#include "peer/executor/web.h"
 #include "protocol/base/mem.h"
 #include "protocol/formation/lead.h"
 #include "protocol/formation/statement.h"
@@ -33,6 +34,18 @@ static const char *members(void)
 {
     get("/members", text, sizeof text);
     return text;
+}
+
+/* The peer port of an etcd that has two members. */
+int __wrap_web_get(const char *address, uint16_t port, const char *path, const struct web_client *client,
+                   struct web_answer *out, struct err *why);
+int __wrap_web_get(const char *address, uint16_t port, const char *path, const struct web_client *client,
+                   struct web_answer *out, struct err *why)
+{
+    *out = (struct web_answer){.status = 200,
+                               .body = strdup("[{\"peerURLs\": [\"https://192.168.56.11:2380\"]}, "
+                                              "{\"peerURLs\": [\"https://192.168.56.12:2380\"]}]")};
+    return 0;
 }
 
 /* These hosts are control planes. */
@@ -427,10 +440,13 @@ static void test_a_control_plane_moves_without_former_ones(void **state)
     static const char flags[] = "KUBELET_KUBEADM_ARGS=\"--node-ip=192.168.56.11\"\n",
                       members[] = FIRST "aaaa, started, node2, https://192.168.56.12:2380, , false\n";
     readdress(flags, members);
+    put("/no-quorum", "", 0, 0644);
     if (backup_step_move(&ctx, &step, &result, &err))
         fail_msg("%s", err.text);
     get("/calls", calls, sizeof calls);
-    const char *alone = at("init phase etcd local"), *told = at("member update 8e9e05c52164694d"),
+    const char *alone = strstr(at("init phase etcd local") + 1, "init phase etcd local");
+    assert_non_null(alone);
+    const char *told = at("member update 8e9e05c52164694d"),
                *again = strstr(alone + 1, "init phase etcd local");
     assert_true(alone < told && again && told < again); /* alone once, and then as ever */
     assert_null(strstr(again, "patches"));
@@ -438,6 +454,20 @@ static void test_a_control_plane_moves_without_former_ones(void **state)
     assert_non_null(strstr(text, "--force-new-cluster=true"));
     get("/etc/kubernetes/manifests/etcd.yaml", text, sizeof text);
     assert_null(strstr(text, "patched"));
+}
+
+/* The other masters keep their part of etcd, so it is not told to forget them, and no API is waited for. */
+static void test_one_of_several_control_planes_moves(void **state)
+{
+    readdress("KUBELET_KUBEADM_ARGS=\"--node-ip=192.168.56.11\"\n", FIRST);
+    put("/no-quorum", "", 0, 0644);
+    put("/dead", "", 0, 0644);
+    if (move_member(&ctx, &step, &result, &err))
+        fail_msg("%s", err.text);
+    assert_true(component_runs(&ctx, COMPONENT_ETCD) && component_runs(&ctx, COMPONENT_API));
+    get("/patch", text, sizeof text);
+    assert_non_null(strstr(text, "--initial-cluster-state=existing"));
+    assert_null(strstr(text, "force-new-cluster"));
 }
 
 /* What served last serves on until the new ones do, however often it is tried. */
@@ -561,6 +591,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_host_moves_whose_node_is_gone, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_move_that_is_cancelled_leaves_a_kubelet, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_control_plane_moves_without_former_ones, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_one_of_several_control_planes_moves, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_move_that_fails_keeps_the_old_certificates, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_way_home_is_not_taken_back, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_host_is_led_to_a_master_and_to_nobody_else, setup, teardown),

@@ -73,7 +73,7 @@ static void test_who_breaks_off_has_not_refused(void **state)
     char own[128], authority[128];
     snprintf(own, sizeof own, "%s", in_root("/own.pem"));
     snprintf(authority, sizeof authority, "%s", in_root("/ca.pem"));
-    const struct web_client client = {authority, own};
+    const struct web_client client = {.ca = authority, .own_file = own};
     assert_int_equal(ask(NULL, &client), KPEER_EIO);
     assert_int_equal(ask(own, &client), KPEER_EAUTH); /* it is nobody's certificate for this address */
     ca_fini(&ca);

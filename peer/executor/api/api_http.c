@@ -182,7 +182,8 @@ void api_follow(const struct exec_ctx *ctx, const char *path, bool (*follow)(voi
 static int ask_on_socket(const struct exec_ctx *ctx, int fd, const char *address, const char *path,
                          struct err *err)
 {
-    const struct web_client own = {exec_at(ctx, KUBE_CA_CERT), exec_at(ctx, API_CERTIFICATE)};
+    const struct web_client own = {.ca = exec_at(ctx, KUBE_CA_CERT),
+                                   .own_file = exec_at(ctx, API_CERTIFICATE)};
     struct web_answer a;
     int code = web_ask(fd, &(struct web_request){.address = address, .path = path, .client = &own}, &a, err);
 

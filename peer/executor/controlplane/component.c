@@ -80,6 +80,12 @@ static bool is_running(const struct exec_ctx *ctx, const struct command_line *c,
     return found;
 }
 
+bool component_runs(const struct exec_ctx *ctx, const char *name)
+{
+    struct command_line c;
+    return read_manifest(ctx, name, &c, NULL) == 0 && is_running(ctx, &c, false);
+}
+
 int component_stop(struct exec_ctx *ctx, const char *name, struct err *err)
 {
     struct command_line c;

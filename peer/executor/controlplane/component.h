@@ -17,6 +17,9 @@
  * answers. KPEER_ETIMEOUT: it does not run by it. */
 int component_await(struct exec_ctx *ctx, const char *name, struct err *err);
 
+/* Whether its program runs with the current manifest. */
+bool component_runs(const struct exec_ctx *ctx, const char *name);
+
 /* For a manifest that may be wrong: waits until its program has run for a while, and for etcd and the API
  * server until the API is ready at `address`. KPEER_EIO, with the program's own error: it keeps exiting. */
 int component_await_stable(struct exec_ctx *ctx, const char *name, const char *address, struct err *err);

@@ -17,7 +17,6 @@
 #include "protocol/base/mem.h"
 #include "protocol/wire/planes.h"
 
-#define PKI       KUBE_PKI "/etcd"
 #define WORDS_MAX 12
 #define MANIFEST  "/etc/kubernetes/manifests/etcd.yaml"
 
@@ -132,7 +131,7 @@ int etcd_control(struct exec_ctx *ctx, const struct planes *planes, const char *
                  const char *const *words, char **out, struct err *err)
 {
     char image[PARSE_IMAGE_BYTES], ends[1024] = "";
-    const char *pki = TEXTF("%s" PKI, ctx->cfg->root);
+    const char *pki = TEXTF("%s" ETCD_PKI, ctx->cfg->root);
     for (size_t i = 0; i < planes->count; i++)
         text_append(ends, sizeof ends, ",", "%s", ETCD_URL(planes->host[i].address, 2379));
     const char *argv[WORDS_MAX + 1] = {

@@ -12,7 +12,9 @@
 #include "peer/executor/kube/parse.h"
 #include "protocol/base/err.h"
 
-#define ETCD_DATA "/var/lib/etcd"
+#define ETCD_DATA      "/var/lib/etcd"
+#define ETCD_PKI       "/etc/kubernetes/pki/etcd"
+#define ETCD_PEER_PORT 2380
 /* Up to etcd 3.3 its tool speaks version 2 otherwise. */
 #define ETCD_API "ETCDCTL_API=3"
 /* Of a member: port 2379 is for clients, 2380 for the other members. */
@@ -39,11 +41,17 @@ struct etcd_member {
     char id[20];                      /* hex digits, as etcdctl takes it */
     char name[STEP_NAME_BYTES];       /* empty: it never started */
     char address[STEP_ADDRESS_BYTES]; /* where the others reach it */
-    bool learner;                     /* it has no vote yet, and none counts on it */
+    uint16_t port;
+    bool learner; /* it has no vote yet, and none counts on it */
 };
 
 /* What `etcdctl member list` prints. Returns how many there are. */
 size_t etcd_parse_members(const char *text, struct etcd_member out[static ETCD_MEMBERS_MAX]);
+
+/* Waits until this host's etcd listens at `address`, and reads its own copy of the list, which needs no
+ * quorum. The copy may be outdated, also just after etcd has started. It has no ids. */
+int etcd_local_members(struct exec_ctx *ctx, const char *address,
+                       struct etcd_member out[static ETCD_MEMBERS_MAX], size_t *count, struct err *err);
 
 /* These ask the etcd of the control planes in `planes`, with this host's own certificates. */
 struct planes;
@@ -59,7 +67,7 @@ int etcd_add(struct exec_ctx *ctx, const struct planes *planes, const char *name
              struct err *err);
 /* Tells the others where a member is by now. */
 int etcd_move(struct exec_ctx *ctx, const struct planes *planes, const char *id, const char *address,
-              struct err *err);
+              uint16_t port, struct err *err);
 /* Gives a learner its vote. KPEER_EIO until it has caught up. */
 int etcd_give_vote(struct exec_ctx *ctx, const struct planes *planes, const char *id, struct err *err);
 

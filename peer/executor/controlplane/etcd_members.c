@@ -1,17 +1,22 @@
 /* Who is a member of etcd: looked at and changed by etcd's own tool. */
+#include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/text.h"
 #include "peer/executor/controlplane/etcd.h"
+#include "peer/executor/web.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/planes.h"
 
 #define FIELDS      6
 #define FIELD_BYTES 160
+#define START_MS    120000
+#define POLL_MS     200
 
 /* ---- what it prints: "ID, started, NAME, PEER-URLS, CLIENT-URLS, LEARNER" a line ---- */
 
-static void put_address(const char *url, char out[static STEP_ADDRESS_BYTES])
+static void put_address(const char *url, struct etcd_member *out)
 {
     const char *from = strstr(url, "://");
     char text[FIELD_BYTES];
@@ -20,9 +25,10 @@ static void put_address(const char *url, char out[static STEP_ADDRESS_BYTES])
     size_t bracket = text[0] == '[';
     if (!port || port < text + 2 * bracket)
         return;
+    out->port = (uint16_t)strtoul(port + 1, NULL, 10);
     *(port - bracket) = '\0';
-    if (mem_copy_text(out, STEP_ADDRESS_BYTES, text + bracket))
-        out[0] = '\0';
+    if (mem_copy_text(out->address, sizeof out->address, text + bracket))
+        out->address[0] = '\0';
 }
 
 static bool read_line(const char *line, size_t n, struct etcd_member *out)
@@ -42,7 +48,7 @@ static bool read_line(const char *line, size_t n, struct etcd_member *out)
         mem_copy_text(out->id, sizeof out->id, field[0]) ||
         mem_copy_text(out->name, sizeof out->name, field[2]))
         return false;
-    put_address(field[3], out->address);
+    put_address(field[3], out);
     out->learner = strcmp(field[5], "true") == 0;
     return true;
 }
@@ -56,6 +62,51 @@ size_t etcd_parse_members(const char *text, struct etcd_member out[static ETCD_M
 }
 
 /* ---- asking it ---- */
+
+static int get_from_etcd(const struct exec_ctx *ctx, const char *address, uint16_t port, const char *path,
+                         struct web_answer *out, struct err *err)
+{
+    const struct web_client client = {.ca = exec_at(ctx, ETCD_PKI "/ca.crt"),
+                                      .own_file = exec_at(ctx, ETCD_PKI "/healthcheck-client.crt"),
+                                      .key_file = exec_at(ctx, ETCD_PKI "/healthcheck-client.key")};
+    int rc = web_get(address, port, path, &client, out, err);
+    return rc || out->status == 200 ? rc : err_set(err, KPEER_EIO, "HTTP status %d", out->status);
+}
+
+/* The ids are unsigned 64-bit numbers, which jansson cannot hold as integers. */
+static size_t parse_local_members(const char *text, struct etcd_member out[static ETCD_MEMBERS_MAX])
+{
+    json_auto_t *list = json_loads(text, JSON_DECODE_INT_AS_REAL, NULL);
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(list) && count < ETCD_MEMBERS_MAX; i++) {
+        const char *name = "", *url = NULL;
+        if (json_unpack(json_array_get(list, i), "{s?s,s:[s]}", "name", &name, "peerURLs", &url) != 0)
+            continue;
+        out[count] = (struct etcd_member){0};
+        mem_clip_text(out[count].name, sizeof out[count].name, name);
+        put_address(url, &out[count++]);
+    }
+    return count;
+}
+
+int etcd_local_members(struct exec_ctx *ctx, const char *address,
+                       struct etcd_member out[static ETCD_MEMBERS_MAX], size_t *count, struct err *err)
+{
+    struct err last = {.text = "it lists no members"};
+    for (uint64_t until_ms = clock_ms() + START_MS; clock_ms() < until_ms;) {
+        struct web_answer answer = {0};
+        int rc = get_from_etcd(ctx, address, ETCD_PEER_PORT, "/members", &answer, &last);
+        *count = rc ? 0 : parse_local_members(answer.body, out);
+        free(answer.body);
+        if (*count)
+            return 0;
+        rc = exec_pause(ctx, POLL_MS, err);
+        if (rc)
+            return rc;
+    }
+    err_set(err, KPEER_ETIMEOUT, "etcd does not answer at %s: %.200s", address, last.text);
+    return err_hint(err, "to see why: `sudo journalctl -u kubelet -n 50`");
+}
 
 int etcd_members(struct exec_ctx *ctx, const struct planes *planes,
                  struct etcd_member out[static ETCD_MEMBERS_MAX], size_t *count, struct err *err)
@@ -88,9 +139,9 @@ int etcd_add(struct exec_ctx *ctx, const struct planes *planes, const char *name
 }
 
 int etcd_move(struct exec_ctx *ctx, const struct planes *planes, const char *id, const char *address,
-              struct err *err)
+              uint16_t port, struct err *err)
 {
-    const char *url = TEXTF("--peer-urls=%s", ETCD_URL(address, 2380));
+    const char *url = TEXTF("--peer-urls=%s", ETCD_URL(address, port));
     return etcd_control(ctx, planes, NULL, (const char *const[]){"member", "update", id, url, NULL}, NULL,
                         err);
 }

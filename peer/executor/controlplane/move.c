@@ -1,7 +1,7 @@
 /*
- * The one control plane of a cluster, on a host that has another address by now. Its data, its authorities
- * and the endpoint's name stay; what names the old address is made anew. Cut off in the middle, it is done
- * once more from the beginning.
+ * A control plane on a host that has a new address. Its data, its CAs and the endpoint stay; the files that
+ * contain the old address are regenerated. An interrupted move is repeated from the beginning. For one of
+ * several masters, rejoin.c continues.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -93,51 +93,50 @@ static int renew_certificates(struct move *m, struct err *err)
 
 /* ---- etcd ---- */
 
-/* Those who join later reach it by what etcd itself says of it. */
-static int tell_etcd(struct move *m, struct err *err)
-{
-    struct planes self = {.count = 1};
-    struct etcd_member list[ETCD_MEMBERS_MAX];
-    struct err last = {0};
-    size_t count = 0;
-    memcpy(self.host[0].name, m->step->node_name, sizeof self.host[0].name);
-    memcpy(self.host[0].address, m->step->address, sizeof self.host[0].address);
-    for (uint64_t until_ms = clock_ms() + ETCD_MS; etcd_members(m->ctx, &self, list, &count, &last) != 0;) {
-        if (clock_ms() >= until_ms)
-            return err_set(err, KPEER_ETIMEOUT, "etcd does not answer at %s: %.200s", m->step->address,
-                           last.text);
-        int rc = exec_pause(m->ctx, LOOK_MS, err);
-        if (rc)
-            return rc;
-    }
-    if (count != 1)
-        return err_set(err, KPEER_ESTATE, "etcd still has %zu members", count);
-    return etcd_move(m->ctx, &self, list[0].id, m->step->address, err);
-}
-
-/* Whether nobody else ever was a member, by what the etcd of the old address says. */
-static bool is_only_member(struct move *m)
-{
-    const struct planes here = {.count = 1, .host = {{"", "127.0.0.1"}}};
-    struct etcd_member list[ETCD_MEMBERS_MAX];
-    size_t count = 0;
-    return etcd_members(m->ctx, &here, list, &count, NULL) == 0 && count == 1;
-}
-
 static int run_etcd(struct move *m, const char *const *flags, struct err *err)
 {
     int rc = component_stop(m->ctx, COMPONENT_ETCD, err);
     return rc ? rc : plane_etcd(m->ctx, flags, "move", m->document, err);
 }
 
-/* Former members are at addresses that nobody has any more: etcd runs once without them, and then as ever. */
-static int move_etcd(struct move *m, bool is_only, struct err *err)
+static const struct planes here = {.count = 1, .host = {{"", "127.0.0.1"}}};
+
+/* Restarts etcd and reads its members. `alone`: it has been told to forget the others. With former members it
+ * has no quorum, and only its own copy of the list can be read. */
+static int restart_etcd(struct move *m, bool alone, struct etcd_member list[static ETCD_MEMBERS_MAX],
+                        size_t *count, struct err *err)
 {
-    static const char *const alone[] = {"--force-new-cluster=true", NULL};
-    int rc = run_etcd(m, is_only ? NULL : alone, err);
-    if (rc == 0)
-        rc = tell_etcd(m, err);
-    return rc || is_only ? rc : run_etcd(m, NULL, err);
+    static const char *const forget[] = {"--force-new-cluster=true", NULL};
+    struct err last = {0};
+    int rc = run_etcd(m, alone ? forget : NULL, err);
+    for (uint64_t until_ms = clock_ms() + ETCD_MS; rc == 0; rc = rc ? rc : exec_pause(m->ctx, LOOK_MS, err)) {
+        if (etcd_members(m->ctx, &here, list, count, &last) == 0)
+            return 0;
+        if (clock_ms() >= until_ms)
+            return err_set(err, KPEER_ETIMEOUT, "etcd does not answer at %s: %.200s", m->step->address,
+                           last.text);
+        rc = etcd_local_members(m->ctx, m->step->address, list, count, err);
+        if (rc == 0 && !alone && *count > 1)
+            return 0;
+    }
+    return rc;
+}
+
+/* If it lists former members, etcd runs once without them. That is avoided otherwise, because it discards
+ * the last writes if a power cut has kept their commit from the disk. */
+static int move_etcd(struct move *m, struct err *err)
+{
+    struct etcd_member list[ETCD_MEMBERS_MAX];
+    size_t count = 0;
+    int rc = restart_etcd(m, false, list, &count, err);
+    bool has_others = rc == 0 && count > 1;
+    if (has_others)
+        rc = restart_etcd(m, true, list, &count, err);
+    if (rc == 0 && count != 1)
+        rc = err_set(err, KPEER_ESTATE, "etcd still has %zu members", count);
+    if (rc == 0) /* masters that join later get its address from etcd */
+        rc = etcd_move(m->ctx, &here, list[0].id, m->step->address, ETCD_PEER_PORT, err);
+    return rc || !has_others ? rc : run_etcd(m, NULL, err);
 }
 
 /* Their holders were killed, and there is no other master. The new processes would wait 15 s for them. */
@@ -148,10 +147,31 @@ static void drop_leases(struct exec_ctx *ctx)
     (void)api_request_once(ctx, argv, QUERY_MS, NULL, NULL);
 }
 
-static int change_plane(struct move *m, struct err *err)
+static int start_only_plane(struct move *m, struct err *err)
+{
+    int rc = move_etcd(m, err);
+    if (rc == 0)
+        rc = plane_run_api(m->ctx, "move", m->step->address, m->document, err);
+    if (rc == 0)
+        drop_leases(m->ctx);
+    return rc;
+}
+
+/* Waits for no API: etcd may have no quorum until the other masters have moved too. */
+static int start_member(struct move *m, struct err *err)
+{
+    /* Without its data, etcd must not create a second cluster. */
+    static const char *const existing[] = {"--initial-cluster-state=existing", NULL};
+    static const struct plane_phase others = {"control-plane", "all", NULL};
+    int rc = plane_phase(m->ctx, &others, "move", m->document, err);
+    return rc ? rc : run_etcd(m, existing, err);
+}
+
+typedef int start_function(struct move *m, struct err *err);
+
+static int change_plane(struct move *m, start_function *start, struct err *err)
 {
     const char *address = m->step->address;
-    bool is_only = is_only_member(m);
     exec_say(m->ctx, "move", 10, "the control plane of this host is at %s from now on", address);
     int rc = renew_certificates(m, err);
     if (rc == 0)
@@ -163,20 +183,15 @@ static int change_plane(struct move *m, struct err *err)
     if (rc == 0)
         rc = kube_move_kubelet(m->ctx, address, &changed, err);
     if (rc == 0)
-        rc = move_etcd(m, is_only, err);
+        rc = start(m, err);
     if (rc == 0)
-        rc = plane_run_api(m->ctx, "move", address, m->document, err);
-    if (rc == 0) {
-        drop_leases(m->ctx);
         rc = exec_sync(m->ctx, err);
-    }
     for (size_t i = 0; rc == 0 && i < COUNT_OF(named); i++)
         unlink(OLD_COPY(m->ctx, i));
     return rc;
 }
 
-int backup_step_move(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                     struct err *err)
+static int move_plane(struct exec_ctx *ctx, const struct step *step, start_function *start, struct err *err)
 {
     struct move m = {.ctx = ctx, .step = step};
     if (ctx->dry_run)
@@ -185,7 +200,7 @@ int backup_step_move(struct exec_ctx *ctx, const struct step *step, struct step_
     if (rc == 0) {
         original_release_kubelet(ctx);
         maintenance_own_stop(ctx, true);
-        rc = change_plane(&m, err);
+        rc = change_plane(&m, start, err);
     }
     custom_end(ctx, rc == 0);
     if (rc) {
@@ -194,5 +209,18 @@ int backup_step_move(struct exec_ctx *ctx, const struct step *step, struct step_
     }
     maintenance_own_stop(ctx, false);
     files_wipe(&m.document);
+    return rc;
+}
+
+int backup_step_move(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                     struct err *err)
+{
+    int rc = move_plane(ctx, step, start_only_plane, err);
     return rc ? rc : kube_move(ctx, step, result, err); /* its Node */
+}
+
+int move_member(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+{
+    (void)result;
+    return move_plane(ctx, step, start_member, err);
 }

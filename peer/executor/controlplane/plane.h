@@ -28,6 +28,11 @@ step_function backup_step_tidy;
 /* The only control plane of the cluster, and its Node, at the address that this host has by now. */
 step_function backup_step_move;
 
+/* One of several masters has a new address. The first step restarts its control plane there. The second one
+ * reconnects its etcd to the living masters in step->blob, waits for the API and moves the Node. */
+step_function move_member;
+step_function rejoin_etcd;
+
 /* Leads this host to a master whose address is proven: step->blob, protocol/formation/masters.h. */
 step_function backup_step_lead_to_master;
 

@@ -81,7 +81,7 @@ static void cut_connections(const struct exec_ctx *ctx, const struct way *w)
                        NULL);
 }
 
-static int restore_rules(const struct exec_ctx *ctx, bool v6, const char *text, struct err *err)
+int way_load_rules(const struct exec_ctx *ctx, bool v6, const char *text, struct err *err)
 {
     const char *restore = v6 ? "ip6tables-restore" : exec_tool(ctx, TOOL_IPTABLES_RESTORE);
     const char *const argv[] = {restore, "--noflush", NULL};
@@ -94,7 +94,7 @@ static int restore_rules(const struct exec_ctx *ctx, bool v6, const char *text, 
 static int apply_rules(const struct exec_ctx *ctx, const struct way *w, bool live, struct err *err)
 {
     int before_jump = (int)(strstr(w->text, "-I OUTPUT") - w->text);
-    return restore_rules(ctx, w->v6, live ? TEXTF("%.*sCOMMIT\n", before_jump, w->text) : w->text, err);
+    return way_load_rules(ctx, w->v6, live ? TEXTF("%.*sCOMMIT\n", before_jump, w->text) : w->text, err);
 }
 
 static int remove_files(struct exec_ctx *ctx, struct err *err)
@@ -115,7 +115,7 @@ static int lead_home(struct exec_ctx *ctx, struct way *w, struct err *err)
     /* First, here too; and one may have read the old rules. */
     int rc = files_put(ctx, KUBE_WAY_RULES, NO_RULES, 0644, err);
     for (int i = 0; rc == 0 && i < 2 && is_live(ctx, w, &there); i++) {
-        rc = restore_rules(ctx, w->v6, "*nat\n:KPEER-API - [0:0]\n-D OUTPUT -j KPEER-API\nCOMMIT\n", err);
+        rc = way_load_rules(ctx, w->v6, "*nat\n:KPEER-API - [0:0]\n-D OUTPUT -j KPEER-API\nCOMMIT\n", err);
         cut = true;
     }
     if (rc)
@@ -167,6 +167,6 @@ void way_clear(struct exec_ctx *ctx)
     if (!rules)
         return;
     (void)remove_files(ctx, NULL);
-    (void)restore_rules(ctx, strstr(rules, "/128 ") != NULL, NO_RULES, NULL);
+    (void)way_load_rules(ctx, strstr(rules, "/128 ") != NULL, NO_RULES, NULL);
     (void)maintenance_restart_kubelet(ctx, NULL);
 }

@@ -18,4 +18,7 @@ int way_lead(struct exec_ctx *ctx, const char *endpoint, const char *address, bo
 /* Takes it back: the endpoint leads to its own address again. No change where none was set. */
 void way_clear(struct exec_ctx *ctx);
 
+/* Passes `text` to iptables-restore --noflush, or to ip6tables-restore. */
+int way_load_rules(const struct exec_ctx *ctx, bool v6, const char *text, struct err *err);
+
 #endif

@@ -163,6 +163,39 @@ int ca_examine(const char *directory, char hash[static STEP_HASH_BYTES], struct 
     return rc ? rc : ca_hash(ca.cert, ca.cert_bytes, hash, err);
 }
 
+static bool add_alternative_name(X509 *cert, const char *address)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+    GENERAL_NAME *name = a2i_GENERAL_NAME(NULL, NULL, NULL, GEN_IPADD, address, 0);
+    bool added = names && name && sk_GENERAL_NAME_push(names, name) > 0;
+    bool ok = added && X509_add1_ext_i2d(cert, NID_subject_alt_name, names, 0, X509V3_ADD_REPLACE) == 1;
+    if (!added)
+        GENERAL_NAME_free(name);
+    GENERAL_NAMES_free(names);
+    return ok;
+}
+
+int ca_add_address(const char *directory, const char *path, const char *address, struct err *err)
+{
+    cleanup_ca struct ca ca = {0};
+    cleanup_x509 X509 *cert = x509_load(path);
+    if (!cert)
+        return err_set(err, KPEER_EINVAL, "cannot read the certificate %s", path);
+    if (X509_check_ip_asc(cert, address, 0) == 1)
+        return 0;
+    int rc = ca_read(directory, &ca, err);
+    if (rc)
+        return rc;
+    cleanup_key EVP_PKEY *key = x509_read_key(ca.key, ca.key_bytes);
+    cleanup_bio BIO *bio = BIO_new(BIO_s_mem());
+    if (!key || !bio || !add_alternative_name(cert, address) || !set_serial(cert) ||
+        X509_sign(cert, key, EVP_sha256()) <= 0 || !PEM_write_bio_X509(bio, cert))
+        return tell_openssl_error(err, TEXTF("cannot add %s to %s", address, path));
+    char *pem = NULL;
+    long bytes = BIO_get_mem_data(bio, &pem);
+    return file_put(path, pem, (size_t)bytes, 0644, (uid_t)-1, (gid_t)-1, err);
+}
+
 void ca_fini(struct ca *ca)
 {
     free(ca->cert);

@@ -44,6 +44,10 @@ int ca_read(const char *directory, struct ca *out, struct err *err);
 /* ca_read, ca_check as of now, and ca_hash. */
 int ca_examine(const char *directory, char hash[static STEP_HASH_BYTES], struct err *err);
 
+/* Reissues the certificate at `path` with one more IP address, signed by the CA in `directory`. Its key and
+ * lifetime stay. No change if it has the address. */
+int ca_add_address(const char *directory, const char *path, const char *address, struct err *err);
+
 /* Wipes and frees. */
 void ca_fini(struct ca *ca);
 #define cleanup_ca __attribute__((cleanup(ca_fini)))

@@ -2,12 +2,14 @@
 
 import re
 import time
+from collections.abc import Callable
 
 from harness.agree import all_ready, master_of, nodes_of
 from harness.asker import Asker
-from harness.lab import wait_until
+from harness.lab import Host, Lab, wait_until
 from harness.package import ids_of
 from harness.released import KUBELET_KEEP, give_newer, give_released
+from harness.run import Trial
 
 FORM_SECONDS = 600
 PROMOTE_SECONDS = 400
@@ -175,39 +177,119 @@ def test_replaced_and_left(trial):
         assert host.status()["healthy"], host.status()
 
 
-def move_all(trial, lab, masters):
-    """Each host gets another address at once, as on another network. Nobody types anything."""
-    endpoint, service = lab.hosts[0].cluster()["endpoint"], serve(master_of(lab.hosts))
+def etcd_members(master: Host) -> dict[str, tuple[int, list[str]]]:
+    """The id and the peer URLs of each member, as this master's etcd lists them."""
+    pki = "/etc/kubernetes/pki/etcd"
+    listed = master.run("curl", "-sS", "--http1.1", "--noproxy", "*", "--cacert", f"{pki}/ca.crt",
+                        "--key", f"{pki}/healthcheck-client.key", "--cert", f"{pki}/healthcheck-client.crt",
+                        f"https://{master.address}:2380/members")
+    return {member["name"]: (member["id"], member["peerURLs"]) for member in listed.expect(0).json()}
+
+
+def readdress(lab: Lab, numbers: dict[Host, int]) -> None:
+    for host, number in numbers.items():
+        lab.tool("address", host.name, f"192.168.56.{number}")
+    lab.refresh()
+
+
+def shift(lab: Lab, hosts: list[Host]) -> None:
+    """Gives each of these hosts an address that no host has."""
+    readdress(lab, {host: (int(host.address.rpartition(".")[2]) + 20) % 200 for host in hosts})
+
+
+def rotate(lab: Lab, hosts: list[Host]) -> None:
+    """Gives each of these hosts the address of the next one."""
+    numbers = [int(host.address.rpartition(".")[2]) for host in hosts]
+    readdress(lab, {hosts[0]: 250})
+    readdress(lab, {host: numbers[(i + 1) % len(hosts)] for i, host in reversed(list(enumerate(hosts)))})
+
+
+def masters_in(lab: Lab) -> list[Host]:
+    names = masters_of(lab.hosts[0])
+    return [host for host in lab.hosts if host.name in names]
+
+
+def follow(trial: Trial, lab: Lab, what: str, change: Callable[[], None], reboots: bool = False) -> None:
+    """`change` gives hosts new addresses. The masters, etcd's members and the pods stay, and no user acts."""
+    masters = masters_in(lab)
+    endpoint, service = masters[0].cluster()["endpoint"], serve(masters[0])
+    members = etcd_members(masters[0])
     pods = {host.name: host.pods("/web") for host in lab.hosts}
     assert any(pods.values())
-    asking = ask_all(lab.hosts, endpoint, service)
+    mark = f"before-{time.monotonic_ns()}"
+    masters[0].kubectl("create", "configmap", mark).expect(0)
     began = time.monotonic()
-    for host in lab.hosts:
-        lab.tool("address", host.name, f"192.168.56.{100 + host.number}")
-    trial.note(f"{len(lab.hosts)} addresses changed in {time.monotonic() - began:.1f} s")
-    lab.refresh()
+    change()
+    asking = {host.name: (Asker(host, f"https://{endpoint}/readyz"), Asker(host, f"http://{service}/"))
+              for host in lab.hosts}
     wanted = {host.name: (True, host.address) for host in lab.hosts}
-    admin = next(host for host in lab.hosts if host.has("/etc/kubernetes/admin.conf"))
-    wait_until("all Nodes are Ready at their new addresses", lambda: nodes_of(admin, may_be_away=True) == wanted, 300)
-    trial.note(f"all Nodes Ready at new addresses after {time.monotonic() - began:.1f} s")
-    trial.note(f"the API was silent for up to {max(api.silence(began) for api, _ in asking.values()):.1f} s")
-    wait_until("the Deployment answers all", lambda: all(web.quiet_for() < 2 for _, web in asking.values()), 300)
-    trial.note(f"the Deployment was silent for {max(web.silence(began) for _, web in asking.values()):.1f} s")
+    wait_until("the API answers on every host", lambda: all(api.quiet_for() < 2 for api, _ in asking.values()), 300)
+    wait_until("all Nodes are Ready at their new addresses",
+               lambda: nodes_of(masters[0], may_be_away=True) == wanted, 300)
     all_ready(lab.hosts, 200)
-    await_masters(trial, lab.hosts, masters)
-    for host in lab.hosts:
-        assert pods[host.name] <= host.pods("/web"), f"pods on {host.name} were started anew"
+    back = time.monotonic() - began
+    wait_until("the Deployment answers all", lambda: all(web.quiet_for() < 2 for _, web in asking.values()), 300)
+    trial.note(f"{what}: all hosts were ready after {back:.1f} s; the API was silent for up to "
+               f"{max(api.silence(began) for api, _ in asking.values()):.1f} s, the Deployment for "
+               f"{max(web.silence(began) for _, web in asking.values()):.1f} s")
     stop_asking(asking)
+    assert masters_in(lab) == masters
+    listed = {host.name: (members[host.name][0], [f"https://{host.address}:2380"]) for host in masters}
+    for host in masters:
+        assert etcd_members(host) == listed
+        assert "KPEER-ETCD" not in host.run("iptables-save").out
+        host.kubectl("get", "configmap", mark).expect(0)
+    for host in lab.hosts:
+        assert reboots or pods[host.name] <= host.pods("/web"), f"pods on {host.name} were restarted"
+
+
+def with_masters(trial: Trial, hosts: int, masters: int) -> Lab:
+    lab = trial.full(hosts)
+    lab.form("--expect", str(hosts), "--masters", str(masters), seconds=FORM_SECONDS)
+    await_masters(trial, lab.hosts, masters)
+    return lab
+
+
+def shift_while_off(lab: Lab) -> None:
+    lab.power_off()
+    shift(lab, lab.hosts)
+    lab.power_on()
+
+
+def shift_with_power_cut(lab: Lab) -> None:
+    """One master loses its power in the middle of its move, and returns at yet another address."""
+    victim = masters_in(lab)[-1]
+    shift(lab, lab.hosts)
+    wait_until("its API server has no manifest",
+               lambda: not victim.has("/etc/kubernetes/manifests/kube-apiserver.yaml"), 120)
+    lab.tool("stop", victim.name)
+    shift(lab, [victim])
+    lab.tool("start", victim.name)
+    lab.refresh()
 
 
 def test_all_addresses_change(trial):
-    lab = trial.full(4)
-    lab.form("--expect", "4", seconds=FORM_SECONDS)
-    move_all(trial, lab, 1)
+    lab = with_masters(trial, 4, 1)
+    follow(trial, lab, "all addresses", lambda: shift(lab, lab.hosts))
+    follow(trial, lab, "across a power cut", lambda: shift_while_off(lab), reboots=True)
 
 
 def test_all_addresses_of_three_masters_change(trial):
-    lab = trial.full(4)
-    lab.form("--expect", "4", "--masters", "3", seconds=FORM_SECONDS)
-    await_masters(trial, lab.hosts, 3)
-    move_all(trial, lab, 3)
+    lab = with_masters(trial, 4, 3)
+    follow(trial, lab, "all addresses", lambda: shift(lab, lab.hosts))
+
+
+def test_addresses_change_in_other_ways(trial):
+    lab = with_masters(trial, 4, 3)
+    masters = masters_in(lab)
+    follow(trial, lab, "one master", lambda: shift(lab, masters[:1]))
+    follow(trial, lab, "two masters", lambda: shift(lab, masters[1:]))
+    follow(trial, lab, "two masters swap", lambda: rotate(lab, masters[:2]))
+    follow(trial, lab, "all hosts swap", lambda: rotate(lab, lab.hosts))
+    follow(trial, lab, "across a power cut", lambda: shift_while_off(lab), reboots=True)
+    follow(trial, lab, "interrupted", lambda: shift_with_power_cut(lab), reboots=True)
+
+
+def test_all_addresses_of_five_masters_change(trial):
+    lab = with_masters(trial, 5, 5)
+    follow(trial, lab, "all addresses", lambda: shift(lab, lab.hosts))
