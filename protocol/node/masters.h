@@ -100,6 +100,8 @@ struct plan {
     bool backed_up;      /* a backup was asked for, to make one from */
     uint64_t stuck_ms;   /* since when etcd has no majority, where this host is the only master; 0: it has */
     uint32_t step;       /* that looks after etcd's members; 0: none runs */
+    uint32_t check_step; /* that checks the etcd of a silent master; 0: none runs */
+    uint64_t spare_ms;   /* since when a worker could replace a master; 0: none can */
     bool tidy;           /* one is due … */
     uint64_t tidy_ms;    /* … no earlier than this */
 };

@@ -14,15 +14,17 @@
 #include "protocol/base/mem.h"
 #include "protocol/node/state.h"
 
-#define LOOK_MS   1000
-#define AGAIN_MS  2000
-#define OLD_MS    20000  /* whoever says nothing so long, and is alive, does not know what is asked */
-#define SILENT_MS 120000 /* … or had begun, and is lost */
-#define RETRY_MS  60000  /* after a failure, doubled with each one in a row */
-#define RETRY_MAX 8
-#define TIDY_MS   30000
-#define LIMIT_MS  ((uint64_t)30 * 60 * 1000) /* for all of one promotion, whatever is said of it */
-#define TOO_OLD   "its kpeer is too old for this cluster's configuration; run kpeer upgrade --kpeer"
+#define LOOK_MS    1000
+#define AGAIN_MS   2000
+#define OLD_MS     20000  /* whoever says nothing so long, and is alive, does not know what is asked */
+#define SILENT_MS  120000 /* … or had begun, and is lost */
+#define RETRY_MS   60000  /* after a failure, doubled with each one in a row */
+#define RETRY_MAX  8
+#define RETURN_MS  60000 /* hosts that were cut off together return within this time of each other */
+#define CHECKED_MS 10000 /* how long the result of a check of etcd counts */
+#define TIDY_MS    30000
+#define LIMIT_MS   ((uint64_t)30 * 60 * 1000) /* for all of one promotion, whatever is said of it */
+#define TOO_OLD    "its kpeer is too old for this cluster's configuration; run kpeer upgrade --kpeer"
 
 /* ---- who is fit, and who is gone ---- */
 
@@ -71,6 +73,7 @@ static bool makes_weaker(const struct node *n)
 static uint64_t silent_ms(const struct node *n, const struct member *m)
 {
     uint64_t since = m->heard_ms > n->plan.acts_ms ? m->heard_ms : n->plan.acts_ms;
+    since = m->etcd_up_ms > since ? m->etcd_up_ms : since;
     return node_lives(m) || n->now_ms < since ? 0 : n->now_ms - since;
 }
 
@@ -90,6 +93,12 @@ static bool is_gone(const struct node *n, const struct member *m)
            (m->self ? n->work.leaving == LEAVE_REMOVAL : m->has_profile && m->profile.leave_nonce);
 }
 
+/* A worker that has just returned may have been cut off with the master, whose port comes up next. */
+static bool has_replacement(const struct node *n)
+{
+    return n->plan.spare_ms && n->now_ms - n->plan.spare_ms >= RETURN_MS;
+}
+
 /* A master that stays away is replaced, not dropped: it may still come back where nobody can take its place.
  */
 static const struct member *choose_master_to_remove(const struct node *n)
@@ -101,7 +110,7 @@ static const struct member *choose_master_to_remove(const struct node *n)
             continue;
         bool leaves = is_gone(n, m) && silent_ms(n, m) < n->cfg.master_away_ms;
         if (leaves ||
-            (is_gone(n, m) && (choose_next_master(n) || n->masters.list.count > n->masters.list.wanted)))
+            (is_gone(n, m) && (has_replacement(n) || n->masters.list.count > n->masters.list.wanted)))
             return m;
         if (!m->self && !peer_id_equal(&m->id, &n->masters.base.master))
             last = m;
@@ -157,9 +166,43 @@ static void tidy_etcd(struct node *n)
     p->tidy_ms = n->now_ms + TIDY_MS;
 }
 
+/* Only its agent may be silent: stopped, or starved. Its kubelet uses its own API server, so without etcd its
+ * Node would become NotReady and lose its pods. Starts the check, and returns true until it has passed. */
+static bool may_be_running(struct node *n, const struct member *m)
+{
+    uint8_t blob[PLANES_BYTES];
+    struct planes all, one = {.count = 1};
+    masters_planes(n, &all);
+    const struct plane *its = planes_find(&all, m->profile.name);
+    if (silent_ms(n, m) < n->cfg.master_away_ms || m->evicted || m->state == STATE_LEFT ||
+        n->masters.list.count > n->masters.list.wanted || !its || !its->address[0] ||
+        (m->etcd_down_ms && n->now_ms < m->etcd_down_ms + CHECKED_MS))
+        return false;
+    for (size_t i = 0; i < all.count; i++)
+        if (&all.host[i] != its && strcmp(all.host[i].address, its->address) == 0)
+            return false; /* another master has its address now, and would answer */
+    one.host[0] = *its;
+    struct step s = {.kind = STEP_ETCD_DOWN, .blob = blob, .blob_bytes = planes_encode(&one, blob)};
+    if (!n->plan.check_step)
+        n->plan.check_step = out_run(n, &part_masters_plan, &s, &m->id, 0);
+    return true;
+}
+
+static void note_etcd_check(struct node *n, const struct running *run, const struct step_result *r)
+{
+    struct member *m = node_member(n, &run->subject);
+    n->plan.check_step = 0;
+    if (m && r->code)
+        m->etcd_up_ms = n->now_ms;
+    else if (m)
+        m->etcd_down_ms = n->now_ms;
+}
+
 static void masters_plan_result(struct node *n, const struct running *run, const struct step_result *r)
 {
     struct plan *p = &n->plan;
+    if (run->id == p->check_step)
+        note_etcd_check(n, run, r);
     if (run->id != p->step)
         return;
     p->step = 0;
@@ -283,7 +326,7 @@ static void go_on(struct node *n)
     struct member *m = node_member(n, &p->who);
     char text[sizeof p->said + 60];
     uint64_t heard = p->heard_ms ? p->heard_ms : p->asked_ms;
-    if (!m || m->state == STATE_FAILED || m->state == STATE_LEFT)
+    if (!m || m->state == STATE_LEFT || silent_ms(n, m) >= OLD_MS) /* it is busy, so it may be slow */
         give_promotion_up(n, "it is no longer reachable");
     else if (!p->heard_ms && n->now_ms > p->asked_ms + OLD_MS)
         give_promotion_up(n, "it does not answer");
@@ -319,7 +362,7 @@ static void next_thing(struct node *n)
     if (n->masters.list.number == 0 && masters_wanting(&n->masters.list, count_configured(n), &next)) {
         (void)masters_propose(n, &next);
     } else if (out && masters_without(&n->masters.list, &out->id, &next)) {
-        p->tidy |= masters_propose(n, &next) == 0;
+        p->tidy |= !may_be_running(n, out) && masters_propose(n, &next) == 0;
     } else if (masters_want_more(n) && in && !makes_weaker(n) && n->work.ready_told && !p->tidy && !p->step &&
                n->now_ms >= p->retry_ms && !masters_are_final(n)) {
         promote_member(n, in);
@@ -330,7 +373,7 @@ static void masters_plan_tick(struct node *n)
 {
     struct plan *p = &n->plan;
     if (n->stopped || !acts_for_cluster(n)) {
-        p->acts_ms = 0;
+        p->acts_ms = p->spare_ms = 0;
         p->order.number = 0;
         return;
     }
@@ -341,6 +384,10 @@ static void masters_plan_tick(struct node *n)
     if (n->now_ms < p->look_ms && !p->order.number)
         return;
     p->look_ms = n->now_ms + LOOK_MS;
+    if (!choose_next_master(n))
+        p->spare_ms = 0;
+    else if (!p->spare_ms)
+        p->spare_ms = n->now_ms;
     if (p->order.number) {
         go_on(n);
         return;

@@ -45,8 +45,12 @@ bool masters_way_is_there(const struct node *n)
 static bool is_there(const struct node *n, const struct peer_id *id)
 {
     const struct member *m = node_member(n, id);
-    return m && masters_has(n, id) && (m->self ? n->address[0] != '\0' : m->state == STATE_ALIVE) &&
-           m->has_profile && m->profile.address[0];
+    if (!m || !masters_has(n, id) || !m->has_profile || !m->profile.address[0])
+        return false;
+    if (m->self)
+        return n->address[0] != '\0';
+    /* A busy master is often suspect for a moment, and each change resets the connections. */
+    return peer_id_equal(id, &n->way.to) ? node_lives(m) : m->state == STATE_ALIVE;
 }
 
 /* Its own API server is away for most of a minute, and kubeadm, which upgrades it, asks one all the time. */
@@ -104,6 +108,8 @@ static const struct peer_id *choose_other_master(const struct node *n)
 static const struct peer_id *choose_master(const struct node *n)
 {
     bool own = is_there(n, &n->me->id);
+    if (!own && node_is_master(n))
+        return NULL; /* its address is verified in a moment, and each change resets the connections */
     const struct peer_id *other = own && !is_upgraded(n) ? NULL : choose_other_master(n);
     return other || !own ? other : &n->me->id;
 }

@@ -292,6 +292,8 @@ static void deliver(struct world *w, const struct world_mail *m)
         world_feed(w, m->to, &(struct node_event){.kind = EV_REACH, .reach = m->reach});
         return;
     }
+    if (w->peer[m->from].cut || w->peer[m->to].cut)
+        return;
     if (w->on_message)
         w->on_message(w, m);
     memcpy(ev.address, w->peer[m->from].address, sizeof ev.address);

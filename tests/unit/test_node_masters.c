@@ -21,7 +21,7 @@
 
 struct seen {
     size_t runs[STEP_KIND_COUNT][WORLD_PEERS];
-    int promote_code, backup_code, tidy_code, rejoin_code;
+    int promote_code, backup_code, tidy_code, rejoin_code, down_code;
     struct planes rejoined[WORLD_PEERS]; /* what each host was last told to reconnect to */
     size_t backups_before_promotion;
     size_t apart;                 /* messages that older agents do not know */
@@ -85,6 +85,8 @@ static void fill(struct world *w, size_t who, struct step_result *r)
         r->code = s->tidy_code;
     if (r->kind == STEP_ETCD_REJOIN && r->code == 0)
         r->code = s->rejoin_code;
+    if (r->kind == STEP_ETCD_DOWN)
+        r->code = s->down_code;
     if (r->kind == STEP_MOVE_PLANE)
         s->tidy_code = 0;
     if (r->kind == STEP_HEALTH && strcmp(w->peer[who].node->way.led, s->silent) == 0)
@@ -728,6 +730,108 @@ static void test_a_moved_master_with_an_older_kpeer_is_replaced(void **state)
     world_free(w);
 }
 
+/* ---- no needless replacement ---- */
+
+static void test_a_master_whose_etcd_is_healthy_stays(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 3);
+    world_run(w, 30000);
+    size_t silent = other_master(w, acting(w));
+    s.down_code = KPEER_ESTATE;
+    world_stop(w, silent);
+    world_run(w, 1300000);
+    assert_true(is_master(w, silent));
+    assert_int_equal(runs_of(&s, STEP_ETCD_DOWN), 2);
+    s.down_code = 0;
+    world_run(w, 600000);
+    assert_false(is_master(w, silent));
+    free(w->holders);
+    world_free(w);
+}
+
+/* A switch is off for a quarter of an hour, with all hosts or with all but two masters. The workers' ports
+ * return first. */
+static void test_hosts_return_port_by_port(void **state)
+{
+    struct seen s;
+    for (int whole = 0; whole <= 1; whole++) {
+        struct world *w = formed(&s, HOSTS, 3);
+        world_run(w, 30000);
+        size_t last = other_master(w, acting(w));
+        uint32_t list = list_of(w, 0)->number;
+        for (size_t i = 0; i < HOSTS; i++)
+            w->peer[i].cut = whole || i == last || !is_master(w, i);
+        world_run(w, 900000);
+        for (size_t i = 0; i < HOSTS; i++)
+            w->peer[i].cut = i == last;
+        world_run(w, 45000);
+        w->peer[last].cut = false;
+        world_run(w, 120000);
+        assert_agreed(w, 3);
+        assert_int_equal(list_of(w, 0)->number, list);
+        free(w->holders);
+        world_free(w);
+    }
+}
+
+static void test_a_master_without_an_address_keeps_its_api_server(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 3);
+    world_run(w, 30000);
+    size_t who = acting(w), before = s.runs[STEP_LEAD_TO_MASTER][who];
+    world_feed(w, who, &(struct node_event){.kind = EV_ADDRESS});
+    world_run(w, 1000);
+    assert_int_equal(s.runs[STEP_LEAD_TO_MASTER][who], before);
+    free(w->holders);
+    world_free(w);
+}
+
+static void test_a_worker_stays_with_a_master_that_is_only_suspect(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 3);
+    size_t who = 0, master = 0;
+    world_run(w, 30000);
+    while (is_master(w, who))
+        who++;
+    const struct node *n = w->peer[who].node;
+    while (strcmp(w->peer[master].address, n->way.led) != 0)
+        master++;
+    w->peer[master].cut = true;
+    for (int i = 0; i < 1000 && node_member(n, &w->peer[master].me->id)->state == STATE_ALIVE; i++)
+        world_run(w, 10);
+    assert_int_equal(node_member(n, &w->peer[master].me->id)->state, STATE_SUSPECT);
+    assert_string_equal(n->way.led, w->peer[master].address);
+    world_run(w, 1000);
+    assert_string_not_equal(n->way.led, w->peer[master].address);
+    free(w->holders);
+    world_free(w);
+}
+
+/* Otherwise a control plane would be started on one busy host after the other. */
+static void test_a_promotion_survives_a_brief_silence(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 0);
+    w->slow = STEP_PROMOTE;
+    want(w, 0, 3, 0);
+    world_run(w, 10000);
+    const struct plan *p = &w->peer[acting(w)].node->plan;
+    uint64_t order = p->order.number;
+    size_t who = 0;
+    while (!s.runs[STEP_PROMOTE][who])
+        who++;
+    w->peer[who].cut = true;
+    world_run(w, 10000);
+    assert_true(order && p->order.number == order);
+    world_run(w, 15000);
+    assert_int_equal(p->order.number, 0);
+    free(w->holders);
+    world_free(w);
+}
+
 static void test_a_promotion_that_fails_is_tried_elsewhere(void **state)
 {
     struct seen s;
@@ -941,6 +1045,11 @@ int main(void)
         cmocka_unit_test(test_a_host_moves_back_after_a_restart),
         cmocka_unit_test(test_masters_that_are_slow_to_move_stay),
         cmocka_unit_test(test_a_moved_master_with_an_older_kpeer_is_replaced),
+        cmocka_unit_test(test_a_master_whose_etcd_is_healthy_stays),
+        cmocka_unit_test(test_hosts_return_port_by_port),
+        cmocka_unit_test(test_a_worker_stays_with_a_master_that_is_only_suspect),
+        cmocka_unit_test(test_a_master_without_an_address_keeps_its_api_server),
+        cmocka_unit_test(test_a_promotion_survives_a_brief_silence),
         cmocka_unit_test(test_all_addresses_change_at_once),
         cmocka_unit_test(test_a_promotion_that_fails_is_tried_elsewhere),
         cmocka_unit_test(test_a_promotion_that_never_ends_is_given_up),

@@ -142,6 +142,17 @@ static void test_a_canceled_step_leaves_no_rules(void **state)
     at("-X KPEER-ETCD\n");
 }
 
+static void test_only_a_healthy_etcd_keeps_its_master(void **state)
+{
+    prepare(1);
+    health_status = 200;
+    assert_int_equal(check_etcd_down(&ctx, &step, &result, &err), KPEER_ESTATE);
+    health_status = 503;
+    assert_int_equal(check_etcd_down(&ctx, &step, &result, &err), 0);
+    health_status = 0;
+    assert_int_equal(check_etcd_down(&ctx, &step, &result, &err), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +161,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_two_masters_swap_their_addresses, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_address_of_a_master_that_is_down_is_taken, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_canceled_step_leaves_no_rules, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_a_healthy_etcd_keeps_its_master, setup, teardown),
     };
     return cmocka_run_group_tests(tests, setup_all, teardown_all);
 }

@@ -53,6 +53,9 @@ size_t etcd_parse_members(const char *text, struct etcd_member out[static ETCD_M
 int etcd_local_members(struct exec_ctx *ctx, const char *address,
                        struct etcd_member out[static ETCD_MEMBERS_MAX], size_t *count, struct err *err);
 
+/* Whether the member at `address` answers and has a quorum. */
+bool etcd_is_healthy(const struct exec_ctx *ctx, const char *address);
+
 /* These ask the etcd of the control planes in `planes`, with this host's own certificates. */
 struct planes;
 int etcd_members(struct exec_ctx *ctx, const struct planes *planes,

@@ -73,6 +73,15 @@ static int get_from_etcd(const struct exec_ctx *ctx, const char *address, uint16
     return rc || out->status == 200 ? rc : err_set(err, KPEER_EIO, "HTTP status %d", out->status);
 }
 
+bool etcd_is_healthy(const struct exec_ctx *ctx, const char *address)
+{
+    struct web_answer answer = {0};
+    struct err why = {0};
+    int rc = get_from_etcd(ctx, address, 2379, "/health", &answer, &why);
+    free(answer.body);
+    return rc == 0;
+}
+
 /* The ids are unsigned 64-bit numbers, which jansson cannot hold as integers. */
 static size_t parse_local_members(const char *text, struct etcd_member out[static ETCD_MEMBERS_MAX])
 {

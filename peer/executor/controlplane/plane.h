@@ -25,6 +25,9 @@ step_function backup_step_demote;
 /* On a control plane: whoever is not in step->blob leaves etcd. */
 step_function backup_step_tidy;
 
+/* Before the master in step->blob is replaced. KPEER_ESTATE: its etcd member is healthy. */
+step_function check_etcd_down;
+
 /* The only control plane of the cluster, and its Node, at the address that this host has by now. */
 step_function backup_step_move;
 

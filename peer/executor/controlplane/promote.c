@@ -274,3 +274,16 @@ int backup_step_tidy(struct exec_ctx *ctx, const struct step *step, struct step_
         rc = err_set(err, KPEER_ETIMEOUT, "etcd has no quorum: it still lists hosts that are not masters");
     return rc;
 }
+
+int check_etcd_down(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                    struct err *err)
+{
+    struct planes planes;
+    (void)result;
+    int rc = planes_decode(step->blob, step->blob_bytes, &planes, err);
+    if (rc || ctx->dry_run || planes.count != 1 || !etcd_is_healthy(ctx, planes.host[0].address))
+        return rc;
+    err_set(err, KPEER_ESTATE, "kpeer on %s does not answer, but its etcd is healthy, so it stays a master",
+            planes.host[0].name);
+    return err_hint(err, "on %s: `sudo kpeer up`", planes.host[0].name);
+}

@@ -150,7 +150,7 @@ int way_lead(struct exec_ctx *ctx, const char *endpoint, const char *address, bo
     if (rc == 0)
         cut_connections(ctx, &w);
     exec_say(ctx, "endpoint", -1, "%s now points to %s", endpoint, address);
-    if (rc == 0 && (!stored || !files_exists(ctx, KUBE_WAY_UNIT))) { /* for the next start of this host */
+    if (rc == 0 && !files_exists(ctx, KUBE_WAY_UNIT)) { /* for the next start of this host */
         rc = files_put(ctx, KUBE_WAY_UNIT, TEXTF(DROP_IN, tables, tables), 0644, err);
         if (rc == 0)
             rc = exec_systemctl(ctx, "daemon-reload", NULL, err);
