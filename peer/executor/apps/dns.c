@@ -145,8 +145,10 @@ static int plan_daemonset(const struct apps_look *l, json_t **wanted, struct err
 int dns_keep(struct apps_look *l, struct err *err)
 {
     json_auto_t *wanted = NULL, *present = NULL, *endpoints = NULL;
-    int rc = plan_daemonset(l, &wanted, err);
 
+    if (!json_array_size(l->items))
+        return 0;
+    int rc = plan_daemonset(l, &wanted, err);
     if (rc == 0)
         rc = api_find(l->ctx, DAEMONSET, &present, err);
     if (rc == 0 && wanted)
