@@ -144,6 +144,7 @@ static void test_the_kubelet_of_a_copy_does_not_start(void **state)
     put_file("sys/class/net/lo/address", "08:00:27:00:00:01\n", 0644);
     original_bind_kubelet(&ctx, "127.0.0.1");
     original_bind_kubelet(&ctx, "127.0.0.1");
+    assert_non_null(strstr(get_file(ORIGINAL_UNIT), "[Unit]\nAfter=containerd.service "));
     assert_string_equal(get_file("calls"), "daemon-reload\n");
     assert_true(kubelet_starts("08:00:27:00:00:01\n", ""));
     assert_true(kubelet_starts("08:00:27:00:00:02\n", "1: lo inet 127.0.0.1/8"));

@@ -52,9 +52,12 @@ void original_bind_kubelet(struct exec_ctx *ctx, const char *address)
     if (ctx->dry_run || !files_exists(ctx, "/run/systemd/system") || !find_interface(address, interface) ||
         !read_mac(ctx, interface, mac))
         return;
-    /* Either one is enough, so neither a new DHCP lease nor a new network card locks the original out. */
+    /* Either one is enough, so neither a new DHCP lease nor a new network card locks the original out. The
+     * order saves 10 s at boot: a kubelet that starts before its runtime exits, and systemd waits that long.
+     */
     const char *unit =
-        TEXTF("# Written by kpeer: a copy of this disk must not run as this host's Node.\n[Service]\n"
+        TEXTF("# Written by kpeer: a copy of this disk must not run as this host's Node.\n"
+              "[Unit]\nAfter=containerd.service crio.service cri-docker.service\n[Service]\n"
               "ExecStartPre=/bin/sh -c 'grep -qsx %s /sys/class/net/*/address || ip -o address show to %s | "
               "grep -q . || "
               "{ echo \"kpeer: this machine has neither the address %s nor its network card, and may be a "
