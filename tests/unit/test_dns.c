@@ -100,6 +100,22 @@ static void test_the_daemonset_follows_the_deployment(void **state)
         2, "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{}]}}"));
 }
 
+static bool is_rolled_out(int observed, int pods, int updated, int available)
+{
+    return dns_is_rolled_out(
+        object_of("{metadata: {generation: 2}, status: {observedGeneration: %d, replicas: %d, "
+                  "updatedReplicas: %d, availableReplicas: %d}}",
+                  observed, pods, updated, available));
+}
+
+static void test_a_change_that_does_not_work_is_not_copied(void **state)
+{
+    assert_true(is_rolled_out(2, 2, 2, 1));
+    assert_false(is_rolled_out(1, 2, 2, 2));
+    assert_false(is_rolled_out(2, 3, 2, 1));
+    assert_false(is_rolled_out(2, 1, 1, 0));
+}
+
 #define WORKER(name) "{metadata: {name: " name "}},"
 #define MASTER(name) "{metadata: {name: " name ", labels: {node-role.kubernetes.io/control-plane: ''}}},"
 
@@ -126,6 +142,7 @@ int main(void)
         cmocka_unit_test(test_the_oldest_node_decides_the_field),
         cmocka_unit_test(test_only_kpeers_own_routing_is_changed),
         cmocka_unit_test(test_the_daemonset_follows_the_deployment),
+        cmocka_unit_test(test_a_change_that_does_not_work_is_not_copied),
         cmocka_unit_test(test_the_warning),
     };
 

@@ -130,25 +130,33 @@ json_t *dns_daemonset(const json_t *deployment)
                      "selector", "matchLabels", "app", DNS_LOCAL, "template", template);
 }
 
-static int plan_daemonset(const struct apps_look *l, json_t **wanted, struct err *err)
+bool dns_is_rolled_out(const json_t *deployment)
 {
-    json_auto_t *is_on = NULL, *deployment = NULL;
+    const json_t *status = json_object_get(deployment, "status");
+
+    return json_equal(yamljson_at(deployment, "metadata.generation"),
+                      json_object_get(status, "observedGeneration")) &&
+           json_equal(json_object_get(status, "replicas"), json_object_get(status, "updatedReplicas")) &&
+           json_integer_value(json_object_get(status, "availableReplicas")) > 0;
+}
+
+static int find_original(const struct apps_look *l, json_t **deployment, struct err *err)
+{
+    json_auto_t *is_on = NULL;
     int rc = json_array_size(l->items) > 1 ? api_find(l->ctx, SWITCH, &is_on, err) : 0;
 
-    if (is_on)
-        rc = api_find(l->ctx, DEPLOYMENT, &deployment, err);
-    *wanted = dns_daemonset(deployment);
-    return rc;
+    return is_on ? api_find(l->ctx, DEPLOYMENT, deployment, err) : rc;
 }
 
 /* The user's edits of the DaemonSet last until the Deployment changes. */
 int dns_keep(struct apps_look *l, struct err *err)
 {
-    json_auto_t *wanted = NULL, *present = NULL, *endpoints = NULL;
+    json_auto_t *deployment = NULL, *present = NULL, *endpoints = NULL;
 
     if (!json_array_size(l->items))
         return 0;
-    int rc = plan_daemonset(l, &wanted, err);
+    int rc = find_original(l, &deployment, err);
+    json_auto_t *wanted = dns_daemonset(deployment);
     if (rc == 0)
         rc = api_find(l->ctx, DAEMONSET, &present, err);
     if (rc == 0 && wanted)
@@ -158,6 +166,10 @@ int dns_keep(struct apps_look *l, struct err *err)
     const char *source = apps_annotation(present, SOURCE);
     if (rc != 0 || (present && !source[0]) || strcmp(source, apps_annotation(wanted, SOURCE)) == 0)
         return rc;
+    if (wanted && !dns_is_rolled_out(deployment)) {
+        l->again = true;
+        return 0;
+    }
     return wanted ? api_apply(l->ctx, DAEMONSET, wanted, err)
                   : apps_delete(l->ctx, "apps/v1", "DaemonSet", "kube-system", DNS_LOCAL, err);
 }

@@ -43,6 +43,9 @@ json_t *dns_routing_patch(const json_t *service, enum dns_routing routing);
 /* The DaemonSet for this Deployment; NULL if there is to be none. */
 json_t *dns_daemonset(const json_t *deployment);
 
+/* Whether the Deployment's current pods have replaced the old ones and work. Only then are they copied. */
+bool dns_is_rolled_out(const json_t *deployment);
+
 /* Whether these ready endpoints of kube-dns are all on one of several Nodes, or include the only master. */
 bool dns_depends_on_one_host(const json_t *nodes, const json_t *endpoints);
 

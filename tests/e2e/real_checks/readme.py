@@ -11,6 +11,7 @@ from harness.package import bring
 from harness.run import Trial, seldom
 from harness.workload import Workload
 from ready_checks.formation import UP_SECONDS
+from years_checks.dns import wait_for_local_dns
 from years_checks.upgrade import NEXT, OWN, offer, upgrade_one_minor
 
 # A person walks to the second host, and then to the third. Seconds after the first command.
@@ -112,6 +113,8 @@ def test_an_app_and_then_an_upgrade(trial):
             host.configure(config_for(NEXT))
             host.kpeer("up", seconds=UP_SECONDS).expect(0)
     upgrade_one_minor(trial, lab)
+    if kubernetes.origin() != "debian":  # kubeadm has replaced the Service kube-dns
+        wait_for_local_dns(master_of(lab.hosts), len(lab.hosts))
 
 
 @seldom
