@@ -62,4 +62,4 @@ def renew(page, parts):
             sections[at[0]] = text
         else:
             sections.insert(at[0] if at else len(sections), text)
-    return "\n## ".join([head, *sections]).rstrip("\n") + "\n"
+    return "\n## ".join(each.rstrip("\n") + "\n" for each in (head, *sections))
