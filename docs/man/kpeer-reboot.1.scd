@@ -11,12 +11,13 @@ kpeer-reboot - drain and reboot all hosts, one at a time
 # DESCRIPTION
 
 Run it as root on any member. It lists the hosts and asks for confirmation. Then it drains a host, reboots it, waits until
-the host has passed its health check, uncordons it, and continues with the next one. Workers come first, then masters.
+the host has passed its health check, uncordons it, and waits up to 10 minutes until the workloads that had a pod there are
+as ready as before. Then it continues with the next host. Workers come first, then masters.
 The host that runs the command is last, so the command exits a few seconds before that reboot.
 
 It stops when a host does not return, when another host is not ready, or when a drain fails. A drain respects
-PodDisruptionBudgets, and refuses pods without a controller. If all ready replicas of a Deployment are on one host, one of
-them is moved before the others. The only Node of a cluster is not drained.
+PodDisruptionBudgets, and refuses pods without a controller. If all ready replicas of a Deployment or StatefulSet are on
+one host, one of them is moved before the others. The only Node of a cluster is not drained.
 
 The master uncordons a rebooted host even if the command has exited. A Node that you had cordoned stays cordoned.
 

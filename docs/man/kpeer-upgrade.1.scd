@@ -38,7 +38,7 @@ sandbox image are rolled back. The other hosts keep their versions, which Kubern
 repeats the cause. Run the same command again to resume, also after a power cut. ^C only stops the output.
 
 The API is unavailable for a minute or two while the master is upgraded; pods keep running. A Service stays available
-if it has two pods and a PodDisruptionBudget that keeps one. A single-node cluster is not drained.
+if it has two pods with a readiness probe: hosts are drained as by *kpeer-reboot*(1). A single-node cluster is not drained.
 
 The sandbox (pause) image changes only if kpeer set it or if it is kubeadm's default. It is also kept if containerd's
 unit lacks _KillMode=process_, because restarting containerd would then stop all pods.

@@ -47,6 +47,7 @@ endforeach()
 
 target_sources(test_failover PRIVATE objects.c)
 target_sources(test_dns PRIVATE objects.c)
+target_sources(test_replicas PRIVATE objects.c)
 
 # A made-up host to be mended, and power cuts at each call that changes it.
 target_sources(test_fix PRIVATE host_world.c host_programs.c)

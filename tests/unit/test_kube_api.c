@@ -163,9 +163,10 @@ static void test_an_upgrade_outlasts_a_restart_of_the_api_server(void **state)
     plan_success("true|true|v1.34.3");
     plan_output("error: unable to uncordon node \"node1\": " DENIED, 2, 0);
     plan_success("node/node1 uncordoned");
+    plan_success("{\"items\": []}");
     plan_failure(FORBIDDEN);
     assert_int_equal(upgrade_close(&ctx, &step, NULL, &err), 0);
-    assert_int_equal(count_runs(), 6);
+    assert_int_equal(count_runs(), 7);
     assert_non_null(strstr(told, "waiting for the API server: " REFUSED));
 }
 

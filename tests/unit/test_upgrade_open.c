@@ -21,6 +21,7 @@ static const char kubectl[] =
     "case \"$1 $2\" in\n"
     "'get node') case $5 in *taints*) cat \"$here/taints\" ;; *) echo '||' ;; esac ;;\n"
     "'get nodes') printf 'node/node1\\nnode/node2\\n' ;;\n"
+    "'get --raw') echo '{\"items\": []}' ;;\n"
     "'rollout status') [ ! -e \"$here/rollout\" ] || { cat \"$here/rollout\" >&2; exit 1; } ;;\n"
     "esac\n";
 
@@ -65,7 +66,7 @@ static void test_pods_go_when_all_hosts_learn_of_it(void **state)
 {
     char calls[256];
     assert_int_equal(open_host(calls, 60000), 0);
-    assert_string_equal(calls, "get\nannotate\nget\ncordon\nget\nrollout\ndrain\nrollout\n");
+    assert_string_equal(calls, "get\nannotate\nget\ncordon\nget\nrollout\nget\ndrain\n");
 }
 
 static void test_pods_stay_while_a_proxy_is_missing(void **state)

@@ -12,6 +12,7 @@
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/health/dial.h"
+#include "peer/executor/kube/parse.h"
 #include "protocol/base/mem.h"
 
 #define KUBELET_PORT 10250
@@ -119,7 +120,7 @@ static int move_pods(struct check *c, const json_t *node, struct failover_pods *
     for (size_t i = 0; i < json_array_size(c->nodes); i++) {
         json_t *other = json_array_get(c->nodes, i);
 
-        if (failover_has_condition(other, "Ready", "True") && !find_host(&c->failed, other))
+        if (parse_has_condition(other, "Ready", "True") && !find_host(&c->failed, other))
             json_array_append(others, other);
     }
     return rc ? rc : failover_pods_move(c->ctx, &(struct failover_view){node, others, endpoints}, pods, err);
@@ -142,7 +143,7 @@ static int fail_over(struct check *c, const json_t *node, struct err *err)
         rc = move_pods(c, node, &pods, err);
     if (pods.has_movable && left_s > 0)
         check_again(c, left_s > SILENCE_S ? left_s - SILENCE_S : 1);
-    if (pods.is_waiting && failover_has_condition(node, "Ready", "True"))
+    if (pods.is_waiting && parse_has_condition(node, "Ready", "True"))
         check_again(c, REPLACING_S);
     return rc;
 }
@@ -162,7 +163,7 @@ static int check_node(struct check *c, const json_t *node, struct err *err)
     const struct apps_host *failed = find_host(&c->failed, node);
     const struct apps_host *host = failed ? failed : find_host(&c->alive, node);
     bool is_on = c->ctx->cfg->failover != FAILOVER_OFF;
-    bool is_ready = failover_has_condition(node, "Ready", "True");
+    bool is_ready = parse_has_condition(node, "Ready", "True");
 
     if (!find_taint(node) && !(failed && is_on))
         return 0;

@@ -45,12 +45,6 @@ int failover_pods_restore(struct exec_ctx *ctx, const char *node, struct err *er
 
 /* ---- rules.c ---- */
 
-bool failover_has_condition(const json_t *object, const char *type, const char *status);
-
-/* The owner reference of the object's controller, if that is of this kind of the API group apps; else NULL.
- */
-const json_t *failover_controller(const json_t *object, const char *kind);
-
 /* Whether a ready pod gets traffic that other pods can take, and none that only it can. */
 bool failover_may_withdraw(const json_t *pod, const struct failover_view *view);
 

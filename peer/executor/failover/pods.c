@@ -65,8 +65,8 @@ static int may_run_twice(const struct exec_ctx *ctx, const json_t *pod, bool *ma
 {
     json_auto_t *set = NULL, *deployment = NULL;
     int rc = find_workload(ctx, pod, "replicasets",
-                           yamljson_text(failover_controller(pod, "ReplicaSet"), "name"), &set, err);
-    const json_t *owner = failover_controller(set, "Deployment");
+                           yamljson_text(parse_find_controller(pod, "ReplicaSet"), "name"), &set, err);
+    const json_t *owner = parse_find_controller(set, "Deployment");
 
     if (owner && apps_text(set, "spec", "selector", "matchLabels", HASH_LABEL, NULL)[0])
         rc = find_workload(ctx, pod, "deployments", yamljson_text(owner, "name"), &deployment, err);
@@ -114,7 +114,7 @@ static int release_pod(struct exec_ctx *ctx, const json_t *pod, struct err *err)
 {
     exec_say(ctx, NULL, -1, "starting a replacement for pod %s/%s", namespace_of(pod), apps_name(pod));
     return set_labels(ctx, pod, NULL, apps_text(pod, "metadata", "labels", HASH_LABEL, NULL),
-                      yamljson_text(failover_controller(pod, "ReplicaSet"), "name"), err);
+                      yamljson_text(parse_find_controller(pod, "ReplicaSet"), "name"), err);
 }
 
 static bool is_released(const json_t *pod)

@@ -19,20 +19,6 @@ static bool has_text(const json_t *object, const char *path, const char *text)
     return strcmp(yamljson_text(object, path), text) == 0;
 }
 
-bool failover_has_condition(const json_t *object, const char *type, const char *status)
-{
-    return has_text(parse_find_condition(object, type), "status", status);
-}
-
-const json_t *failover_controller(const json_t *object, const char *kind)
-{
-    const json_t *owner = yamljson_find(yamljson_at(object, "metadata.ownerReferences"), "kind", kind);
-
-    return json_is_true(json_object_get(owner, "controller")) && has_text(owner, "apiVersion", "apps/v1")
-               ? owner
-               : NULL;
-}
-
 /* ---- traffic ---- */
 
 static bool has_address_elsewhere(const json_t *addresses, const struct failover_view *view)
@@ -61,7 +47,7 @@ bool failover_may_withdraw(const json_t *pod, const struct failover_view *view)
             gets_traffic |= own != NULL;
         }
     }
-    return gets_traffic && failover_has_condition(pod, "Ready", "True");
+    return gets_traffic && parse_has_condition(pod, "Ready", "True");
 }
 
 /* ---- what ties a pod to its host ---- */
@@ -170,7 +156,7 @@ static bool selects_other_node(const json_t *pod, const struct failover_view *vi
 
 bool failover_is_movable(const json_t *pod, const struct failover_view *view)
 {
-    return failover_controller(pod, "ReplicaSet") && !has_text(pod, "status.phase", "Succeeded") &&
+    return parse_find_controller(pod, "ReplicaSet") && !has_text(pod, "status.phase", "Succeeded") &&
            !has_text(pod, "status.phase", "Failed") &&
            strcmp(apps_annotation(pod, SAFE_TO_EVICT), "false") != 0 && !has_own_toleration(pod) &&
            !has_data(pod) && !parse_listens_on_host(json_object_get(pod, "spec")) &&
@@ -192,7 +178,7 @@ bool failover_allows_surge(const json_t *deployment)
 /* While the pod still names its owner, the controller has not seen the release, and the status counts it. */
 bool failover_is_replaced(const json_t *pod, const json_t *set)
 {
-    return !set || (!failover_controller(pod, "ReplicaSet") &&
+    return !set || (!parse_find_controller(pod, "ReplicaSet") &&
                     json_integer_value(yamljson_at(set, "status.readyReplicas")) >=
                         json_integer_value(yamljson_at(set, "spec.replicas")));
 }

@@ -48,6 +48,12 @@ int parse_node(const char *text, size_t n, struct parse_node *node, struct err *
 /* That entry of an object's status.conditions, or NULL. */
 const json_t *parse_find_condition(const json_t *object, const char *wanted);
 
+bool parse_has_condition(const json_t *object, const char *type, const char *status);
+
+/* The owner reference of the object's controller, if that is of this kind of the API group apps; else NULL.
+ */
+const json_t *parse_find_controller(const json_t *object, const char *kind);
+
 /* Whether a pod with this spec uses its host's network or one of its ports. */
 bool parse_listens_on_host(const json_t *spec);
 

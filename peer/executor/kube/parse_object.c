@@ -76,6 +76,20 @@ static bool has_text(const json_t *object, const char *path, const char *wanted)
     return strcmp(yamljson_text(object, path), wanted) == 0;
 }
 
+bool parse_has_condition(const json_t *object, const char *type, const char *status)
+{
+    return has_text(parse_find_condition(object, type), "status", status);
+}
+
+const json_t *parse_find_controller(const json_t *object, const char *kind)
+{
+    const json_t *owner = yamljson_find(yamljson_at(object, "metadata.ownerReferences"), "kind", kind);
+
+    return json_is_true(json_object_get(owner, "controller")) && has_text(owner, "apiVersion", "apps/v1")
+               ? owner
+               : NULL;
+}
+
 static bool is_true(const json_t *condition)
 {
     return has_text(condition, "status", "True");

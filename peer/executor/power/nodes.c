@@ -3,6 +3,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/power/power.h"
+#include "peer/executor/upgrade/replicas.h"
 #include "peer/executor/upgrade/upgrade.h"
 
 #define REBOOT_NOTE   "kpeer/reboot"   /* on a Node that kpeer has cordoned: its boot ID */
@@ -115,11 +116,7 @@ int power_drain(struct exec_ctx *ctx, const char *name, struct err *err)
     if (apps_annotation(node, REBOOT_NOTE)[0] ||
         !json_is_true(json_object_get(json_object_get(node, "spec"), "unschedulable")))
         rc = mark_node(ctx, node, REBOOT_NOTE, err);
-    if (rc == 0)
-        rc = drain_prepare(ctx, name, err);
-    if (rc == 0)
-        power_spread_replicas(ctx, name);
-    return rc ? rc : drain_evict(ctx, name, err);
+    return rc ? rc : drain_host(ctx, name, err);
 }
 
 /* ---- after ---- */
@@ -144,7 +141,9 @@ int power_release(struct exec_ctx *ctx, const char *name, struct err *err)
     json_auto_t *node = NULL;
     int rc = read_node(ctx, name, &node, err);
 
-    return rc ? rc : release_node(ctx, node, err);
+    if (rc == 0)
+        rc = release_node(ctx, node, err);
+    return rc ? rc : replicas_await(ctx, name, false, err);
 }
 
 /* The node controller removes these taints once the Node is Ready. */
@@ -159,6 +158,16 @@ static bool is_back(const json_t *node)
            strcmp(apps_annotation(node, POWEROFF_NOTE), boot_of(node)) != 0;
 }
 
+/* Pods cannot return to a Node that its administrator has cordoned. */
+static int reopen_node(struct exec_ctx *ctx, const json_t *node, struct err *err)
+{
+    bool takes_pods = apps_annotation(node, REBOOT_NOTE)[0] ||
+                      !json_is_true(json_object_get(json_object_get(node, "spec"), "unschedulable"));
+    int rc = release_node(ctx, node, err);
+
+    return rc ? rc : replicas_await(ctx, apps_name(node), takes_pods, err);
+}
+
 int power_await(struct exec_ctx *ctx, const char *name, struct err *err)
 {
     for (uint64_t until_ms = clock_ms() + AWAIT_MS; clock_ms() < until_ms;) {
@@ -166,7 +175,7 @@ int power_await(struct exec_ctx *ctx, const char *name, struct err *err)
         int rc = read_node(ctx, name, &node, err);
 
         if (rc != 0 || is_back(node))
-            return rc ? rc : release_node(ctx, node, err);
+            return rc ? rc : reopen_node(ctx, node, err);
         exec_say(ctx, NULL, -1, "waiting for the Node %s", name);
         rc = exec_pause(ctx, PAUSE_MS, err);
         if (rc != 0)

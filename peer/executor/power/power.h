@@ -4,7 +4,6 @@
  *   host.c        the step, and what a host does to itself
  *   containers.c  stopping its pods without the API
  *   nodes.c       what a master does to a Node before and after
- *   replicas.c    moving one replica ahead of a drain
  */
 #ifndef KPEER_POWER_H
 #define KPEER_POWER_H
@@ -29,11 +28,5 @@ int power_release_nodes(struct apps_look *l, struct err *err);
 /* The merge patch that extends a pod's tolerations of an absent Node, or restores them; NULL: there is
  * nothing to change. Pure. */
 json_t *power_toleration_patch(const json_t *pod, bool extends);
-
-/* On a cordoned Node: where all ready replicas of a ReplicaSet are here, moves one of them. */
-void power_spread_replicas(struct exec_ctx *ctx, const char *name);
-
-/* {UID of such a ReplicaSet: one of its pods}, out of all `pods` of the cluster. Pure. */
-json_t *power_find_crowded(const json_t *pods, const char *name);
 
 #endif

@@ -2,8 +2,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/upgrade/replicas.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
@@ -120,31 +123,14 @@ static int drain_node(struct exec_ctx *ctx, const char *name, struct err *err)
     return rc;
 }
 
-/* A new cluster has both CoreDNS pods on its master, and their replacements cannot start while the API server
- * is being upgraded. The upgrade does not depend on them, so a failure is only reported. */
-static void wait_for_dns(struct exec_ctx *ctx)
-{
-    static const char *const argv[] = {"rollout", "status",      "deployment",    "coredns",
-                                       "-n",      "kube-system", "--timeout=60s", NULL};
-    struct err why = {0};
-    exec_say(ctx, command_of(ctx), -1, "waiting for CoreDNS on the other hosts");
-    if (api_request_once(ctx, argv, ROLLOUT_MS, NULL, &why) != 0 &&
-        api_classify(why.text, NULL) != API_NOT_FOUND)
-        exec_say(ctx, command_of(ctx), -1, "continuing although CoreDNS is not ready: %s", why.text);
-}
-
-int drain_prepare(struct exec_ctx *ctx, const char *name, struct err *err)
+int drain_host(struct exec_ctx *ctx, const char *name, struct err *err)
 {
     int rc = wait_for_controllers(ctx, name, err);
-    return rc ? rc : wait_for_proxies(ctx, err);
-}
-
-int drain_evict(struct exec_ctx *ctx, const char *name, struct err *err)
-{
-    int rc = drain_node(ctx, name, err);
     if (rc == 0)
-        wait_for_dns(ctx);
-    return rc;
+        rc = wait_for_proxies(ctx, err);
+    if (rc == 0)
+        rc = replicas_prepare(ctx, name, err);
+    return rc ? rc : drain_node(ctx, name, err);
 }
 
 int upgrade_open(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
@@ -165,12 +151,18 @@ int upgrade_open(struct exec_ctx *ctx, const struct step *step, struct step_resu
                      (const char *const[]){"annotate", "node", name, "--overwrite", note,
                                            own ? UPGRADE_CORDONED "=true" : NULL, NULL},
                      "cannot annotate the Node", NULL, err);
-    if (rc != 0 || drain_is_pointless(ctx))
-        return rc;
-    rc = drain_prepare(ctx, name, err);
-    return rc ? rc : drain_evict(ctx, name, err);
+    return rc != 0 || drain_is_pointless(ctx) ? rc : drain_host(ctx, name, err);
 }
 
+/* Otherwise the upgrade has failed and stops anyway. */
+static bool is_upgraded(const struct exec_ctx *ctx, const char *name, const char *version)
+{
+    json_auto_t *node = api_read_as_admin(ctx, TEXTF("/api/v1/nodes/%s", name));
+    return !node || (parse_has_condition(node, "Ready", "True") &&
+                     strcmp(yamljson_text(node, "status.nodeInfo.kubeletVersion"), version) == 0);
+}
+
+/* The annotations go last, so that an interrupted upgrade resumes with this Node. */
 int upgrade_close(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     char begun[STEP_VERSION_BYTES];
@@ -183,10 +175,13 @@ int upgrade_close(struct exec_ctx *ctx, const struct step *step, struct step_res
     if (rc == 0 && unschedulable && cordoned)
         rc = upgrade_ask(ctx, (const char *const[]){"uncordon", name, NULL}, "cannot uncordon the Node", NULL,
                          err);
-    if (rc == 0)
-        rc = upgrade_ask(
-            ctx,
-            (const char *const[]){"annotate", "node", name, UPGRADE_NOTE "-", UPGRADE_CORDONED "-", NULL},
-            "cannot remove the upgrade annotations from the Node", NULL, err);
-    return rc;
+    if (rc != 0)
+        return rc;
+    rc = replicas_await(ctx, name, cordoned && is_upgraded(ctx, name, begun), err);
+    if (rc != 0 && rc != KPEER_ETIMEOUT)
+        return rc;
+    int code = upgrade_ask(
+        ctx, (const char *const[]){"annotate", "node", name, UPGRADE_NOTE "-", UPGRADE_CORDONED "-", NULL},
+        "cannot remove the upgrade annotations from the Node", NULL, rc ? NULL : err);
+    return rc ? rc : code;
 }

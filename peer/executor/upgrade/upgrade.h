@@ -23,10 +23,9 @@ step_function upgrade_fetch;
 step_function upgrade_open;
 
 /* Its parts, which `kpeer reboot` uses too: whether the cluster has only one Node; cordoning a Node, and
- * waiting until the cluster follows; evicting its pods. */
+ * evicting its pods once the cluster follows. */
 bool drain_is_pointless(struct exec_ctx *ctx);
-int drain_prepare(struct exec_ctx *ctx, const char *name, struct err *err);
-int drain_evict(struct exec_ctx *ctx, const char *name, struct err *err);
+int drain_host(struct exec_ctx *ctx, const char *name, struct err *err);
 
 /* Ends with this host's Node verified. After a failure the packages, if they could be downloaded, and the
  * sandbox image are rolled back; the error says so. */

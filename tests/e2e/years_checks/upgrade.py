@@ -23,8 +23,8 @@ REPOSITORIES = "kubernetes/core:/stable:"
 UP_SECONDS = 600
 UPGRADE_SECONDS = 1500
 ASKED = "/tmp/asked"
-# As Kubernetes' documentation wants it for a service that does not pause: two pods, of which one may go at a time, and
-# which still answer while the others learn that they go.
+# Two pods without a PodDisruptionBudget. They take longer to start than to stop, and still answer while the others
+# learn that they go.
 WEB = """apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web}
@@ -40,7 +40,7 @@ spec:
         image: docker.io/kpeer/web:1
         imagePullPolicy: IfNotPresent
         ports: [{containerPort: 80}]
-        readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 1}
+        readinessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 15, periodSeconds: 1}
         lifecycle: {preStop: {exec: {command: [sleep, "8"]}}}
 ---
 apiVersion: v1
@@ -109,7 +109,6 @@ def serve(lab, master):
             host.run("ctr", "-n", "k8s.io", "images", "import", f"{IMAGES}/web-{OWN}.tar").expect(0)
     master.put("/tmp/web.yml", WEB)
     master.kubectl("apply", "-f", "/tmp/web.yml").expect(0)
-    master.kubectl("create", "poddisruptionbudget", "web", "--selector=app=web", "--min-available=1").expect(0)
     wait_until("two pods serve", lambda: master.kubectl(
         "get", "deployment", "web", "-o", "jsonpath={.status.readyReplicas}").out.strip() == "2", 120)
     return master.kubectl("get", "service", "web", "-o", "jsonpath={.spec.clusterIP}").out.strip()
@@ -310,7 +309,7 @@ def test_refusals_and_a_pod_that_may_not_go(trial):
     master.kpeer("upgrade", seconds=300).expect(5, master.name, "--no-such-flag from /etc/default/kubelet")
     master.put("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--v=1\n")
     assert versions(master) == {f"v{OWN}"}
-    master.kubectl("patch", "pdb", "web", "--type=merge", "-p", '{"spec": {"minAvailable": 2}}').expect(0)
+    master.kubectl("create", "poddisruptionbudget", "web", "--selector=app=web", "--min-available=2").expect(0)
     master.kpeer("upgrade", NEXT_MINOR, seconds=UPGRADE_SECONDS).expect(1, "kubectl get pdb -A")
     assert "cordoned" not in versions(master), versions(master)
     master.kubectl("delete", "pdb", "web").expect(0)
