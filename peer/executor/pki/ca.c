@@ -188,7 +188,10 @@ int ca_add_address(const char *directory, const char *path, const char *address,
         return rc;
     cleanup_key EVP_PKEY *key = x509_read_key(ca.key, ca.key_bytes);
     cleanup_bio BIO *bio = BIO_new(BIO_s_mem());
-    if (!key || !bio || !add_alternative_name(cert, address) || !set_serial(cert) ||
+    if (!key || X509_verify(cert, key) != 1)
+        return err_set(err, KPEER_EREFUSED, "cannot add %s to %s: the CA in %s has not signed it", address,
+                       path, directory);
+    if (!bio || !add_alternative_name(cert, address) || !set_serial(cert) ||
         X509_sign(cert, key, EVP_sha256()) <= 0 || !PEM_write_bio_X509(bio, cert))
         return tell_openssl_error(err, TEXTF("cannot add %s to %s", address, path));
     char *pem = NULL;
