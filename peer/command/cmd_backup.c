@@ -10,7 +10,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/command/awaited.h"
-#include "peer/command/backup_lock.h"
+#include "peer/base/backup_lock.h"
 #include "peer/command/command.h"
 #include "peer/command/passphrase.h"
 #include "peer/config/keysource.h"

@@ -10,7 +10,7 @@
 
 #include "peer/base/file.h"
 #include "peer/command/awaited.h"
-#include "peer/command/backup_lock.h"
+#include "peer/base/backup_lock.h"
 #include "peer/command/command.h"
 #include "peer/command/restore_anew.h"
 #include "peer/command/volumes_list.h"

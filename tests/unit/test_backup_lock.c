@@ -8,7 +8,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "peer/command/backup_lock.h"
+#include "peer/base/backup_lock.h"
 
 static const uint8_t key[BACKUP_LOCK_KEY_BYTES] = {1, 2, 3};
 

@@ -13,7 +13,7 @@
 
 #define MAGIC       "KPEERBAK"
 #define VERSION     1
-#define CUSTOMIZED  3 /* the same layout; 2 is a file with a code (peer/command/backup_lock.c) */
+#define CUSTOMIZED  3 /* the same layout; 2 is a file with a code (peer/base/backup_lock.c) */
 #define PIECE_BYTES (64 * 1024)
 #define A_BYTES     crypto_secretstream_xchacha20poly1305_ABYTES
 #define SALT_BYTES  crypto_secretstream_xchacha20poly1305_HEADERBYTES

@@ -1,4 +1,4 @@
-#include "peer/command/backup_lock.h"
+#include "peer/base/backup_lock.h"
 
 #include <sodium.h>
 #include <string.h>
