@@ -381,6 +381,13 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	Default: _5_.
 	Example: _backup: {keep: 24}_.
 
+*backup.keep_daily*
+	Number of daily backups kept beside those, up to 366: the first backup of each day (UTC). They are deleted, the
+	oldest first, when a new backup needs their disk space. With _auto_, the master keeps 7 if the ConfigMap
+	_kube-system/kpeer-daily-backups_ exists, as in new clusters, and otherwise none; other members follow the master.
+	Default: _auto_.
+	Example: _backup: {keep_daily: 14}_.
+
 *share.disk*
 	MB of downloaded packages and images that this host caches for other members, in _STATE_DIR/shared_; the oldest are
 	deleted first. 0: this host neither sends nor receives any. Default: _1000_.

@@ -48,7 +48,7 @@ static json_t *report_scalar(const void *field, const struct config_key *key)
         return report_number(key, port);
     case CONFIG_UINT:
         memcpy(&n, field, sizeof n);
-        return report_number(key, n);
+        return n == EXECUTOR_AUTO ? json_string("auto") : report_number(key, n);
     case CONFIG_DURATION:
         memcpy(&n, field, sizeof n);
         return report_duration(n);

@@ -96,7 +96,9 @@ static int set_uint(void *field, const struct config_key *key, const char *text,
     uint64_t n;
     uint32_t value;
 
-    if (!read_number(text, key->min, key->max, &n))
+    if (key->def && strcmp(key->def, "auto") == 0 && config_same_word(text, "auto"))
+        n = EXECUTOR_AUTO;
+    else if (!read_number(text, key->min, key->max, &n))
         return err_set(err, KPEER_EINVAL, "\"%.40s\" is not a number from %u to %u", text, key->min,
                        key->max);
     value = (uint32_t)n;

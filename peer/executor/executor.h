@@ -97,6 +97,8 @@ struct executor_images {
     bool insecure;                   /* plain http to registries that are not public */
 };
 
+#define EXECUTOR_AUTO UINT32_MAX /* a number that is set to "auto" */
+
 /* AUTO: a new cluster enforces NetworkPolicy, and an existing one is left as it is. */
 enum policy_setting { POLICY_SETTING_AUTO = 0, POLICY_SETTING_ON, POLICY_SETTING_OFF };
 
@@ -153,6 +155,8 @@ struct executor_config {
     char virtual_ip[ADDRESS_TEXT_BYTES];          /* empty: none */
     char pool[IPSET_PARTS_MAX][IPSET_PART_BYTES]; /* load_balancer_ips */
     size_t pool_count;
+    uint32_t backup_keep_daily; /* or EXECUTOR_AUTO; keep_days has the effective value */
+
     uint32_t backup_keep;  /* backups that are kept on this host */
     char pod_cidr[50];     /* of the cluster to be; empty: not known */
     char service_cidr[50]; /* likewise */

@@ -54,6 +54,16 @@ static void key_mark(const uint8_t *key, uint8_t out[static 16])
     sodium_memzero(&st, sizeof st);
 }
 
+static int check_key(const struct shares_list *list, uint8_t key[static SHARES_KEY_BYTES])
+{
+    uint8_t told[16];
+    key_mark(key, told);
+    if (sodium_memcmp(told, list->mark, sizeof told) == 0)
+        return 0;
+    sodium_memzero(key, SHARES_KEY_BYTES);
+    return KPEER_EAUTH;
+}
+
 int shares_seal(struct shares_list *list, const uint8_t key[static SHARES_KEY_BYTES],
                 const uint8_t random[static SHARES_RANDOM_BYTES], struct err *err)
 {
@@ -85,7 +95,6 @@ int shares_open(const struct identity *me, const uint8_t box[static SHARES_BOX_B
 int shares_join(const struct shares_list *list, const uint8_t (*share)[SHARES_SHARE_BYTES],
                 uint8_t key[static SHARES_KEY_BYTES])
 {
-    uint8_t told[16];
     memset(key, 0, SHARES_KEY_BYTES);
     for (size_t i = 0; i < list->needed; i++) {
         uint8_t x = share[i][SHARES_MARK_BYTES], weight = 1;
@@ -97,11 +106,30 @@ int shares_join(const struct shares_list *list, const uint8_t (*share)[SHARES_SH
         for (size_t b = 0; b < SHARES_KEY_BYTES; b++)
             key[b] ^= times(share[i][SHARES_MARK_BYTES + 1 + b], weight);
     }
-    key_mark(key, told);
-    if (sodium_memcmp(told, list->mark, sizeof told) == 0)
-        return 0;
-    sodium_memzero(key, SHARES_KEY_BYTES);
-    return KPEER_EAUTH;
+    return check_key(list, key);
+}
+
+/* The list's mark is a hash of its random key, so it is both the nonce and the check of the result. */
+static void apply_secret(const struct shares_list *list, const char *secret, const uint8_t *in, uint8_t *out)
+{
+    static const uint8_t domain[] = "kpeer wrapped key 1";
+    uint8_t cipher_key[crypto_stream_KEYBYTES], nonce[crypto_stream_NONCEBYTES] = {0};
+    crypto_generichash(cipher_key, sizeof cipher_key, (const uint8_t *)secret, strlen(secret), domain,
+                       sizeof domain);
+    memcpy(nonce, list->mark, sizeof list->mark);
+    crypto_stream_xor(out, in, SHARES_KEY_BYTES, nonce, cipher_key);
+    sodium_memzero(cipher_key, sizeof cipher_key);
+}
+
+void shares_wrap(struct shares_list *list, const uint8_t key[static SHARES_KEY_BYTES], const char *secret)
+{
+    apply_secret(list, secret, key, list->holder[0].box_pk);
+}
+
+int shares_unwrap(const struct shares_list *list, const char *secret, uint8_t key[static SHARES_KEY_BYTES])
+{
+    apply_secret(list, secret, list->holder[0].box_pk, key);
+    return check_key(list, key);
 }
 
 /* ---- the list ---- */

@@ -50,6 +50,13 @@ int shares_open(const struct identity *me, const uint8_t box[static SHARES_BOX_B
 int shares_join(const struct shares_list *list, const uint8_t (*share)[SHARES_SHARE_BYTES],
                 uint8_t key[static SHARES_KEY_BYTES]);
 
+/* Also stores the key of a sealed list under `secret`. It takes the place of the first holder's public key,
+ * which no version reads after shares_seal, so older versions still accept the list. */
+void shares_wrap(struct shares_list *list, const uint8_t key[static SHARES_KEY_BYTES], const char *secret);
+
+/* KPEER_EAUTH: the key was not stored under this secret. */
+int shares_unwrap(const struct shares_list *list, const char *secret, uint8_t key[static SHARES_KEY_BYTES]);
+
 /* The caller frees *out. */
 int shares_encode(const struct shares_list *list, uint8_t **out, size_t *n, struct err *err);
 int shares_decode(const uint8_t *bytes, size_t n, struct shares_list *list, struct err *err);

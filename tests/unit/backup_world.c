@@ -96,6 +96,7 @@ static const char api[] =
     "GET*/kube-flannel/pods*|GET*/kube-system/daemonsets?limit*)\n"
     "    echo \"{\\\"items\\\": [$(named one)]}\" ;;\n"
     "GET*limit=*) echo '{\"items\": []}' ;;\n"
+    "GET*/kpeer-daily-backups) [ ! -f older ] || exit 4; named marker ;;\n"
     "GET*/kpeer-probe) exit 4 ;;\n"
     "GET*/kubeadm-config) printf %s '{\"data\": {\"ClusterConfiguration\": \"' \\\n"
     "    'apiVersion: kubeadm.k8s.io/v1beta2\\nkubernetesVersion: v1.20.2\\nnetworking:\\n' \\\n"

@@ -278,6 +278,77 @@ static void test_a_clock_that_was_ahead(void **state)
     assert_int_equal(count_files("/state/backups"), cfg.backup_keep);
 }
 
+static void test_only_a_master_reads_the_key(void **state)
+{
+    static char file[BIG];
+    uint8_t found[STEP_BACKUP_KEY_BYTES];
+    char path[PATH_MAX];
+    take();
+    assert_int_equal(keep_find(&ctx, &result.backup, path, &err), 0);
+    assert_int_equal(keep_read_key(&ctx, &result.backup, found, &err), 0);
+    assert_memory_equal(found, key, sizeof found);
+    assert_null(memmem(file, get(path + strlen(root), file, sizeof file), key, sizeof key));
+    put("/etc/kubernetes/pki/ca.key", "another", 7, 0600);
+    assert_int_equal(keep_read_key(&ctx, &result.backup, found, &err), KPEER_EAUTH);
+    assert_int_equal(unlink(in_root("/etc/kubernetes/pki/ca.key")), 0);
+    assert_int_equal(keep_read_key(&ctx, &result.backup, found, &err), KPEER_ENOTFOUND);
+}
+
+/* Four backups a day from 1 January 2026 on, whose master keeps `days` daily ones. */
+static void receive_copies(uint8_t count, uint16_t days)
+{
+    for (uint8_t i = 0; i < count; i++) {
+        struct step_backup b = {.made_s = 1767225600 + (uint64_t)i * 6 * 3600, .digest = {1, i}};
+        struct sealed_head head = {b.made_s, CLUSTER, holders(), .keep_days = days};
+        struct sealed *s = NULL;
+        char path[PATH_MAX];
+        assert_int_equal(keep_new_path(&ctx, &b, path, &err), 0);
+        int fd = open(path, O_WRONLY | O_CREAT, 0600);
+        assert_int_equal(sealed_create(&s, fd, key, &head, &err), 0);
+        sealed_free(s);
+        close(fd);
+        keep_prune(&ctx);
+    }
+}
+
+static void assert_kept(const char *expected)
+{
+    json_auto_t *list = keep_list(&ctx);
+    char times[256] = "";
+    for (size_t i = 0; i < json_array_size(list); i++)
+        text_append(
+            times, sizeof times, " ", "%.5s",
+            text_after(json_string_value(json_object_get(json_array_get(list, i), "made")), "2026-01-"));
+    assert_string_equal(times, expected);
+}
+
+static void test_daily_backups(void **state)
+{
+    cfg.backup_keep_daily = EXECUTOR_AUTO;
+    receive_copies(40, 7);
+    assert_kept("10T18 10T12 10T00 09T00 08T00 07T00 06T00 05T00 04T00");
+    cfg.backup_keep_daily = 2;
+    keep_prune(&ctx);
+    assert_true(keep_make_room(&ctx, 1));
+    assert_kept("10T18 10T12 10T00 09T00");
+    free_bytes = 0;
+    assert_false(keep_make_room(&ctx, 1));
+    free_bytes = UINT64_MAX;
+    assert_kept("10T18 10T12");
+}
+
+static void test_only_new_clusters_keep_daily_backups(void **state)
+{
+    cfg.backup_keep_daily = EXECUTOR_AUTO;
+    make_plane();
+    put("/older", "", 0, 0600);
+    assert_int_equal(take_one(), 0);
+    assert_int_equal(keep_days(&ctx), 0);
+    assert_int_equal(unlink(in_root("/older")), 0);
+    assert_int_equal(take_one(), 0);
+    assert_int_equal(keep_days(&ctx), 7);
+}
+
 static void test_a_broken_snapshot(void **state)
 {
     make_plane();
@@ -475,6 +546,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_no_room, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_backup_causes_no_eviction, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_clock_that_was_ahead, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_a_master_reads_the_key, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_daily_backups, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_new_clusters_keep_daily_backups, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_broken_snapshot, setup, teardown),
         cmocka_unit_test_setup_teardown(test_why_etcd_is_not_restored, setup, teardown),
         cmocka_unit_test_setup_teardown(test_restored_on_a_worker, setup, teardown),

@@ -11,11 +11,16 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/backup/parts.h"
+#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/pki/ca.h"
 #include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/content.h"
 
-#define LIST_MAX     256
+#define LIST_MAX     1024
+#define DAY_S        86400
+#define IMPORTED     1 /* the number of a file that `kpeer restore` was given */
 #define BACKUPS(ctx) TEXTF("%s/backups", (ctx)->cfg->state_dir)
 
 int keep_path(const struct exec_ctx *ctx, const struct step_backup *b, char out[static PATH_MAX],
@@ -82,17 +87,103 @@ int keep_find(const struct exec_ctx *ctx, struct step_backup *b, char out[static
     return err_hint(err, "on another worker, up to five have copies: `sudo kpeer restore`; or name a file");
 }
 
+static int read_kept_head(const struct exec_ctx *ctx, const struct step_backup *b, struct sealed_head *head,
+                          struct err *err)
+{
+    char path[PATH_MAX];
+    int rc = keep_path(ctx, b, path, err);
+    return rc ? rc : parts_head(path, NULL, head, err);
+}
+
+int keep_read_key(const struct exec_ctx *ctx, const struct step_backup *b,
+                  uint8_t key[static STEP_BACKUP_KEY_BYTES], struct err *err)
+{
+    cleanup_ca struct ca ca = {0};
+    struct sealed_head head;
+    int rc = read_kept_head(ctx, b, &head, err);
+    if (rc == 0)
+        rc = ca_read(exec_at(ctx, KUBE_PKI), &ca, err);
+    if (rc || shares_unwrap(&head.holders, ca.key, key) == 0)
+        return rc;
+    return err_set(err, KPEER_EAUTH,
+                   "the master cannot decrypt this backup: it is from an older kpeer or another cluster");
+}
+
+json_t *keep_list(const struct exec_ctx *ctx)
+{
+    struct step_backup all[LIST_MAX];
+    json_t *list = json_array();
+    for (size_t i = 0, n = list_backups(ctx, all); i < n; i++) {
+        char made[32], digest[CONTENT_NAME_BYTES];
+        struct sealed_head head;
+        struct tm tm;
+        if (read_kept_head(ctx, &all[i], &head, NULL) || !gmtime_r(&(time_t){(time_t)head.made_s}, &tm))
+            continue;
+        strftime(made, sizeof made, "%Y-%m-%dT%H:%M:%SZ", &tm);
+        mem_hex(digest, all[i].digest, sizeof all[i].digest);
+        json_array_append_new(list, json_pack("{s:s,s:I,s:s}", "made", made, "bytes",
+                                              (json_int_t)all[i].bytes, "digest", digest));
+    }
+    return list;
+}
+
+/* ---- retention ---- */
+
+uint32_t keep_days(struct exec_ctx *ctx)
+{
+    struct step_backup all[LIST_MAX];
+    struct sealed_head head;
+    if (ctx->cfg->backup_keep_daily != EXECUTOR_AUTO)
+        return ctx->cfg->backup_keep_daily;
+    return list_backups(ctx, all) && read_kept_head(ctx, &all[0], &head, NULL) == 0 ? head.keep_days : 0;
+}
+
+static size_t count_recent(const struct exec_ctx *ctx)
+{
+    return ctx->cfg->backup_keep ? ctx->cfg->backup_keep : 1;
+}
+
+/* 0: it cannot be a daily backup. */
+static uint64_t day_of(const struct exec_ctx *ctx, const struct step_backup *b)
+{
+    struct sealed_head head;
+    return b->made_s != IMPORTED && read_kept_head(ctx, b, &head, NULL) == 0 ? head.made_s / DAY_S : 0;
+}
+
+static void remove_backup(struct exec_ctx *ctx, const struct step_backup *b)
+{
+    struct content_item item;
+    char path[PATH_MAX];
+    memcpy(item.digest.b, b->digest, sizeof item.digest.b);
+    shared_remove(ctx, &item);
+    if (keep_path(ctx, b, path, NULL) == 0)
+        unlink(path);
+}
+
+/* The daily backup is the first of its day. Only days with a backup count, so neither a long pause nor a
+ * wrong clock deletes the history. */
 void keep_prune(struct exec_ctx *ctx)
 {
     struct step_backup all[LIST_MAX];
-    struct content_item item;
-    char path[PATH_MAX];
-    size_t n = list_backups(ctx, all), most = ctx->cfg->backup_keep ? ctx->cfg->backup_keep : 1;
-    for (size_t i = most; i < n; i++) {
-        memcpy(item.digest.b, all[i].digest, sizeof item.digest.b);
-        shared_remove(ctx, &item);
-        if (keep_path(ctx, &all[i], path, NULL) == 0)
-            unlink(path);
+    uint32_t days = keep_days(ctx);
+    for (size_t i = 0, n = list_backups(ctx, all); i < n; i++) {
+        uint64_t day = days ? day_of(ctx, &all[i]) : 0;
+        if (day && (i + 1 == n || day != day_of(ctx, &all[i + 1])))
+            days--;
+        else if (i >= count_recent(ctx))
+            remove_backup(ctx, &all[i]);
     }
     shared_prune(ctx, false);
+}
+
+bool keep_make_room(struct exec_ctx *ctx, uint64_t bytes)
+{
+    struct step_backup all[LIST_MAX];
+    for (size_t n = list_backups(ctx, all); !shared_make_room(ctx, bytes);) {
+        if (n <= count_recent(ctx))
+            return false;
+        exec_say(ctx, "backup", -1, "deleting the oldest daily backup: the disk is nearly full");
+        remove_backup(ctx, &all[--n]);
+    }
+    return true;
 }

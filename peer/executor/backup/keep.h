@@ -1,11 +1,12 @@
 /*
  * The folder of backups on this host, STATE/backups: its own on the master, copies on other members. A file
  * is named by a number and its digest. The number is when it was made, or one more than the highest there is:
- * it rises with each new file, also where a clock was wrong. Used by this folder.
+ * it rises with each new file, also where a clock was wrong.
  */
 #ifndef KPEER_KEEP_H
 #define KPEER_KEEP_H
 
+#include <jansson.h>
 #include <limits.h>
 #include <stdbool.h>
 
@@ -24,7 +25,21 @@ int keep_new_path(const struct exec_ctx *ctx, const struct step_backup *b, char 
 /* Finds one by its digest, or the newest where that is all zeros. KPEER_ENOTFOUND: there is none. */
 int keep_find(const struct exec_ctx *ctx, struct step_backup *b, char out[static PATH_MAX], struct err *err);
 
-/* Removes all but the newest, as many as are to be kept, here and from what is shared. */
+/* On any master: the key of a backup that keep_find has found. The file holds it, encrypted with the CA's
+ * key. KPEER_EAUTH: an older kpeer took the backup, or it is from another cluster. */
+int keep_read_key(const struct exec_ctx *ctx, const struct step_backup *b,
+                  uint8_t key[static STEP_BACKUP_KEY_BYTES], struct err *err);
+
+/* A new array, newest first, of {"made": "2026-12-28T21:23:05Z", "bytes", "digest"}. */
+json_t *keep_list(const struct exec_ctx *ctx);
+
+/* How many daily backups this host keeps: backup.keep_daily, or else what its newest backup says. */
+uint32_t keep_days(struct exec_ctx *ctx);
+
+/* Removes all but the newest and the daily ones, here and from what is shared. */
 void keep_prune(struct exec_ctx *ctx);
+
+/* As shared_make_room, and deletes daily backups if necessary, the oldest first. */
+bool keep_make_room(struct exec_ctx *ctx, uint64_t bytes);
 
 #endif

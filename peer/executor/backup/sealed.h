@@ -24,6 +24,7 @@ struct sealed_head {
     uint64_t made_s;                /* Unix seconds */
     char cluster_id[STEP_ID_BYTES]; /* 32 hex digits */
     struct shares_list holders;     /* of shares of the key */
+    uint16_t keep_days;             /* the master's number of daily backups, for members with copies */
     bool customized; /* it has patches or mounted files: a reader that would skip them must refuse it */
 };
 

@@ -18,9 +18,13 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/kube/manifest.h"
+#include "peer/executor/pki/ca.h"
 #include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 #include "protocol/formation/record.h"
+
+#define WEEK_DAYS 7
 
 /* kubeadm's own, which a control plane is made by. */
 static int add_configuration(struct exec_ctx *ctx, struct sealed *s, struct err *err)
@@ -104,23 +108,39 @@ static int check_room(struct exec_ctx *ctx, struct err *err)
 {
     struct stat st = {0};
     (void)stat(exec_at(ctx, ETCD_DATA "/member/snap/db"), &st);
-    if (shared_make_room(ctx, 2 * (uint64_t)st.st_size))
+    if (keep_make_room(ctx, 2 * (uint64_t)st.st_size))
         return 0;
     err_set(err, KPEER_ENOSPC, "%s has too little free space for a backup of %.1f MB", ctx->cfg->state_dir,
             (double)st.st_size / 1e6);
     return err_hint(err, "free up space on that disk; to see what uses it: `sudo du -xh --max-depth=3 /`");
 }
 
-/* The key is split among those who are told of, in boxes within the head. */
-static int split_key(const struct step *step, struct shares_list *holders, struct err *err)
+/* The key is split among those who are told of, in boxes within the head. Masters need no shares. */
+static int split_key(const struct exec_ctx *ctx, const struct step *step, struct shares_list *holders,
+                     struct err *err)
 {
+    cleanup_ca struct ca ca = {0};
     uint8_t random[SHARES_RANDOM_BYTES];
     int rc = shares_decode(step->blob, step->blob_bytes, holders, err);
     randombytes_buf(random, sizeof random);
     if (rc == 0)
         rc = shares_seal(holders, step->backup_key, random, err);
     sodium_memzero(random, sizeof random);
+    if (rc == 0)
+        rc = ca_read(exec_at(ctx, KUBE_PKI), &ca, err);
+    if (rc == 0)
+        shares_wrap(holders, step->backup_key, ca.key);
     return rc;
+}
+
+/* While the API does not respond, the previous number holds. */
+static uint32_t choose_days(struct exec_ctx *ctx)
+{
+    json_auto_t *marker = NULL;
+    if (ctx->cfg->backup_keep_daily != EXECUTOR_AUTO ||
+        api_get(ctx, API_ONCE | API_OPTIONAL, API_SYSTEM "/configmaps/" DAILY_MARKER, &marker, NULL))
+        return keep_days(ctx);
+    return marker ? WEEK_DAYS : 0;
 }
 
 /* `warnings`: what a restore will lack. */
@@ -133,8 +153,9 @@ static int write_sealed(struct exec_ctx *ctx, const struct step *step, const str
     if (rc == 0)
         rc = custom_store(ctx, custom, err);
     if (rc == 0)
-        rc = split_key(step, &head->holders, err);
+        rc = split_key(ctx, step, &head->holders, err);
     custom_warnings(custom, warnings, ERR_TEXT_BYTES);
+    head->keep_days = (uint16_t)choose_days(ctx);
     head->customized = json_object_size(json_object_get(custom, "patches")) > 0 ||
                        json_object_size(json_object_get(custom, "files")) > 0;
     cleanup_fd int fd = rc ? -1 : open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
@@ -187,7 +208,7 @@ int backup_step_copy(struct exec_ctx *ctx, const struct step *step, struct step_
     memcpy(item.digest.b, b.digest, sizeof item.digest.b);
     if (!ctx->dry_run && keep_find(ctx, &b, path, NULL) == 0)
         return 0;
-    if (!ctx->dry_run && !shared_make_room(ctx, 2 * item.size))
+    if (!ctx->dry_run && !keep_make_room(ctx, 2 * item.size))
         return err_set(err, KPEER_ENOSPC, "%s has too little free space for a copy of the cluster's backup",
                        ctx->cfg->state_dir);
     int rc = ctx->dry_run ? 0 : shared_get(ctx, &run, err);

@@ -14,8 +14,8 @@
 #include "peer/executor/apps/volumes.h"
 #include "protocol/base/mem.h"
 
-#define MARKER_YAML                                                                                          \
-    "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: " FAILOVER_MARKER ", namespace: kube-system}\n"
+#define MARKER_YAML(name)                                                                                    \
+    "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: " name ", namespace: kube-system}\n"
 
 int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
@@ -43,7 +43,8 @@ int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result
         return rc;
     /* Each begins with "---". The probe comes last, because it marks a cluster as no longer new. */
     if (asprintf(&all, "%s\n%s\n%s%s", network ? network : "", policy ? policy : "",
-                 old_probe ? "" : MARKER_YAML DNS_SWITCH_YAML, probe) < 0) {
+                 old_probe ? "" : MARKER_YAML(FAILOVER_MARKER) MARKER_YAML(DAILY_MARKER) DNS_SWITCH_YAML,
+                 probe) < 0) {
         all = NULL;
         return err_set(err, KPEER_ENOMEM, "out of memory");
     }

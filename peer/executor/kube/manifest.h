@@ -19,7 +19,8 @@
 #define PROBE_PATH      "/api/v1/namespaces/" PROBE_NAMESPACE
 #define PROBE_IMAGE     "k8s.gcr.io/pause:3.2" /* where neither the configuration nor kubeadm names one */
 
-#define FAILOVER_MARKER "kpeer-failover" /* a ConfigMap that only new clusters get */
+#define FAILOVER_MARKER "kpeer-failover"      /* a ConfigMap that only new clusters get */
+#define DAILY_MARKER    "kpeer-daily-backups" /* likewise */
 #define TRIAL_NAME      "kpeer-verify"
 #define TRIAL_KINDS     "service,pod,persistentvolumeclaim,configmap,job"
 
