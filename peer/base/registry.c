@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
 #define CREDENTIALS_MAX_BYTES 16384 /* cloud registries take a JSON key as the password */
@@ -109,6 +110,24 @@ int registry_check_files(const struct registry_entry *entries, size_t count, str
             mem_free_secret(credentials, strlen(credentials));
     }
     return code;
+}
+
+int registry_check_paths(const struct registry_entry *entries, size_t count, struct err *err)
+{
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < entries[i].mirror_count; k++) {
+            const char *url = entries[i].mirrors[k], *scheme_end = strstr(url, "://");
+            const char *path = strchr(scheme_end ? scheme_end + 3 : url, '/');
+
+            if (!path || strstr(TEXTF("%s/", path), "/v2/"))
+                continue;
+            err_set(err, KPEER_EINVAL, "containerd will request images at %s/v2/", url);
+            return err_hint(
+                err, "for a project, as in Harbor, write %.*s/v2%s; if the URL is right, end it with /v2",
+                (int)(path - url), url, path);
+        }
+    }
+    return 0;
 }
 
 int64_t registry_stamp(const struct registry_entry *entries, size_t count)

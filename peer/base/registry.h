@@ -37,6 +37,9 @@ int registry_read_ca(const struct registry_entry *entry, char **out, struct err 
 /* Whether the CA and the credentials of each entry are usable. */
 int registry_check_files(const struct registry_entry *entries, size_t count, struct err *err);
 
+/* KPEER_EINVAL, meant as a warning: a mirror has a path without /v2. That suits Nexus, but not Harbor. */
+int registry_check_paths(const struct registry_entry *entries, size_t count, struct err *err);
+
 /* A number that changes whenever a credentials file does; 0 if there are none. */
 int64_t registry_stamp(const struct registry_entry *entries, size_t count);
 

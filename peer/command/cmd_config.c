@@ -71,6 +71,10 @@ static size_t warn_missing(const struct call *call)
         fprintf(stderr, "kpeer: warning: %s\n", unknown.text);
         missing++;
     }
+    if (registry_check_paths(call->cfg.executor.registries, call->cfg.executor.registry_count, &unknown)) {
+        fprintf(stderr, "kpeer: warning: %s: %s\n", unknown.text, unknown.hint);
+        missing++;
+    }
     for (size_t at = 0; config_unknown_check(&call->cfg, &at, &unknown); missing++)
         fprintf(stderr, "kpeer: warning: %s\n", unknown.text);
     return missing;

@@ -62,6 +62,11 @@ int config_registries_check_key(const struct config *cfg, const char *key, struc
         i++;
     if (config_is_among(key, "user username password token auth credentials"))
         return err_set(err, KPEER_EINVAL, NO_CREDENTIALS);
+    if (i == COUNT_OF(keys) &&
+        (config_is_among(host, "mirrors configs") || config_is_among(key, "endpoint endpoints tls")))
+        return err_set(err, KPEER_EINVAL,
+                       "this is k3s's layout: write registries: {docker.io: {mirrors: [https://m.example]}, "
+                       "m.example: {ca: FILE, credentials_file: FILE}}");
     if (i == COUNT_OF(keys))
         return err_set(err, KPEER_EINVAL,
                        "unknown key \"%.40s\": use mirrors, ca, credentials_file, insecure or skip_verify",

@@ -69,6 +69,9 @@ static void test_invalid_settings(void **state)
         {"registries: {index.docker.io: {}}", "write docker.io"},
         {"registries: {a.io: {}, a.io: {}}", "duplicated"},
         {"registries: {'*': {ca: /a}}", "only mirrors"},
+        {"registries: {mirrors: {docker.io: {endpoint: [m]}}}", "write registries: {docker.io: {mirrors: ["},
+        {"registries: {configs: {a.io: {tls: {}}}}", "k3s's layout"},
+        {"registries: {a.io: {endpoint: [m]}}", "k3s's layout"},
         {"registries: [a.io]", "a map is expected"},
     };
 
@@ -103,10 +106,11 @@ static void test_the_reported_value_can_be_set_again(void **state)
 
 static void test_hosts_files(void **state)
 {
-    assert_int_equal(parse("registries:\n  docker.io: {mirrors: [https://m:5000/v2/hub, plain]}\n"
-                           "  m:5000: {ca: '/a\"\\b'}\n  plain: {insecure: true}\n",
-                           NULL),
-                     0);
+    assert_int_equal(
+        parse("registries:\n  docker.io: {mirrors: [https://m:5000/v2/hub, plain, plain/, http://plain]}\n"
+              "  m:5000: {ca: '/a\"\\b'}\n  plain: {insecure: true}\n",
+              NULL),
+        0);
     const struct registries r = {.entries = cfg.executor.registries, .count = 3};
     static const char *const wanted[] = {
         REGISTRIES_HEADER "\n[host.\"https://m:5000/v2/hub\"]\n  capabilities = [\"pull\", \"resolve\"]\n"
@@ -121,6 +125,30 @@ static void test_hosts_files(void **state)
 
         assert_string_equal(text, wanted[i]);
     }
+}
+
+static void test_the_wildcard_is_only_for_other_registries(void **state)
+{
+    assert_int_equal(parse("registries:\n  a.io: {credentials_file: /c}\n  '*': {mirrors: m}\n", NULL), 0);
+    struct registries r = {.entries = cfg.executor.registries, .count = 2};
+    cleanup_free char *text = registries_hosts_file(&r, &r.entries[0]);
+
+    assert_true(registries_needs_hosts_file(&r, &r.entries[0]));
+    assert_string_equal(text, REGISTRIES_HEADER "\n[host]\n");
+    r.count = 1;
+    assert_false(registries_needs_hosts_file(&r, &r.entries[0]));
+}
+
+static void test_a_mirror_path_without_v2(void **state)
+{
+    struct registry_entry entry = {.mirrors = {"https://m", "m/v2/hub", "m/nexus/v2", "http://m:1/project"},
+                                   .mirror_count = 3};
+    struct err err = {0};
+
+    assert_int_equal(registry_check_paths(&entry, 1, &err), 0);
+    entry.mirror_count++;
+    assert_int_equal(registry_check_paths(&entry, 1, &err), KPEER_EINVAL);
+    assert_non_null(strstr(err.hint, "http://m:1/v2/project"));
 }
 
 /* The last of containerd's files after the change; `imported` and `wanted` may be NULL: none, an error. */
@@ -350,9 +378,14 @@ static void test_several_masters(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_invalid_settings), cmocka_unit_test(test_the_reported_value_can_be_set_again),
-        cmocka_unit_test(test_hosts_files),      cmocka_unit_test(test_versions_of_containerd),
-        cmocka_unit_test(test_on_a_host),        cmocka_unit_test(test_a_masters_setting_reaches_other_hosts),
+        cmocka_unit_test(test_invalid_settings),
+        cmocka_unit_test(test_the_reported_value_can_be_set_again),
+        cmocka_unit_test(test_hosts_files),
+        cmocka_unit_test(test_the_wildcard_is_only_for_other_registries),
+        cmocka_unit_test(test_a_mirror_path_without_v2),
+        cmocka_unit_test(test_versions_of_containerd),
+        cmocka_unit_test(test_on_a_host),
+        cmocka_unit_test(test_a_masters_setting_reaches_other_hosts),
         cmocka_unit_test(test_several_masters),
     };
 

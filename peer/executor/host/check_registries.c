@@ -87,7 +87,7 @@ static int sync_hosts_file(struct pass *p, const struct registry_entry *entry, c
     struct exec_ctx *ctx = p->s->ctx;
 
     name_directory(entry, name);
-    if (!registries_needs_hosts_file(entry) || is_users_directory(p, name) ||
+    if (!registries_needs_hosts_file(&p->r, entry) || is_users_directory(p, name) ||
         (strchr(entry->host, ':') && is_users_directory(p, entry->host))) {
         name[0] = '\0';
         return 0;
@@ -222,6 +222,8 @@ static void look_registries(struct check_run *s)
     else if (p.r.kept)
         check_tell(s, FINDING_WARN, "remove them there, or the credentials_file in kpeer.yaml",
                    "your credentials for %s in containerd's configuration take precedence", p.r.kept);
+    else if (registry_check_paths(p.r.entries, p.r.count, &why))
+        check_tell(s, FINDING_WARN, why.hint, "%s", why.text);
     else
         check_tell(s, FINDING_GREEN, "", "containerd has the settings of %zu registries", p.r.count);
 }

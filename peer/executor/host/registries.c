@@ -1,5 +1,6 @@
 #include "peer/executor/host/registries.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,8 +21,12 @@ static const char *server_of(const struct registry_entry *entry)
     return strcmp(entry->host, "docker.io") == 0 ? "registry-1.docker.io" : entry->host;
 }
 
-bool registries_needs_hosts_file(const struct registry_entry *entry)
+/* containerd sends a registry without a file of its own to the mirrors of "*". */
+bool registries_needs_hosts_file(const struct registries *r, const struct registry_entry *entry)
 {
+    for (size_t i = 0; i < r->count; i++)
+        if (r->entries[i].mirror_count && strcmp(r->entries[i].host, REGISTRY_ANY) == 0)
+            return true;
     return entry->mirror_count || entry->ca[0] || entry->insecure || entry->skip_verify;
 }
 
@@ -37,8 +42,9 @@ static void write_tls(FILE *to, const char *indent, const struct registry_entry 
     fputs("\"\n", to);
 }
 
-/* A mirror is contacted as the entry of its own host says. */
-static void write_mirror(FILE *to, const struct registries *r, const char *url)
+/* A mirror is contacted as the entry of its own host says. containerd rejects a file with a duplicate table.
+ */
+static void write_mirror(FILE *to, const struct registries *r, const char *url, json_t *written)
 {
     const char *scheme_end = strstr(url, "://"), *host = scheme_end ? scheme_end + 3 : url;
     const struct registry_entry *own = NULL;
@@ -50,8 +56,11 @@ static void write_mirror(FILE *to, const struct registries *r, const char *url)
             own = &r->entries[i];
     if (own && own->insecure)
         scheme = "http://";
-    fprintf(to, "\n[host.\"%s%s\"]\n  capabilities = [\"pull\", \"resolve\"]\n", scheme_end ? "" : scheme,
-            url);
+    const char *full = TEXTF("%s%s", scheme_end ? "" : scheme, url);
+    if (json_object_get(written, full))
+        return;
+    json_object_set_new(written, full, json_true());
+    fprintf(to, "\n[host.\"%s\"]\n  capabilities = [\"pull\", \"resolve\"]\n", full);
     if (strstr(host + n, "/v2/")) /* a project of Harbor, say: containerd must not append another /v2 */
         fputs("  override_path = true\n", to);
     if (own)
@@ -60,6 +69,7 @@ static void write_mirror(FILE *to, const struct registries *r, const char *url)
 
 char *registries_hosts_file(const struct registries *r, const struct registry_entry *entry)
 {
+    json_auto_t *written = json_object();
     char *text = NULL;
     size_t n = 0;
     FILE *to = open_memstream(&text, &n);
@@ -73,7 +83,7 @@ char *registries_hosts_file(const struct registries *r, const struct registry_en
     if (entry->mirror_count == 0)
         fputs("\n[host]\n", to); /* containerd 1.6 ignores a file without this table */
     for (size_t i = 0; i < entry->mirror_count; i++)
-        write_mirror(to, r, entry->mirrors[i]);
+        write_mirror(to, r, entry->mirrors[i], written);
     if (fclose(to) == 0)
         return text;
     free(text);
@@ -99,7 +109,7 @@ static int set_directory(struct registries *r, struct containerd_config *c,
     bool is_needed = false, moved = false;
 
     for (size_t i = 0; i < r->count; i++)
-        is_needed |= registries_needs_hosts_file(&r->entries[i]);
+        is_needed |= registries_needs_hosts_file(r, &r->entries[i]);
     snprintf(r->directory, sizeof r->directory, "%s", at->config_path[0] ? at->config_path : CERTS_D);
     r->directory[strcspn(r->directory, ":")] = '\0';
     if (r->directory[0] != '/')

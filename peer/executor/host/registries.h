@@ -25,7 +25,7 @@ struct registries {
     const char *kept;                    /* a registry for which the user's own credentials stay; or NULL */
 };
 
-bool registries_needs_hosts_file(const struct registry_entry *entry);
+bool registries_needs_hosts_file(const struct registries *r, const struct registry_entry *entry);
 
 /* The hosts.toml of an entry; the caller frees it. NULL: out of memory. */
 char *registries_hosts_file(const struct registries *r, const struct registry_entry *entry);
