@@ -255,6 +255,35 @@ static void test_mounted_files_without_logs_and_kubeadms_own(void **state)
     assert_json(problems, "{/srv/audit/none: does not exist, /b: is not mounted}");
 }
 
+static mode_t place_and_stat(json_t *files, const char *path)
+{
+    json_auto_t *custom = json_pack("{s:O}", "files", files);
+    struct stat st;
+    assert_int_equal(journal_open(in_root("/journal"), &ctx.journal, &err), 0);
+    assert_int_equal(custom_place_files(&ctx, custom, &err), 0);
+    journal_close(ctx.journal);
+    ctx.journal = NULL;
+    assert_int_equal(stat(in_root(path), &st), 0);
+    return st.st_mode & 0777;
+}
+
+static void test_a_file_in_a_private_directory_stays_private(void **state)
+{
+    json_auto_t *pods = parse_yaml("api: {spec: {containers: [{volumeMounts: [{name: a, mountPath: /a}]}], "
+                                   "volumes: [{name: a, hostPath: {path: /etc/demo/auth}}]}}");
+    const char *path = "/etc/demo/auth/tokens.csv";
+    for (int is_private = 0; is_private < 2; is_private++) {
+        json_auto_t *files = json_object(), *problems = json_object();
+        write_file(path, "x");
+        assert_int_equal(chmod(in_root(path), 0644), 0);
+        assert_int_equal(chmod(in_root("/etc/demo"), is_private ? 0750 : 0755), 0);
+        mounted_collect(&ctx, pods, files, problems);
+        assert_int_equal(place_and_stat(files, path), 0644);
+        remove_tree(in_root("/etc/demo")); /* as on another master */
+        assert_int_equal(place_and_stat(files, path), is_private ? 0600 : 0644);
+    }
+}
+
 /* Another key would make every Secret unreadable. */
 static void test_a_running_cluster_keeps_its_key(void **state)
 {
@@ -363,6 +392,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_edited_config_maps_override_the_file, setup, teardown),
         cmocka_unit_test(test_edits_are_applied_to_another_version_and_address),
         cmocka_unit_test_setup_teardown(test_mounted_files_without_logs_and_kubeadms_own, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_file_in_a_private_directory_stays_private, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_running_cluster_keeps_its_key, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_first_master_must_have_all_of_it, setup, teardown),
     };

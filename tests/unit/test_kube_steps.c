@@ -525,6 +525,59 @@ static void test_reset_keeps_files_of_packages_and_users(void **state)
     assert_false(files_exists(&ctx, "/etc/kubernetes/manifests.kpeer-saved"));
 }
 
+static void test_reset_keeps_the_users_certificates_and_credentials(void **state)
+{
+    static const char *const kept[] = {KUBE_PKI "/oidc-ca.crt",        KUBE_PKI "/apiserver-webhook.crt",
+                                       KUBE_PKI "/etcd/backup.key",    KUBE_PKI "/oidc/ca.crt",
+                                       "/var/lib/kubelet/config.json", "/var/lib/kubelet/seccomp/audit.json"};
+    static const char *const removed[] = {
+        KUBE_CA_KEY,        KUBE_PKI "/apiserver.key.kpeer-old",   KUBE_PKI "/etcd/ca.key",
+        KUBE_PKI "/sa.key", KUBE_PKI "/apiserver-etcd-client.key", "/var/lib/kubelet/future_state"};
+    assert_int_equal(journal_begin(ctx.journal, STEP_INIT, NULL, &err), 0);
+    for (size_t i = 0; i < COUNT_OF(kept); i++) {
+        put_file("/calls", "", 0644);
+        assert_int_equal(files_put(&ctx, kept[i], "mine", 0600, &err), 0);
+        for (size_t k = 0; k < COUNT_OF(removed); k++)
+            assert_int_equal(files_put(&ctx, removed[k], "", 0600, &err), 0);
+        assert_int_equal(kube_reset(&ctx, &step, &result, &err), 0);
+        assert_non_null(strstr(get_file("/calls"), "--skip-phases=cleanup-node"));
+        assert_string_equal(get_file(kept[i]), "mine");
+        for (size_t k = 0; k < COUNT_OF(removed); k++)
+            assert_false(files_exists(&ctx, removed[k]));
+        remove_tree(in_root(KUBE_PKI));
+        remove_tree(in_root("/var/lib/kubelet"));
+    }
+}
+
+static void test_reset_keeps_only_a_ca_that_the_user_provided(void **state)
+{
+    assert_int_equal(journal_begin(ctx.journal, STEP_INIT, NULL, &err), 0);
+    for (int is_users = 0; is_users < 2; is_users++) {
+        make_ca();
+        if (is_users)
+            put_file(KUBE_CA_KEY, TEXTF("%s\n", get_file(KUBE_CA_KEY)), 0600);
+        assert_int_equal(kube_init(&ctx, &step, &result, &err), 0);
+        assert_int_equal(kube_reset(&ctx, &step, &result, &err), 0);
+        assert_int_equal(files_in(KUBE_PKI), is_users ? 2 : 0);
+    }
+}
+
+static void test_a_dry_run_masks_the_users_secrets(void **state)
+{
+    static const char file[] =
+        "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\napiServer:\n"
+        "  extraEnvs: [{name: AWS_SECRET_ACCESS_KEY, value: Canary}]\n"
+        "  extraArgs: {oidc-issuer-url: 'https://u:Canary@id', client-secret: Canary, event-ttl: 7h}\n---\n"
+        "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n"
+        "staticPodURLHeader: {Authorization: [Canary]}\n";
+    assert_int_equal(files_put(&ctx, "/etc/kpeer/kubeadm.yaml", file, 0600, &err), 0);
+    ctx.dry_run = true;
+    assert_int_equal(kube_init(&ctx, &step, &result, &err), 0);
+    assert_non_null(strstr(told, "AWS_SECRET_ACCESS_KEY"));
+    assert_non_null(strstr(told, "\"7h\""));
+    assert_null(strstr(told, "Canary"));
+}
+
 /* It stays when Flannel's pod ends, with a route to all pods, which would be in the next cluster's way. */
 static void test_reset_takes_wireguards_link(void **state)
 {
@@ -557,6 +610,9 @@ static void test_reset_takes_tables_of_nftables(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        STEP_TEST(test_reset_keeps_the_users_certificates_and_credentials),
+        STEP_TEST(test_reset_keeps_only_a_ca_that_the_user_provided),
+        STEP_TEST(test_a_dry_run_masks_the_users_secrets),
         STEP_TEST(test_prepare_leaves_services_alone),
         STEP_TEST(test_ca),
         STEP_TEST(test_reset_of_a_ca_alone),

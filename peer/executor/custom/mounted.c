@@ -127,6 +127,21 @@ json_t *mounted_entry(const void *bytes, size_t n, unsigned mode)
     return json_pack("{s:i, s:s}", "mode", (int)mode, "data", text);
 }
 
+/* A copy cannot rely on its directories: on another host they may exist already, and be open to all. */
+static mode_t mode_of_copy(const struct exec_ctx *ctx, const char *path, const struct stat *file)
+{
+    char real[PATH_MAX];
+    struct stat st;
+    if (!realpath(exec_at(ctx, path), real))
+        return file->st_mode & S_IRWXU;
+    for (char *slash; (slash = strrchr(real, '/')) != NULL && slash > real + strlen(ctx->cfg->root);) {
+        *slash = '\0';
+        if (stat(real, &st) != 0 || !(st.st_mode & S_IXOTH))
+            return file->st_mode & S_IRWXU;
+    }
+    return file->st_mode & 0777;
+}
+
 /* False: it does not fit. */
 static bool add_file(struct collection *c, const char *path, const struct stat *st)
 {
@@ -137,7 +152,7 @@ static bool add_file(struct collection *c, const char *path, const struct stat *
     if (json_object_size(c->files) >= COUNT_MAX || c->bytes + (size_t)st->st_size > CUSTOM_FILES_MAX)
         return false;
     if (files_read(c->ctx, path, CUSTOM_FILES_MAX, &bytes, &n, NULL) != 0 ||
-        json_object_set_new(c->files, path, mounted_entry(bytes, n, st->st_mode & 0777)) != 0)
+        json_object_set_new(c->files, path, mounted_entry(bytes, n, mode_of_copy(c->ctx, path, st))) != 0)
         json_object_set_new(c->problems, path, json_string("cannot be read"));
     c->bytes += n;
     mem_free_secret(bytes, n);
@@ -273,6 +288,9 @@ static int place_file(struct exec_ctx *ctx, const char *path, const json_t *entr
         return err_set(err, KPEER_EINVAL, "%.200s cannot be a file of the cluster's configuration", path);
     if (!realpath(exec_at(ctx, path), target)) /* the journal refuses a symbolic link */
         mem_clip_text(target, sizeof target, exec_at(ctx, path));
+    struct stat st;
+    if (stat(target, &st) == 0 && mode_of_copy(ctx, path, &st) == mode) /* the original keeps its own mode */
+        mode = st.st_mode & 0777;
     unsigned char *bytes = malloc(room);
     if (!bytes)
         return err_set(err, KPEER_ENOMEM, "out of memory");

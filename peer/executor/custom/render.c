@@ -7,6 +7,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/custom/edits.h"
+#include "peer/executor/custom/mask.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
@@ -53,16 +54,18 @@ int render_read_pod(const char *path, char **text, json_t **pod, struct err *err
     return rc;
 }
 
-/* kubeadm's error, without its warnings ("W0102 …") and its advice. */
+/* kubeadm's error, without its warnings ("W0102 …"), its advice, and the patch that it quotes. */
 static int report_refusal(const char *errout, struct err *err)
 {
     char text[ERR_TEXT_BYTES] = "";
     for (const char *at = errout; *at; at += strcspn(at, "\n"), at += *at == '\n') {
-        if ((strchr("IW", at[0]) && at[1] >= '0' && at[1] <= '9') || strncmp(at, "To see the stack", 16) == 0)
+        if ((strchr("IW", at[0]) && at[1] >= '0' && at[1] <= '9') ||
+            strncmp(at, "To see the stack", 16) == 0 || text_after(at, "{") || text_after(at, "[{"))
             continue;
         mem_append_text(text, sizeof text, " ", text[0] ? 1 : 0);
         mem_append_text(text, sizeof text, at, strcspn(at, "\n"));
     }
+    mask_quoted_patch(text);
     return err_set(err, KPEER_EINVAL, "%s", text + (strncmp(text, "error: ", 7) == 0 ? 7 : 0));
 }
 

@@ -23,6 +23,11 @@ static bool has_new_kubelet_patch(const struct exec_ctx *ctx, json_int_t applied
     return false;
 }
 
+static const json_t *find_data(const json_t *custom, const char *path)
+{
+    return json_object_get(json_object_get(json_object_get(custom, "files"), path), "data");
+}
+
 int stale_refuse(const struct exec_ctx *ctx, const struct custom_source *source, bool file_has_patches,
                  const json_t *next, struct err *err)
 {
@@ -35,6 +40,8 @@ int stale_refuse(const struct exec_ctx *ctx, const struct custom_source *source,
         const char *patch_file = TEXTF(CUSTOM_PATCHES "/%s", patch ? patch : "");
         const char *origin = source->file ? source->file : CUSTOM_FILE;
 
+        if (mounted && json_equal(find_data(source->current, mounted), find_data(next, mounted)))
+            continue; /* only its mode changes */
         if (mounted)
             origin = mounted;
         else if (patch && !file_has_patches) /* deleting a patch modifies the directory */

@@ -20,16 +20,20 @@
 #define MOUNT_TABLE "/proc/self/mounts"
 #define PASSES_MAX  8 /* unmounting changes the table while it is read, and uncovers stacked mounts */
 
+#define ETCD_CERTIFICATES "@(@(ca|server|peer|healthcheck-client).@(crt|key)|*.kpeer-*)"
+
 static const struct directory {
     enum directories_group group;
     const char *path;
     bool itself;         /* false: a package owns it, so it is only emptied */
     const char *own[16]; /* patterns for what Kubernetes creates in it */
 } directories[] = {
+    {DIRECTORIES_NODE, KUBE_PKI "/etcd", true, {ETCD_CERTIFICATES}},
     {DIRECTORIES_NODE,
      KUBE_PKI,
      false,
-     {"ca.crt", "ca.key", "apiserver*", "front-proxy-*", "sa.key", "sa.pub", "etcd"}},
+     {"@(ca|apiserver?(-etcd-client|-kubelet-client)|front-proxy-@(ca|client)).@(crt|key)", "sa.@(key|pub)",
+      "*.kpeer-*"}},
     {DIRECTORIES_NODE,
      LEFTOVERS_MANIFESTS,
      false,
@@ -49,6 +53,29 @@ static const struct directory {
     {DIRECTORIES_NODE, FLOATING_DIR, true, {NULL}},
     {DIRECTORIES_ETCD, LEFTOVERS_ETCD, false, {"member", "kept-*"}},
 };
+
+/* Entries that match, and are not Kubernetes' own, are the user's on any file system. */
+static const char *const users_files[] = {
+    KUBE_PKI "/*", "/var/lib/kubelet/@(config.json|.dockercfg|seccomp|*credential*|*.yaml|*.yml|*.conf)"};
+
+#define USERS_CA(ctx) FILES_STATE(ctx, "users-ca.crt")
+
+int directories_note_ca(const struct exec_ctx *ctx, struct err *err)
+{
+    cleanup_free char *certificate = files_text(ctx, KUBE_CA_CERT, JOURNAL_FILE_MAX);
+    if (ctx->dry_run || !certificate || journal_owns(ctx->journal, exec_at(ctx, KUBE_CA_KEY)))
+        return 0;
+    return file_put(USERS_CA(ctx), certificate, strlen(certificate), 0600, (uid_t)-1, (gid_t)-1, err);
+}
+
+bool directories_is_users_ca(const struct exec_ctx *ctx, const char *path)
+{
+    if (strcmp(path, KUBE_CA_CERT) != 0 && strcmp(path, KUBE_CA_KEY) != 0)
+        return false;
+    cleanup_free char *noted = file_text(USERS_CA(ctx), JOURNAL_FILE_MAX);
+    cleanup_free char *present = files_text(ctx, KUBE_CA_CERT, JOURNAL_FILE_MAX);
+    return noted && present && strcmp(noted, present) == 0 && files_exists(ctx, KUBE_CA_KEY);
+}
 
 struct mounts_found {
     bool on;    /* the directory is a mount point, or a symbolic link to another place */
@@ -108,35 +135,48 @@ void directories_detach_pods(const struct exec_ctx *ctx)
     }
 }
 
-static bool is_own(const struct directory *d, const char *name)
+static bool has_only_etcd_certificates(const struct exec_ctx *ctx)
 {
+    cleanup_list struct file_list others =
+        file_list(exec_at(ctx, KUBE_PKI "/etcd"), "!(" ETCD_CERTIFICATES ")");
+    return others.count == 0;
+}
+
+static bool is_own(const struct exec_ctx *ctx, const struct directory *d, const char *name)
+{
+    if (strcmp(d->path, KUBE_PKI) == 0 && strcmp(name, "etcd") == 0)
+        return has_only_etcd_certificates(ctx);
     for (size_t i = 0; i < COUNT_OF(d->own) && d->own[i]; i++)
-        if (fnmatch(d->own[i], name, 0) == 0)
-            return true;
+        if (fnmatch(d->own[i], name, FNM_EXTMATCH) == 0)
+            return !directories_is_users_ca(ctx, TEXTF("%s/%s", d->path, name));
     return false;
 }
 
-static bool has_users_entry(const struct exec_ctx *ctx, const struct directory *d)
+static bool is_users(const struct exec_ctx *ctx, const struct directory *d, const char *name, bool on_mount)
 {
-    static const char *const harmless[] = {".", "..", ".kubelet-keep", "lost+found"};
+    bool matches = on_mount;
+    for (size_t i = 0; i < COUNT_OF(users_files); i++)
+        matches |= fnmatch(users_files[i], TEXTF("%s/%s", d->path, name), FNM_EXTMATCH) == 0;
+    return matches && !is_own(ctx, d, name);
+}
+
+static bool has_users_entry(const struct exec_ctx *ctx, const struct directory *d, bool on_mount)
+{
     cleanup_dir DIR *list = opendir(exec_at(ctx, d->path));
-    for (const struct dirent *e; list && (e = readdir(list)) != NULL;) {
-        bool known = is_own(d, e->d_name);
-        for (size_t i = 0; i < COUNT_OF(harmless); i++)
-            known |= strcmp(e->d_name, harmless[i]) == 0;
-        if (!known)
+    for (const struct dirent *e; list && (e = readdir(list)) != NULL;)
+        if (fnmatch("@(.|..|.kubelet-keep|lost+found)", e->d_name, FNM_EXTMATCH) != 0 &&
+            is_users(ctx, d, e->d_name, on_mount))
             return true;
-    }
     return false;
 }
 
-bool directories_reach_a_mount(const struct exec_ctx *ctx, enum directories_group group)
+bool directories_have_users_files(const struct exec_ctx *ctx, enum directories_group group)
 {
     for (const struct directory *d = directories; d < directories + COUNT_OF(directories); d++) {
         if (d->group != group)
             continue;
         struct mounts_found found = find_mounts(ctx, d->path);
-        if (found.below || (found.on && has_users_entry(ctx, d)))
+        if (found.below || has_users_entry(ctx, d, found.on))
             return true;
     }
     return false;
@@ -151,17 +191,15 @@ static void remove_tree(struct exec_ctx *ctx, const char *path, bool itself)
         exec_say(ctx, "reset", -1, "%s", err.text);
 }
 
-static void remove_own_entries(struct exec_ctx *ctx, const struct directory *d)
+static void remove_own_entries(struct exec_ctx *ctx, const struct directory *d, bool on_mount)
 {
-    char path[PATH_MAX];
     cleanup_dir DIR *list = opendir(exec_at(ctx, d->path));
-    for (const struct dirent *e; list && (e = readdir(list)) != NULL;) {
-        snprintf(path, sizeof path, "%s/%s", d->path, e->d_name);
-        if (is_own(d, e->d_name))
-            remove_tree(ctx, path, true);
-    }
-    if (has_users_entry(ctx, d))
-        exec_say(ctx, "reset", -1, "%s is a mount point or a link: other files in it are kept", d->path);
+    for (const struct dirent *e; list && (e = readdir(list)) != NULL;)
+        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+            !is_users(ctx, d, e->d_name, on_mount))
+            remove_tree(ctx, TEXTF("%s/%s", d->path, e->d_name), true);
+    if (has_users_entry(ctx, d, on_mount))
+        exec_say(ctx, "reset", -1, "your own files in %s are kept", d->path);
 }
 
 void directories_clear(struct exec_ctx *ctx, enum directories_group group)
@@ -169,8 +207,9 @@ void directories_clear(struct exec_ctx *ctx, enum directories_group group)
     for (const struct directory *d = directories; d < directories + COUNT_OF(directories); d++) {
         if (d->group != group || !files_exists(ctx, d->path))
             continue;
-        if (find_mounts(ctx, d->path).on)
-            remove_own_entries(ctx, d);
+        bool on_mount = find_mounts(ctx, d->path).on;
+        if (on_mount || has_users_entry(ctx, d, false))
+            remove_own_entries(ctx, d, on_mount);
         else
             remove_tree(ctx, d->path, d->itself);
     }

@@ -6,9 +6,11 @@
 #include <unistd.h>
 
 #include "peer/executor/custom/custom.h"
+#include "peer/executor/custom/mask.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/pki/ca.h"
 #include "peer/executor/network/cni.h"
+#include "peer/executor/kubeadm/directories.h"
 #include "peer/executor/kubeadm/discovery.h"
 #include "peer/executor/kubeadm/documents.h"
 #include "peer/executor/kube/files.h"
@@ -187,7 +189,11 @@ int kube_init(struct exec_ctx *ctx, const struct step *step, struct step_result 
                                                    .service_cidr = step->service_cidr},
                                          .parse_only = ctx->dry_run};
     (void)result;
-    int rc = custom_read(ctx, &source, &custom, err);
+    int rc = directories_note_ca(ctx, err);
+    if (rc == 0)
+        rc = custom_read(ctx, &source, &custom, err);
+    if (ctx->dry_run) /* it prints the document, and more users can read events than the file */
+        mask_configuration(custom);
     return rc ? rc : kube_init_with(ctx, step, custom, err);
 }
 

@@ -71,8 +71,8 @@ static int run_kubeadm_reset(struct exec_ctx *ctx, bool etcd_is_ours, struct err
     const char *socket = kubeadm_cri_socket(ctx);
     const char *argv[7] = {"kubeadm", "reset", "-f"};
     size_t n = 3;
-    bool skip_etcd = !etcd_is_ours || directories_reach_a_mount(ctx, DIRECTORIES_ETCD);
-    bool skip_node = directories_reach_a_mount(ctx, DIRECTORIES_NODE);
+    bool skip_etcd = !etcd_is_ours || directories_have_users_files(ctx, DIRECTORIES_ETCD);
+    bool skip_node = directories_have_users_files(ctx, DIRECTORIES_NODE);
     if (skip_etcd && skip_node)
         return 0;
     if (skip_etcd)
@@ -311,7 +311,7 @@ static int check_clean(struct exec_ctx *ctx, bool etcd_is_ours, struct err *err)
         if (files_exists(ctx, config_files[i]))
             add_left(&left, config_files[i]);
     for (size_t i = 0; i < COUNT_OF(must_be_gone); i++)
-        if (files_exists(ctx, must_be_gone[i]))
+        if (files_exists(ctx, must_be_gone[i]) && !directories_is_users_ca(ctx, must_be_gone[i]))
             add_left(&left, must_be_gone[i]);
     if (etcd_is_ours && files_exists(ctx, "/var/lib/etcd/member"))
         add_left(&left, "/var/lib/etcd/member");

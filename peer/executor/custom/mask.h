@@ -1,0 +1,14 @@
+/* Keeps the secrets in the user's configuration out of events, logs and reports. Pure. */
+#ifndef KPEER_CUSTOM_MASK_H
+#define KPEER_CUSTOM_MASK_H
+
+#include <jansson.h>
+
+/* Replaces the values of environment variables and HTTP headers, of flags that are named like a secret, and
+ * URLs with credentials or a query. */
+void mask_configuration(json_t *custom);
+
+/* Removes the part of a patch that an error of kubeadm quotes as "map[KEY:VALUE]". */
+void mask_quoted_patch(char *text);
+
+#endif
