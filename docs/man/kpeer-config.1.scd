@@ -6,19 +6,25 @@ kpeer-config - show or check kpeer's configuration, or apply kubeadm's
 
 # SYNOPSIS
 
-*kpeer config* *print*|*validate*|*export* [_flags_]
+*kpeer config* *print*|*export* [_flags_]
+
+*kpeer config* *validate* [_file_] [_flags_]
 
 *kpeer config* *apply* [_file_] [*--force*] [_flags_]
 
 # DESCRIPTION
 
-*print* shows every setting of *kpeer.yaml*(5), its effective value, and its source: default, file, environment or
-flag. *-o wide* adds descriptions; *-o yaml* prints an equivalent configuration file. A running agent keeps the
+*print* shows every setting of *kpeer.yaml*(5), its effective value, and its source: default, kubeadm.yaml, file,
+environment or flag. *-o wide* adds descriptions; *-o yaml* prints an equivalent configuration file. A running agent keeps the
 settings that it started with, which may differ.
 
 *validate* checks the file given by *--config*, or the default file, and prints the file, line and column of an error.
 A missing default file is not an error. Missing files that the configuration refers to cause warnings on standard
 error. With *-o json*: _file_, _there_, _valid_, _warnings_ (a count).
+
+Without *--config*, or with a _file_, *validate* also checks kubeadm's configuration in _file_ (default:
+_/etc/kpeer/kubeadm.yaml_) and the patches. The full check needs root. Only *apply --dry-run* compares them with a
+running cluster.
 
 *apply* applies kubeadm's configuration in _file_ (default: _/etc/kpeer/kubeadm.yaml_) and the patches in
 _/etc/kpeer/patches_ to a running cluster. It needs root, and works on any member that is allowed the admin
@@ -27,7 +33,8 @@ component, all hosts are rolled back. With *--dry-run* it only prints the differ
 _applied_.
 
 *apply* refuses to remove or replace a setting, a patch or a mounted file if the file that it belongs in is missing on
-this host, or was last modified before the last apply. Naming an empty _file_ resets the configuration.
+this host, or was last modified before the last apply. Naming an empty _file_ resets the configuration. It also
+refuses changes that it cannot make in a running cluster, such as _dnsDomain_ and the image or patches of CoreDNS.
 
 *export* prints the configuration in force, with its patches, as a file for *apply*. It needs the same rights, and is
 refused while an operation is in progress. With *-o json*: _documents_.
@@ -35,7 +42,7 @@ refused while an operation is in progress. With *-o json*: _documents_.
 # FLAGS
 
 *--force*
-	With *apply*: also accept missing and older files.
+	With *apply*: also accept missing and older files, and store changes that it cannot make.
 
 It takes the agent's flags, listed in *kpeer-up*(1), to show their effect. For global flags, see *kpeer*(1).
 

@@ -16,6 +16,7 @@
 #include "peer/base/file.h"
 #include "peer/control/last_error.h"
 #include "peer/agent/filter.h"
+#include "peer/config/config_kubeadm.h"
 #include "peer/config/keyfile.h"
 #include "peer/config/keysource.h"
 #include "peer/agent/landlock.h"
@@ -68,7 +69,8 @@ static int open_state(struct agent *a, struct err *err)
     if (mkdir(a->cfg->state_dir, 0711) && errno != EEXIST)
         return err_errno(err, errno, "cannot create the state directory %s", a->cfg->state_dir);
     snprintf(dir, sizeof dir, "%s/%s", a->cfg->state_dir, AGENT_SUBFOLDER);
-    return store_open(&a->store, dir, err);
+    int rc = store_open(&a->store, dir, err);
+    return rc ? rc : config_kubeadm_store(a->cfg, err);
 }
 
 static int open_run(struct agent *a, bool *made, struct err *err)

@@ -84,3 +84,20 @@ char *text_size(char out[static TEXT_SIZE_BYTES], double bytes)
     snprintf(out, TEXT_SIZE_BYTES, "%.*f %ciB", *unit != 'K', size, *unit);
     return out;
 }
+
+const char *text_odd_blank(const char *bytes, size_t n, size_t line)
+{
+    bool is_indent = true;
+    size_t at = 0;
+
+    for (; at < n && line > 1; at++)
+        line -= bytes[at] == '\n';
+    for (; line == 1 && at < n && bytes[at] != '\n' && bytes[at] != '#'; at++) {
+        if (is_indent && bytes[at] == '\t')
+            return "a tab";
+        if (at + 1 < n && memcmp(bytes + at, "\xc2\xa0", 2) == 0)
+            return "a no-break space (U+00A0)";
+        is_indent &= bytes[at] == ' ' || bytes[at] == '-';
+    }
+    return NULL;
+}

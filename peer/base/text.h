@@ -30,6 +30,10 @@ char *text_size(char out[static TEXT_SIZE_BYTES], double bytes);
 /* What follows `prefix`; NULL if the text does not start with it. */
 const char *text_after(const char *text, const char *prefix);
 
+/* "a tab" if that line (from 1) is indented with one, "a no-break space (U+00A0)" if it has one before any
+ * comment, else NULL. */
+const char *text_odd_blank(const char *bytes, size_t n, size_t line);
+
 /* for (struct text_lines l = {.rest = text}; text_next_line(&l);) */
 struct text_lines {
     const char *rest;           /* the text after this line; NULL is an empty text */

@@ -7,8 +7,11 @@
 #include "peer/command/command.h"
 #include "peer/command/config_apply.h"
 #include "peer/config/config_check.h"
+#include "peer/config/config_load.h"
 #include "peer/config/config_report.h"
 #include "protocol/base/mem.h"
+
+#define KUBEADM_FILE "/etc/kpeer/kubeadm.yaml"
 
 static int print_table(struct call *call, struct err *err)
 {
@@ -80,8 +83,25 @@ static size_t warn_missing(const struct call *call)
     return missing;
 }
 
+/* The default files of kubeadm belong to the default configuration. */
+static int validate_kubeadm_files(struct call *call, size_t *warnings, struct err *err)
+{
+    if (access(KUBEADM_FILE, R_OK) != 0 && errno == EACCES) {
+        fprintf(stderr, "kpeer: warning: " KUBEADM_FILE " was not checked: run this command with sudo\n");
+        ++*warnings;
+        return 0;
+    }
+    if (access(KUBEADM_FILE, F_OK) != 0 && access("/etc/kpeer/kubeadm.yml", F_OK) != 0 &&
+        access("/etc/kpeer/patches", R_OK) != 0)
+        return 0;
+    int code = config_apply_validate(call, NULL, warnings, err);
+    if (code == 0 && !writer_is_data(&call->out))
+        fputs(KUBEADM_FILE " and the patches: valid\n", call->out.to);
+    return code;
+}
+
 /* Each value was looked at when the configuration was read, before a command runs. */
-static int validate_config(struct call *call, struct err *err)
+static int validate_config(struct call *call, const char *kubeadm_file, struct err *err)
 {
     const char *file = call->config_file ? call->config_file : getenv("KPEER_CONFIG");
     size_t missing;
@@ -90,8 +110,15 @@ static int validate_config(struct call *call, struct err *err)
     if (code)
         return code;
     missing = warn_missing(call);
-    if (!file || !*file)
+    if (kubeadm_file) {
+        file = kubeadm_file;
+        code = config_apply_validate(call, file, &missing, err);
+    } else if (!file || !*file) {
         file = CONFIG_DEFAULT_FILE;
+        code = validate_kubeadm_files(call, &missing, err);
+    }
+    if (code)
+        return code;
     if (!writer_is_data(&call->out)) {
         char safe[300];
 
@@ -106,14 +133,41 @@ static int validate_config(struct call *call, struct err *err)
                             err);
 }
 
+static bool is_kpeer_file(const char *file)
+{
+    cleanup_free struct config *cfg = malloc(sizeof *cfg);
+
+    return strstr(file, "kpeer.yaml") || (cfg && !strstr(file, "kubeadm") &&
+                                          config_load(cfg, &(struct config_source){.file = file}, NULL) == 0);
+}
+
+/* Unset settings take their values from this file, as they would if it were in place. */
+static int validate_named_file(struct call *call, struct err *err)
+{
+    cleanup_free char *file = realpath(call->args[1], NULL);
+    const struct config_source src = {.file = call->config_file,
+                                      .env = environ,
+                                      .flags = call->setting,
+                                      .flag_count = call->setting_count,
+                                      .kubeadm_file = file};
+
+    if (!file)
+        return err_errno(err, errno, "cannot read %s", call->args[1]);
+    int code = config_load(&call->cfg, &src, err);
+    return code ? code : validate_config(call, file, err);
+}
+
 int cmd_config(struct call *call, struct err *err)
 {
     const char *what = call->args[0];
 
     if (strcmp(what, "apply") == 0 || (strcmp(what, "export") == 0 && call->arg_count == 1))
         return config_apply(call, err);
+    if (call->arg_count > 1 && strcmp(what, "validate") == 0 && !is_kpeer_file(call->args[1]))
+        return validate_named_file(call, err);
     if (call->arg_count > 1) {
-        err_set(err, KPEER_EINVAL, "config: only apply takes a file");
+        err_set(err, KPEER_EINVAL,
+                "config: only apply and validate take a file, with kubeadm's configuration");
         if (strcmp(what, "export") == 0)
             return err_hint(err, "`sudo kpeer config export > %s`", call->args[1]);
         return err_hint(err, "`kpeer config %s --config %s`", what, call->args[1]);
@@ -121,7 +175,7 @@ int cmd_config(struct call *call, struct err *err)
     if (strcmp(what, "print") == 0)
         return print_config(call, err);
     if (strcmp(what, "validate") == 0)
-        return validate_config(call, err);
+        return validate_config(call, NULL, err);
     err_set(err, KPEER_EINVAL, "config: \"%.40s\" is not one of print, validate, export, apply", what);
     return err_hint(err, "`kpeer config --help`");
 }

@@ -248,13 +248,13 @@ const struct command command_table[] = {
      .flags = FLAGS({"force", NULL, "apply even if a missing or older file removes settings"}),
      .min_args = 1,
      .max_args = 2,
-     .about =
-         "print shows each setting's value and its source: default, file, environment or flag; -o yaml "
-         "prints a configuration file. validate checks the file given by --config (default: "
-         "/etc/kpeer/kpeer.yaml) and prints the position of an error (exit 2). `apply [FILE]` applies FILE "
-         "(default: /etc/kpeer/kubeadm.yaml) and /etc/kpeer/patches to a running cluster, one host at a "
-         "time, and rolls back a change that breaks a component; --dry-run only shows the differences. "
-         "export prints the cluster's configuration in force as such a file.",
+     .about = "print shows each setting's value and its source: default, file, environment or flag; -o yaml "
+              "prints a configuration file. validate checks the file given by --config (default: "
+              "/etc/kpeer/kpeer.yaml), and kubeadm.yaml or FILE, and prints the position of an error (exit "
+              "2). `apply [FILE]` applies FILE "
+              "(default: /etc/kpeer/kubeadm.yaml) and /etc/kpeer/patches to a running cluster, one host at a "
+              "time, and rolls back a change that breaks a component; --dry-run only shows the differences. "
+              "export prints the cluster's configuration in force as such a file.",
      .example = "  kpeer config print -o wide\n  kpeer config print -o yaml > kpeer.yaml\n"
                 "  kpeer config validate --config kpeer.yaml\n  sudo kpeer config apply --dry-run",
      .takes_agent_flags = true},

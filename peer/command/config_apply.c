@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/report/advice.h"
 #include "peer/command/kubeconfig.h"
 #include "peer/command/local.h"
 #include "peer/command/operate.h"
@@ -29,6 +30,41 @@ static void release_applying(struct applying *a)
     json_decref(a->changes);
 }
 
+static size_t print_warnings(const json_t *staged)
+{
+    const json_t *warnings = json_object_get(staged, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *hint = writer_text(json_array_get(warnings, i), "hint");
+        char safe[ERR_TEXT_BYTES];
+        writer_safe(safe, sizeof safe, writer_text(json_array_get(warnings, i), "text"));
+        fprintf(stderr, "kpeer: warning: %s\n", safe);
+        if (!hint[0])
+            continue;
+        fputs("  try: ", stderr);
+        advice_put(stderr, writer_columns(&(struct writer){.to = stderr}), 7, hint);
+        fputc('\n', stderr);
+    }
+    return json_array_size(warnings);
+}
+
+int config_apply_validate(struct call *call, const char *file, size_t *warnings, struct err *err)
+{
+    const struct executor_staging staging = {.file = file,
+                                             .validates = true,
+                                             .is_member = config_has_state(&call->cfg, "agent/cluster") ||
+                                                          errno == EACCES};
+    struct step step = {.kind = STEP_CONFIG_STAGE, .endpoint = "192.0.2.1:6443"}; /* required, but unused */
+    cleanup_step struct step_result res = {0};
+    mem_clip_text(step.pod_cidr, sizeof step.pod_cidr, call->cfg.pod_cidr);
+    mem_clip_text(step.service_cidr, sizeof step.service_cidr, call->cfg.service_cidr);
+    call->cfg.dry_run = true; /* needs no state directory */
+    if (local_step(&call->cfg, &step, &staging, &res, err) != 0)
+        return err->code;
+    json_auto_t *staged = json_loadb((const char *)res.blob, res.blob_bytes, 0, NULL);
+    *warnings += print_warnings(staged);
+    return 0;
+}
+
 static int stage_changes(struct applying *a, const char *file, bool dry_run, struct err *err)
 {
     const json_t *cluster = json_object_get(a->members, "cluster");
@@ -36,15 +72,21 @@ static int stage_changes(struct applying *a, const char *file, bool dry_run, str
     struct step step = {.kind = STEP_CONFIG_STAGE};
     cleanup_step struct step_result res = {0};
     int code = kubeconfig_fetch(a->op.call, &answer, err);
-    const struct executor_staging staging = {file, writer_text(answer, "kubeconfig"), dry_run,
-                                             command_flag(a->op.call, "force") != NULL, a->exports};
+    const struct executor_staging staging = {.file = file,
+                                             .kubeconfig = writer_text(answer, "kubeconfig"),
+                                             .dry_run = dry_run,
+                                             .force = command_flag(a->op.call, "force") != NULL,
+                                             .exports = a->exports};
     mem_clip_text(step.endpoint, sizeof step.endpoint, writer_text(cluster, "endpoint"));
     mem_clip_text(step.pod_cidr, sizeof step.pod_cidr, writer_text(cluster, "pod_cidr"));
     mem_clip_text(step.service_cidr, sizeof step.service_cidr, writer_text(cluster, "service_cidr"));
     if (code == 0)
         code = local_step(&a->op.call->cfg, &step, &staging, &res, err);
     json_decref(a->changes);
-    a->changes = code ? NULL : json_loadb((const char *)res.blob, res.blob_bytes, 0, NULL);
+    json_auto_t *staged = code ? NULL : json_loadb((const char *)res.blob, res.blob_bytes, 0, NULL);
+    a->changes = json_incref(json_object_get(staged, "changes"));
+    if (dry_run) /* which precedes each apply */
+        print_warnings(staged);
     return code;
 }
 

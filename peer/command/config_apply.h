@@ -9,4 +9,8 @@
 
 int config_apply(struct call *call, struct err *err);
 
+/* Checks kubeadm's configuration in `file` (absolute; NULL: the default) and the patches, without the
+ * cluster. Prints warnings, and adds their number to *warnings. */
+int config_apply_validate(struct call *call, const char *file, size_t *warnings, struct err *err);
+
 #endif

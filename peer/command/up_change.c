@@ -79,6 +79,8 @@ static void compare_setting(const struct config *now, const struct config_key *k
     bool told = is_given(config_origin_word(now, key)), was_told = is_given(writer_text(run, "origin"));
     char value[VALUE_BYTES];
 
+    if (in_cluster && writer_is(run, "origin", "kubeadm.yaml") && !config_given_at(now, key->offset))
+        return; /* the version, which a member does not keep (config_kubeadm.h) */
     if (was_told && !told) {
         config_value_text(theirs, value, sizeof value);
         keep_setting(key, value);

@@ -31,7 +31,13 @@ struct config_seed {
 };
 
 /* Where a value comes from; later ones win. */
-enum config_origin { CONFIG_FROM_DEFAULT = 0, CONFIG_FROM_FILE, CONFIG_FROM_ENVIRONMENT, CONFIG_FROM_FLAG };
+enum config_origin {
+    CONFIG_FROM_DEFAULT = 0,
+    CONFIG_FROM_KUBEADM,
+    CONFIG_FROM_FILE,
+    CONFIG_FROM_ENVIRONMENT,
+    CONFIG_FROM_FLAG
+};
 
 enum config_hostnames { HOSTNAMES_KEEP = 0, HOSTNAMES_AUTO = 1, HOSTNAMES_CLONES = 2 };
 

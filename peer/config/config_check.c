@@ -22,6 +22,8 @@ static int at_line(const struct config *cfg, const char *key, const char *other,
         return 0;
     if (cfg->origin[i] == CONFIG_FROM_FILE && cfg->line[i] && cfg->file[0])
         err_wrap(err, "%s:%u", cfg->file, (unsigned)cfg->line[i]);
+    else if (cfg->origin[i] == CONFIG_FROM_KUBEADM)
+        err_wrap(err, "kubeadm.yaml: networking");
     else if (other)
         at_line(cfg, other, NULL, code, err);
     return code;
@@ -86,6 +88,8 @@ static int check_networks(const struct config *cfg, struct err *err)
 
     if (!code)
         code = network_parse(cfg->service_cidr, &services, err);
+    if (!code)
+        code = config_check_ranges(cfg, err);
     if (!code && pods.address.n != services.address.n)
         code = at_line(cfg, "pod_cidr", "service_cidr",
                        err_set(err, KPEER_EINVAL,

@@ -10,6 +10,7 @@
 
 #include "peer/base/file.h"
 #include "peer/config/config_check.h"
+#include "peer/config/config_kubeadm.h"
 #include "peer/config/config_near.h"
 #include "peer/config/config_value.h"
 #include "peer/config/config_yaml.h"
@@ -185,6 +186,11 @@ static int load_flags(struct config *cfg, const struct config_setting *flags, si
     return 0;
 }
 
+static bool is_from_kubeadm(const struct config *cfg, const char *key)
+{
+    return cfg->origin[config_find_key(key) - config_schema] == CONFIG_FROM_KUBEADM;
+}
+
 int config_load(struct config *out, const struct config_source *src, struct err *err)
 {
     cleanup_free struct config *cfg = malloc(sizeof *cfg);
@@ -205,7 +211,10 @@ int config_load(struct config *out, const struct config_source *src, struct err 
     for (size_t i = 0; !code && i < cfg->seed_count; i++)
         if (cfg->seeds[i].port == 0)
             cfg->seeds[i].port = cfg->port;
-    if (!code)
+    config_kubeadm_load(cfg, src->kubeadm_file);
+    cfg->node.version_lapses = cfg->executor.version_lapses = is_from_kubeadm(cfg, "kubernetes");
+    /* A fault in kubeadm.yaml must not stop every command: config_check reports it. */
+    if (!code && !is_from_kubeadm(cfg, "pod_cidr") && !is_from_kubeadm(cfg, "service_cidr"))
         code = config_check_ranges(cfg, err);
     if (!code)
         *out = *cfg;

@@ -12,6 +12,7 @@ struct config_source {
     char *const *env; /* NAME=VALUE, NULL-ended; NULL: none */
     const struct config_setting *flags;
     size_t flag_count;
+    const char *kubeadm_file; /* NULL: the default (config_kubeadm.h) */
     bool lenient; /* for an agent that ran yesterday: a misnamed variable is no reason to refuse */
 };
 

@@ -141,7 +141,7 @@ json_t *config_report(const struct config *cfg)
 
 const char *config_origin_word(const struct config *cfg, const struct config_key *key)
 {
-    static const char *const words[] = {"default", "file", "environment", "flag"};
+    static const char *const words[] = {"default", "kubeadm.yaml", "file", "environment", "flag"};
 
     return words[cfg->origin[key - config_schema]];
 }

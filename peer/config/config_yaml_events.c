@@ -6,6 +6,8 @@
 #include <string.h>
 #include <yaml.h>
 
+#include "peer/base/text.h"
+
 int tell_mark(struct reading *r, yaml_mark_t mark)
 {
     return err_wrap(r->err, "%s:%zu:%zu", r->file, mark.line + 1, mark.column + 1);
@@ -79,7 +81,11 @@ int next_event(struct reading *r, yaml_event_t *event)
     memset(event, 0, sizeof *event);
     if (r->parser.error == YAML_MEMORY_ERROR)
         return err_set(r->err, KPEER_ENOMEM, "%s: out of memory", r->file);
-    if (r->parser.problem && strncmp(r->parser.problem, "mapping values are not", 22) == 0)
+    const char *blank =
+        r->text ? text_odd_blank(r->text, strlen(r->text), r->parser.problem_mark.line + 1) : NULL;
+    if (blank)
+        snprintf(why, sizeof why, "this is not YAML: %s; replace it with spaces", blank);
+    else if (r->parser.problem && strncmp(r->parser.problem, "mapping values are not", 22) == 0)
         snprintf(why, sizeof why,
                  "unexpected colon in a value: quote the value, or indent the key like the others");
     else if (r->parser.problem && strncmp(r->parser.problem, "did not find expected", 21) == 0)

@@ -116,8 +116,10 @@ struct executor_staging {
     const char *file; /* NULL: the default one */
     const char *kubeconfig;
     bool dry_run;
-    bool force;   /* also take files that are missing or out of date */
-    bool exports; /* answer the documents of the configuration in force instead */
+    bool force;     /* also take files that are missing or out of date */
+    bool exports;   /* answer the documents of the configuration in force instead */
+    bool validates; /* only check the files, without the cluster */
+    bool is_member;
 };
 
 struct executor_config {
@@ -136,6 +138,7 @@ struct executor_config {
     char image_repository[128]; /* for kubeadm's images; empty: kubeadm's default */
     char
         kubernetes_version[32]; /* wanted: "v1.20.2", "v1.20", "stable"; empty: that of the kubeadm at hand */
+    bool version_lapses;        /* that applies only until this host is a Node */
     struct packages_config packages;
     char probe_image[128]; /* image of the probe pods; empty: kube's default */
     char ignore[EXECUTOR_IGNORE_MAX][EXECUTOR_IGNORE_BYTES]; /* kubeadm preflight errors to ignore, by name */

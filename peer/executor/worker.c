@@ -19,6 +19,7 @@
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kube/kube.h"
+#include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/patience.h"
 #include "peer/executor/power/power.h"
@@ -352,7 +353,8 @@ void worker_run(const struct executor_config *cfg, const struct step *step, int 
                 struct step_result *result)
 {
     uint64_t begun = clock_ms();
-    struct exec_ctx ctx = {.cfg = cfg,
+    struct executor_config settings = *cfg;
+    struct exec_ctx ctx = {.cfg = &settings,
                            .dry_run = cfg->dry_run,
                            .is_root = geteuid() == 0,
                            .agent_fd = agent_fd,
@@ -365,6 +367,8 @@ void worker_run(const struct executor_config *cfg, const struct step *step, int 
     struct step own = *step;
     struct err err = {0};
 
+    if (cfg->version_lapses && files_exists(&ctx, KUBE_KUBELET))
+        settings.kubernetes_version[0] = '\0';
     patience_begin(&ctx, step->timeout_ms ? worker_limit_ms(step) : 0);
     memset(result, 0, sizeof(*result));
     result->id = step->id;

@@ -88,6 +88,7 @@ struct node_config {
     char service_cidr[STEP_CIDR_BYTES];
     char kubernetes_version[STEP_VERSION_BYTES]; /* wanted; empty: that of the kubeadm at hand */
     char wanted_version[STEP_VERSION_BYTES];     /* as it is configured, a form of protocol/base/wanted.h */
+    bool version_lapses; /* wanted_version is only for creating the cluster, and prevents no upgrade */
     bool choose_version; /* nobody asks for a version here: packages are installed as the group needs them */
     bool old_versions;   /* there are packages of versions that upstream no longer has, before 1.24 */
     uint32_t settle_ms;  /* default 3000 */

@@ -38,6 +38,8 @@ static bool refresh_profile(struct node *n, struct member *self)
     changed |= mem_put(p->address, n->address, sizeof p->address);
     changed |= mem_put(&p->facts, &facts, sizeof p->facts);
     changed |= mem_put(&p->nets, &n->nets, sizeof p->nets);
+    if (n->cfg.version_lapses && n->committed)
+        changed |= mem_put(p->wanted_version, (char[STEP_VERSION_BYTES]){0}, sizeof p->wanted_version);
     uint32_t epoch = keyring_newest(&n->keys.ring);
     changed |= mem_put(&p->key_epoch, &epoch, sizeof p->key_epoch);
     changed |= work_put_profile(n, p);

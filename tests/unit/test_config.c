@@ -213,6 +213,7 @@ static const struct {
     {"role: [worker\n", "f:", "single value"},
     {"role: 'worker\n", "f:", "not YAML"},
     {"role:\tworker\n\tname: x\n", "f:", "not YAML"},
+    {"flannel:\n\tbackend: vxlan\n", "f:2", "a tab"},
     {"role: \"\xff\"\n", "f:1:7", "not UTF-8"},
     {"role: \xb9\xa4\n", "f:1:7", "save the file as UTF-8"},
     /* A line without its colon, where it stands and not where YAML stumbles. */

@@ -81,7 +81,7 @@ static void assert_json(const json_t *value, const char *yaml)
 static json_t *read_file(const char *text)
 {
     const struct custom_source source = {
-        .fixed = {"node1", "192.168.56.11", "", "v1.33.4", "10.244.0.0/16", "10.96.0.0/12"},
+        .fixed = {"node1", "192.168.56.11", "", "v1.33.4", "10.244.0.0/16", "10.96.0.0/12", NULL},
         .parse_only = true};
     json_t *custom = NULL;
     write_file(CUSTOM_FILE, text);
@@ -168,6 +168,7 @@ static void test_merged_for_each_api_version(void **state)
     static const char *const expected[] = {
         "{kube-api-burst: '200', kube-api-qps: '5'}",
         "[{name: kube-api-burst, value: '200'}, {name: kube-api-qps, value: '5'}]"};
+    cfg.cni = CNI_SETTING_NONE;
     json_auto_t *custom = read_file(INIT "skipPhases: [addon/kube-proxy]\n---\n" CLUSTER
                                          "controllerManager: {extraArgs: {kube-api-qps: 5}}");
     char skipped[KUBEADM_ARG_MAX];

@@ -23,6 +23,7 @@
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/network/service_route.h"
 #include "peer/executor/kubeadm/token.h"
+#include "protocol/base/mem.h"
 #include "tests/unit/temp_root.h"
 #include "tests/unit/under_valgrind.h"
 

@@ -7,23 +7,49 @@
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/custom/changes.h"
 #include "peer/executor/custom/custom.h"
+#include "peer/executor/custom/problems.h"
 #include "peer/executor/custom/stale.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/kube/files.h"
 #include "protocol/base/mem.h"
 
 /* ---- on the host where the command was typed ---- */
 
-static int stage_files(struct exec_ctx *ctx, const struct step *step, json_t **changes, struct err *err)
+static int validate_files(struct exec_ctx *ctx, const struct facts *facts, json_t *warnings, struct err *err)
+{
+    struct custom_source source = custom_before_creation(ctx, facts->hostname, facts->kubernetes_version);
+    json_auto_t *custom = NULL;
+    if (ctx->cfg->staging->is_member)
+        source = (struct custom_source){.parse_only = source.parse_only, .tolerant = true};
+    source.file = ctx->cfg->staging->file;
+    source.warnings = warnings;
+    if (source.parse_only || !ctx->is_root)
+        problems_add(
+            warnings, PROBLEM_WARNING, "", "",
+            "field names and types were not checked: that needs root, and the cluster's version of kubeadm");
+    return custom_read(ctx, &source, &custom, err);
+}
+
+static int stage_files(struct exec_ctx *ctx, const struct step *step, const struct facts *facts,
+                       json_t **changes, json_t *warnings, struct err *err)
 {
     const struct executor_staging *staging = ctx->cfg->staging;
     json_auto_t *current = NULL, *next = NULL;
+    char address[ADDRESS_TEXT_BYTES];
+    address_of_endpoint(step->endpoint, address);
     int rc = custom_fetch(ctx, CUSTOM_CURRENT, &current, err);
     const struct custom_source source = {
         .file = staging->file,
-        .fixed = {.endpoint = step->endpoint, .pod_cidr = step->pod_cidr, .service_cidr = step->service_cidr},
+        .fixed = {.name = facts->hostname,
+                  .address = address,
+                  .endpoint = step->endpoint,
+                  .version = facts->kubernetes_version,
+                  .pod_cidr = step->pod_cidr,
+                  .service_cidr = step->service_cidr},
         .current = current,
         .protects = !staging->force,
+        .warnings = warnings,
     };
     if (rc == 0 && staging->exports) {
         *changes = custom_export(current);
@@ -31,6 +57,9 @@ static int stage_files(struct exec_ctx *ctx, const struct step *step, json_t **c
     }
     if (rc == 0)
         rc = custom_read(ctx, &source, &next, err);
+    if (yamljson_at(next, "kubeadm.KubeProxyConfiguration") && custom_lacks_proxy(ctx))
+        problems_add(warnings, PROBLEM_WARNING, "", "",
+                     "the KubeProxyConfiguration has no effect: this cluster has no kube-proxy");
     json_object_set_new(next, CUSTOM_APPLIED, json_integer(time(NULL)));
     if (rc == 0 && !staging->dry_run)
         rc = custom_publish(ctx, CUSTOM_STAGED, next, err);
@@ -41,13 +70,18 @@ static int stage_files(struct exec_ctx *ctx, const struct step *step, json_t **c
 int configure_stage(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                     struct err *err)
 {
-    json_auto_t *changes = NULL;
+    json_auto_t *changes = NULL, *warnings = json_array();
+    struct facts facts;
     if (!ctx->cfg->staging)
         return err_set(err, KPEER_EREFUSED, "only kpeer config apply stages a configuration");
-    int rc = stage_files(ctx, step, &changes, err);
+    int rc = host_facts(ctx, &facts, err);
+    if (rc == 0)
+        rc = ctx->cfg->staging->validates ? validate_files(ctx, &facts, warnings, err)
+                                          : stage_files(ctx, step, &facts, &changes, warnings, err);
     if (rc)
         return rc;
-    char *text = json_dumps(changes, JSON_COMPACT);
+    json_auto_t *answer = json_pack("{s:O?, s:O}", "changes", changes, "warnings", warnings);
+    char *text = json_dumps(answer, JSON_COMPACT);
     result->blob = (uint8_t *)text;
     result->blob_bytes = text ? strlen(text) : 0;
     return text ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");

@@ -1,8 +1,8 @@
 /* A running control plane gets another configuration. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
@@ -18,8 +18,16 @@
 #include "protocol/base/mem.h"
 #include "protocol/formation/record.h"
 
+#define NEW_PKI  "/run/kpeer-pki"
 #define PROXY_MS 30000 /* enough for a container to exit three times */
-#define NAMES    "kubeadm.ClusterConfiguration.apiServer.certSANs"
+
+static const struct certificate {
+    const char *names, *phase, *stem;
+} certificates[] = {
+    {"kubeadm.ClusterConfiguration.apiServer.certSANs", "apiserver", "apiserver"},
+    {"kubeadm.ClusterConfiguration.etcd.local.serverCertSANs", "etcd-server", "etcd/server"},
+    {"kubeadm.ClusterConfiguration.etcd.local.peerCertSANs", "etcd-peer", "etcd/peer"},
+};
 
 /* kpeer's own documents, so that a field which the user has removed is gone. */
 static int base_document(struct exec_ctx *ctx, const struct step *step, struct kubeadm *k, char **out,
@@ -32,30 +40,49 @@ static int base_document(struct exec_ctx *ctx, const struct step *step, struct k
     return rc ? rc : plane_own_document(ctx, step, &record, k->version, out, err);
 }
 
-/* kubeadm keeps a certificate that exists. The API server reloads the new one. */
-static int renew_certificate(struct exec_ctx *ctx, const char *document, struct err *err)
-{
-    static const char *const files[][2] = {{KUBE_PKI "/apiserver.crt", KUBE_PKI "/apiserver.crt.kpeer-old"},
-                                           {KUBE_PKI "/apiserver.key", KUBE_PKI "/apiserver.key.kpeer-old"}};
-    static const struct plane_phase phase = {"certs", "apiserver", NULL};
-    int rc = 0;
-    for (size_t i = 0; rc == 0 && i < COUNT_OF(files); i++)
-        if (rename(exec_at(ctx, files[i][0]), exec_at(ctx, files[i][1])) != 0 && errno != ENOENT)
-            rc = err_errno(err, errno, "cannot rename %s", files[i][0]);
-    if (rc == 0)
-        rc = plane_phase(ctx, &phase, "config", document, err);
-    for (size_t i = 0; i < COUNT_OF(files); i++)
-        (void)(rc ? rename(exec_at(ctx, files[i][1]), exec_at(ctx, files[i][0]))
-                  : remove(exec_at(ctx, files[i][1])));
-    return rc;
-}
-
 static int merge_document(struct exec_ctx *ctx, const struct step *step, const json_t *custom, char **out,
                           struct err *err)
 {
     struct kubeadm k;
     int rc = base_document(ctx, step, &k, out, err);
     return rc ? rc : custom_merge(custom, k.api, out, err);
+}
+
+/* ---- certificates ---- */
+
+static int copy_pair(const struct exec_ctx *ctx, const char *from, const char *to, const char *stem,
+                     struct err *err)
+{
+    cleanup_text char *key = NULL, *certificate = NULL;
+    size_t n = 0;
+    int rc = files_read(ctx, TEXTF("%s/%s.key", from, stem), CUSTOM_TEXT_MAX, &key, &n, err);
+    if (rc == 0)
+        rc = files_read(ctx, TEXTF("%s/%s.crt", from, stem), CUSTOM_TEXT_MAX, &certificate, &n, err);
+    if (rc == 0)
+        rc = files_put(ctx, TEXTF("%s/%s.key", to, stem), key, 0600, err);
+    return rc ? rc : files_put(ctx, TEXTF("%s/%s.crt", to, stem), certificate, 0644, err);
+}
+
+/* kubeadm keeps a certificate that exists, so it works in another directory. The API server and etcd reload
+ * the new one. */
+static int renew_certificate(struct exec_ctx *ctx, const struct step *step, const json_t *custom,
+                             const struct certificate *c, struct err *err)
+{
+    json_auto_t *elsewhere = json_deep_copy(custom);
+    cleanup_text char *document = NULL;
+    json_object_set_new(yamljson_object(yamljson_object(elsewhere, "kubeadm"), "ClusterConfiguration"),
+                        "certificatesDir", json_string(exec_at(ctx, NEW_PKI)));
+    int rc = file_remove_tree(exec_at(ctx, NEW_PKI), true, err);
+    if (rc == 0)
+        rc = copy_pair(ctx, KUBE_PKI, NEW_PKI, strchr(c->stem, '/') ? "etcd/ca" : "ca", err);
+    if (rc == 0)
+        rc = merge_document(ctx, step, elsewhere, &document, err);
+    if (rc == 0)
+        rc = plane_phase(ctx, &(struct plane_phase){"certs", c->phase, NULL}, "config", document, err);
+    if (rc == 0)
+        rc = copy_pair(ctx, NEW_PKI, KUBE_PKI, c->stem, err);
+    (void)file_remove_tree(exec_at(ctx, NEW_PKI), true, NULL);
+    return rc;
 }
 
 /* ---- what must not be lost ---- */
@@ -141,16 +168,21 @@ static int try_components(struct exec_ctx *ctx, const char *address, const char 
 }
 
 /* A configuration that has worked before gets all the time it needs, even if its components exit at first. */
-static int regenerate_plane(struct exec_ctx *ctx, const struct step *step, json_t *custom, bool new_names,
-                            bool has_worked, struct err *err)
+static int regenerate_plane(struct exec_ctx *ctx, const struct step *step, json_t *custom,
+                            const json_t *replaced, bool has_worked, struct err *err)
 {
     cleanup_text char *document = NULL;
     struct kubeadm k;
     int rc = base_document(ctx, step, &k, &document, err);
+    /* First: once the configuration is stored, a repeated step sees no difference. */
+    for (const struct certificate *c = certificates; rc == 0 && c < certificates + COUNT_OF(certificates);
+         c++) {
+        const json_t *names = yamljson_at(custom, c->names), *old_names = yamljson_at(replaced, c->names);
+        if ((names || old_names) && !json_equal(names, old_names))
+            rc = renew_certificate(ctx, step, custom, c, err);
+    }
     if (rc == 0)
         rc = custom_install(ctx, custom, &document, err);
-    if (rc == 0 && new_names)
-        rc = renew_certificate(ctx, document, err);
     if (rc == 0)
         rc = has_worked ? plane_etcd(ctx, NULL, "config", document, err)
                         : try_components(ctx, step->address, document, err);
@@ -170,14 +202,12 @@ int plane_reconfigure(struct exec_ctx *ctx, const struct step *step, const json_
     if (rc)
         return rc;
     json_object_set_new(next, "edits", json_deep_copy(json_object_get(before, "edits")));
-    const json_t *names = yamljson_at(next, NAMES), *old_names = yamljson_at(before, NAMES);
-    bool new_names = (names || old_names) && !json_equal(names, old_names);
-    rc = regenerate_plane(ctx, step, next, new_names, false, err);
+    rc = regenerate_plane(ctx, step, next, before, false, err);
     if (rc == 0 || rc == KPEER_ECANCELED)
         return rc;
     exec_say(ctx, "config", -1, "rolling back");
     patience_begin(ctx, 0);
-    if (regenerate_plane(ctx, step, before, new_names, true, &why) != 0) {
+    if (regenerate_plane(ctx, step, before, next, true, &why) != 0) {
         err_hint(err, "on that host: `sudo kpeer why`");
         return err_wrap(err, "the rollback failed (%.80s)", why.text);
     }

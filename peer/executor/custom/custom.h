@@ -2,10 +2,10 @@
  * What the user has customized in a cluster, and the one way by which it reaches kubeadm. Any step may call
  * it.
  *
- *   read.c     /etc/kpeer/kubeadm.yaml and /etc/kpeer/patches, checked
- *   store.c    each master's copy, the part of a backup, the Secret
- *   capture.c  hand edits of this host's static pod manifests, and the files that these mount
- *   apply.c    kubeadm's configuration and patch directory
+ *   read.c     /etc/kpeer/kubeadm.yaml and /etc/kpeer/patches, checked by fields.c, tryout.c, needs.c and
+ * running.c store.c    each master's copy, the part of a backup, the Secret capture.c  hand edits of this
+ * host's static pod manifests, and the files that these mount apply.c    kubeadm's configuration and patch
+ * directory
  *
  * A customization is a JSON object; the caller releases it (json_auto_t). It may hold secrets. All keys are
  * optional:
@@ -28,9 +28,9 @@
 #include <jansson.h>
 
 #include "peer/executor/context.h"
+#include "peer/executor/custom/settings.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 
-#define CUSTOM_FILE        "/etc/kpeer/kubeadm.yaml"
 #define CUSTOM_PATCHES     "/etc/kpeer/patches"
 #define CUSTOM_APPLIED     "applied"
 #define CUSTOM_TEXT_MAX    (128 * 1024) /* of CUSTOM_FILE, and of all patches together */
@@ -44,6 +44,7 @@
 struct custom_fixed {
     const char *name, *address; /* of this host */
     const char *endpoint, *version, *pod_cidr, *service_cidr;
+    bool (*has_address)(const char *address); /* stands in for `address` and `endpoint` until one is chosen */
 };
 
 struct custom_source {
@@ -52,13 +53,22 @@ struct custom_source {
     const json_t
         *current;    /* of a running cluster, whose encryption of Secrets is kept; NULL: a new cluster */
     bool parse_only; /* do not run kubeadm, and so read no mounted files */
-    bool protects;   /* refuse files that would erase a part of `current` by accident (stale.h) */
+    bool protects;   /* refuse files that would erase a part of `current` by accident (stale.h), or change
+                      * what a running cluster does not take (running.h) */
+    bool tolerant; /* for a cluster whose configuration is not at hand: check only what holds for any cluster
+                    */
+    json_t *warnings; /* an array that gets {text, hint}; may be NULL */
 };
 
 /* Reads the file, CUSTOM_PATCHES and the files that they mount, and has the installed kubeadm generate
  * manifests from them in a temporary directory. Changes nothing. *out is empty if there is nothing.
  * KPEER_EINVAL: "FILE:LINE: reason", with a hint. */
 int custom_read(struct exec_ctx *ctx, const struct custom_source *source, json_t **out, struct err *err);
+
+/* The source for a check before there is a cluster. `installed` is the version of this host's kubeadm, or "".
+ */
+struct custom_source custom_before_creation(const struct exec_ctx *ctx, const char *name,
+                                            const char *installed);
 
 /* The documents of a file from which custom_read gets the same again, on any member. Mounted files may hold
  * keys, and are not among them: a host that lacks one keeps that of `current`. */
@@ -87,6 +97,7 @@ int custom_withdraw(struct exec_ctx *ctx, struct err *err);
 
 /* Each master keeps kubeadm's ClusterConfiguration too, for when the API is down. custom_cluster_refresh
  * takes it from the ConfigMap; *text (may be NULL) is the caller's to free. */
+#define CUSTOM_CLUSTER_NAME "cluster.yaml" /* in the executor's state directory */
 int custom_cluster_keep(const struct exec_ctx *ctx, const char *text, size_t n, struct err *err);
 int custom_cluster_refresh(struct exec_ctx *ctx, char **text, struct err *err);
 

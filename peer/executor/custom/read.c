@@ -9,18 +9,22 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/custom/custom.h"
-#include "peer/executor/custom/edits.h"
 #include "peer/executor/custom/encrypt.h"
 #include "peer/executor/custom/fields.h"
 #include "peer/executor/custom/mounted.h"
-#include "peer/executor/custom/render.h"
+#include "peer/executor/custom/needs.h"
+#include "peer/executor/custom/problems.h"
+#include "peer/executor/custom/running.h"
 #include "peer/executor/custom/stale.h"
+#include "peer/executor/custom/tryout.h"
 #include "peer/executor/custom/yamljson.h"
+#include "peer/executor/node/original.h"
 #include "protocol/base/mem.h"
 
 #define PATCH_NAME                                                                                           \
     "^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler|kubeletconfiguration|corednsdeployment)"   \
-    "[^./+~]*(\\+(strategic|merge|json))?\\.(yaml|json)$"
+    "[^./+~]*(\\+(strategic|merge|json))?(\\.[^/+~]*)?\\.(yaml|json)$"
+#define REPOSITORY    "kubeadm.ClusterConfiguration.imageRepository"
 #define KUBELET_PATCH "kubeletconfiguration"
 #define PATCHES_KIND  "Patches" /* a document of kpeer's own: files: {NAME: [the documents of a patch]} */
 
@@ -50,10 +54,10 @@ static int add_document(struct reading *r, const char *file, json_t *document, j
     r->fields.lines = lines;
     mem_clip_text(kind, sizeof kind, yamljson_text(document, "kind"));
     int rc = fields_reduce(document, &r->fields, err);
-    if (rc || !json_object_size(document))
-        return rc;
     json_object_foreach(lines, path, line)
         json_object_set_new(r->places, path, json_sprintf("%s:%d", file, (int)json_integer_value(line)));
+    if (rc || !json_object_size(document))
+        return rc;
     json_t *fields = yamljson_object(yamljson_object(r->custom, "kubeadm"), kind);
     return json_object_update_recursive(fields, document) == 0 ? 0
                                                                : err_set(err, KPEER_ENOMEM, "out of memory");
@@ -114,7 +118,7 @@ static int check_patch_name(const char *file, const char *name, struct err *err)
     regfree(&pattern);
     if (valid)
         return 0;
-    err_set(err, KPEER_EINVAL, "%s: kubeadm ignores a patch with this name", file);
+    err_set(err, KPEER_EINVAL, "%s: kubeadm ignores or misreads a patch with this name", file);
     return err_hint(err,
                     "name it TARGET[SUFFIX][+strategic|+merge|+json].yaml; the targets are kube-apiserver, "
                     "kube-controller-manager, kube-scheduler, etcd, kubeletconfiguration, corednsdeployment");
@@ -207,7 +211,9 @@ static const char *find_place(const struct reading *r, const char *text)
 {
     const char *path, *best = NULL;
     size_t best_length = 0;
-    json_t *place;
+    json_t *place = text[0] ? json_object_get(r->places, text) : NULL;
+    if (place)
+        return json_string_value(place);
     json_object_foreach(r->places, path, place)
     {
         for (const char *end = path; end; end = strchr(end, '.') ? strchr(end, '.') + 1 : NULL)
@@ -217,64 +223,6 @@ static const char *find_place(const struct reading *r, const char *text)
             }
     }
     return best ? best : r->source->file ? r->source->file : CUSTOM_FILE;
-}
-
-/* kubeadm does not name the file of a patch either: it is the first one with which it fails. */
-static int blame_patch(const struct reading *r, const char *document, struct err *err)
-{
-    json_auto_t *tried = json_object();
-    const char *name;
-    json_t *text;
-    json_object_foreach(json_object_get(r->custom, "patches"), name, text)
-    {
-        json_auto_t *pods = NULL;
-        json_object_set(tried, name, text);
-        if (render_pods(r->ctx, document, tried, true, &pods, NULL) != 0)
-            return err_wrap(err, CUSTOM_PATCHES "/%s", name);
-    }
-    return err_wrap(err, CUSTOM_PATCHES);
-}
-
-static const char *or_example(const char *value, const char *example)
-{
-    return value && value[0] ? value : example;
-}
-
-static int generate_pods(const struct reading *r, json_t **pods, struct err *err)
-{
-    const struct custom_fixed *f = &r->source->fixed;
-    json_t *patches = json_object_get(r->custom, "patches");
-    cleanup_text char *document = NULL;
-    struct kubeadm k = {0};
-    size_t n = 0;
-    int rc = kubeadm_at_hand(r->ctx, &k, err);
-    const struct document_init d = {
-        .node = {.api = k.api,
-                 .name = "node",
-                 .address = "192.0.2.1",
-                 .cri_socket = kubeadm_cri_socket(r->ctx)},
-        .token = {.token = "abcdef.0123456789abcdef"},
-        .kubernetes_version = k.version,
-        .pod_cidr = or_example(f->pod_cidr, "10.244.0.0/16"),
-        .service_cidr = or_example(f->service_cidr, "10.96.0.0/12"),
-    };
-    if (rc == 0)
-        rc = documents_init(&d, &document, &n, err);
-    if (rc == 0)
-        rc = custom_merge(r->custom, k.api, &document, err);
-    if (rc)
-        return rc;
-    rc = render_pods(r->ctx, document, NULL, true, pods, err);
-    if (rc == KPEER_EINVAL) {
-        err_wrap(err, "%s", find_place(r, err->text));
-        return err_hint(err, "kubeadm %s refuses this; check its spelling, indentation and type", k.version);
-    }
-    if (rc || !patches)
-        return rc;
-    json_decref(*pods);
-    *pods = NULL;
-    rc = render_pods(r->ctx, document, patches, true, pods, err);
-    return rc == KPEER_EINVAL ? blame_patch(r, document, err) : rc;
 }
 
 /* The place of the first value in `node` that contains `text`. */
@@ -321,40 +269,142 @@ static int read_mounted(const struct reading *r, json_t *pods, struct err *err)
     return 0;
 }
 
-static int read_all(struct reading *r, struct err *err)
+/* Without root or kubeadm, only the fields are checked, and *pods stays NULL. */
+static int find_problems(const struct reading *r, const json_t *custom, json_t **pods, json_t *problems,
+                         struct err *err)
+{
+    bool tries = !r->source->parse_only && r->ctx->is_root && json_object_size(custom);
+    needs_check_fields(r->ctx, custom, r->source->fixed.service_cidr, problems);
+    int rc = tries ? tryout_generate(r->ctx, r->source, custom, pods, problems, err) : 0;
+    needs_check_flags(r->ctx, custom, *pods, problems);
+    return rc == KPEER_EINVAL && err->text[0] != '/' ? err_wrap(err, "%s", find_place(r, err->text)) : rc;
+}
+
+/* What a cluster runs with already does not keep it from other changes. */
+static void compare_with_current(const struct reading *r)
+{
+    json_auto_t *known = json_array(), *pods = NULL, *changes = json_array();
+    if (problems_have_error(r->fields.problems))
+        (void)find_problems(r, r->source->current, &pods, known, &(struct err){0});
+    problems_tolerate(r->fields.problems, known);
+    running_check(r->source->current, r->custom, changes);
+    if (!r->source->protects)
+        problems_tolerate(changes, NULL);
+    json_array_extend(r->fields.problems, changes);
+}
+
+static int report_problems(const struct reading *r, struct err *err)
+{
+    for (size_t i = 0; i < json_array_size(r->fields.problems); i++) {
+        const json_t *problem = json_array_get(r->fields.problems, i);
+        const char *path = yamljson_text(problem, "path"), *hint = yamljson_text(problem, "hint");
+        const char *place =
+            path[0] == '/' ? path : find_place(r, path[0] ? path : yamljson_text(problem, "text"));
+        const char *text = TEXTF("%s: %s", place, yamljson_text(problem, "text"));
+        if (problems_is_fatal(problem)) {
+            err_set(err, KPEER_EINVAL, "%s", text);
+            return err_hint(err, "%s", hint);
+        }
+        problems_add(r->source->warnings, PROBLEM_WARNING, path, hint, "%s", text);
+    }
+    return 0;
+}
+
+/* Other masters may lack the setting image_repository, which the first one has taken from the file. */
+static void keep_repository(const struct reading *r)
+{
+    json_t *repository = json_object_get(r->fields.repeated, "imageRepository");
+    if (repository && (!r->source->current || yamljson_at(r->source->current, REPOSITORY)))
+        json_object_set(yamljson_object(yamljson_object(r->custom, "kubeadm"), "ClusterConfiguration"),
+                        "imageRepository", repository);
+}
+
+static int check_all(struct reading *r, struct err *err)
 {
     json_auto_t *pods = NULL;
-    const json_t *current = r->source->current;
-    json_t *key_file = json_object_get(json_object_get(current, "files"), ENCRYPT_FILE);
-    int rc = read_configuration(r, err);
-    if (rc == 0 && !r->has_patches)
-        rc = read_patches(r, err);
-    if (rc || r->source->parse_only)
-        return rc;
-    if (current ? key_file != NULL : r->ctx->cfg->encrypt_secrets)
+    const struct custom_source *s = r->source;
+    json_t *key_file = json_object_get(json_object_get(s->current, "files"), ENCRYPT_FILE);
+    int rc = 0;
+    keep_repository(r);
+    if (!s->parse_only && (s->current ? key_file != NULL : r->ctx->cfg->encrypt_secrets))
         rc = encrypt_add(r->custom, key_file, err);
-    if (rc || !json_object_size(r->custom) || !r->ctx->is_root)
+    if (rc == 0)
+        rc = find_problems(r, r->custom, &pods, r->fields.problems, err);
+    if (rc == 0 && pods && !s->tolerant)
+        rc = read_mounted(r, pods, err);
+    if (rc == 0 && s->protects && !(r->is_empty && s->file)) /* naming an empty file resets */
+        rc = stale_refuse(r->ctx, s, r->has_patches, r->custom, err);
+    if (rc)
         return rc;
-    rc = generate_pods(r, &pods, err);
-    return rc ? rc : read_mounted(r, pods, err);
+    if (s->tolerant || exec_ignores(r->ctx->cfg, "kubeadm-config", NULL))
+        problems_tolerate(r->fields.problems, NULL);
+    if (s->current)
+        compare_with_current(r);
+    return report_problems(r, err);
+}
+
+static void release_reading(struct reading *r)
+{
+    json_decref(r->custom);
+    json_decref(r->places);
+    json_decref(r->fields.problems);
+    json_decref(r->fields.repeated);
+}
+#define cleanup_reading __attribute__((cleanup(release_reading)))
+
+static int read_files(struct reading *r, struct err *err)
+{
+    const struct custom_source *s = r->source;
+    const struct executor_config *cfg = r->ctx->cfg;
+    r->custom = json_object();
+    r->places = json_object();
+    r->fields = (struct fields_source){.fixed = s->fixed,
+                                       .image_repository = cfg->image_repository[0]
+                                                               ? cfg->image_repository
+                                                               : yamljson_text(s->current, REPOSITORY),
+                                       .virtual_ip = cfg->virtual_ip,
+                                       .is_running = s->current != NULL,
+                                       .is_creator = !s->current && (s->fixed.address || cfg->alone),
+                                       .problems = json_array(),
+                                       .repeated = json_object()};
+    if (s->tolerant)
+        r->fields.image_repository = NULL;
+    else if (!s->parse_only && (s->file || files_exists(r->ctx, CUSTOM_FILE)))
+        r->fields.cri_socket = kubeadm_cri_socket(r->ctx);
+    if (!r->custom || !r->places || !r->fields.problems || !r->fields.repeated)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    int rc = read_configuration(r, err);
+    return rc || r->has_patches ? rc : read_patches(r, err);
 }
 
 int custom_read(struct exec_ctx *ctx, const struct custom_source *source, json_t **out, struct err *err)
 {
-    json_auto_t *custom = json_object(), *places = json_object();
+    cleanup_reading struct reading r = {.ctx = ctx, .source = source};
     struct err why = {0};
-    struct reading r = {.ctx = ctx, .source = source, .custom = custom, .places = places};
-    r.fields = (struct fields_source){.fixed = source->fixed, .image_repository = ctx->cfg->image_repository};
-    if (!source->parse_only && (source->file || files_exists(ctx, CUSTOM_FILE)))
-        r.fields.cri_socket = kubeadm_cri_socket(ctx);
-    int rc = custom && places ? read_all(&r, &why) : err_set(&why, KPEER_ENOMEM, "out of memory");
-    if (rc == 0 && source->protects && !(r.is_empty && source->file)) /* naming an empty file resets */
-        rc = stale_refuse(ctx, source, r.has_patches, custom, &why);
+    int rc = read_files(&r, &why);
     if (rc == 0)
-        *out = json_incref(custom);
+        rc = check_all(&r, &why);
+    if (rc == 0)
+        *out = json_incref(r.custom);
     else if (err)
         *err = why;
     return rc;
+}
+
+/* Another kubeadm than the one that will create the cluster may not know the file's fields. */
+struct custom_source custom_before_creation(const struct exec_ctx *ctx, const char *name,
+                                            const char *installed)
+{
+    const struct executor_config *cfg = ctx->cfg;
+    bool stays = installed[0] && wanted_fits(cfg->kubernetes_version, installed);
+    const char *version = stays ? installed : cfg->kubernetes_version;
+    return (struct custom_source){.fixed = {.name = name,
+                                            .endpoint = "",
+                                            .version = version[0] == 'v' ? version : NULL,
+                                            .pod_cidr = cfg->pod_cidr[0] ? cfg->pod_cidr : NULL,
+                                            .service_cidr = cfg->service_cidr[0] ? cfg->service_cidr : NULL,
+                                            .has_address = original_has_address},
+                                  .parse_only = !stays && !version_same_minor(version, installed)};
 }
 
 json_t *custom_export(const json_t *custom)
@@ -384,12 +434,13 @@ json_t *custom_export(const json_t *custom)
 
 uint32_t custom_digest(struct exec_ctx *ctx)
 {
-    json_auto_t *custom = NULL;
+    cleanup_reading struct reading r = {.ctx = ctx, .source = &(struct custom_source){.parse_only = true}};
     uint32_t hash[4] = {0};
-    if (custom_read(ctx, &(struct custom_source){.parse_only = true}, &custom, NULL) != 0) {
-        hash[0] = 2; /* it has files; preflight reports what is wrong with them */
-    } else if (json_object_size(custom)) {
-        cleanup_text char *text = json_dumps(custom, JSON_COMPACT | JSON_SORT_KEYS);
+    if (read_files(&r, &(struct err){0}) != 0 ||
+        (!json_object_size(r.custom) && json_object_size(r.fields.repeated))) {
+        hash[0] = 2; /* it has files, but nothing in them that hosts could compare; preflight checks them */
+    } else if (json_object_size(r.custom)) {
+        cleanup_text char *text = json_dumps(r.custom, JSON_COMPACT | JSON_SORT_KEYS);
         if (text)
             crypto_generichash((unsigned char *)hash, sizeof hash, (unsigned char *)text, strlen(text), NULL,
                                0);

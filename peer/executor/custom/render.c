@@ -70,23 +70,16 @@ static int report_refusal(const char *errout, struct err *err)
 }
 
 static int run_phase(struct exec_ctx *ctx, const char *root, const char *const phase[static 2],
-                     bool patch_option, bool strict, struct err *err)
+                     const char *option, bool strict, char **output, struct err *err)
 {
     cleanup_result struct spawn_result res = {0};
-    const char *const argv[] = {"kubeadm",
-                                "init",
-                                "phase",
-                                phase[0],
-                                phase[1],
-                                "--config",
-                                "/config.yaml",
-                                "--rootfs",
-                                root,
-                                patch_option ? "--experimental-patches=/patches" : NULL,
-                                NULL};
+    const char *const argv[] = {"kubeadm",      "init",     "phase", phase[0], phase[1], "--config",
+                                "/config.yaml", "--rootfs", root,    option,   NULL};
     const struct exec_run run = {
         .tool = TOOL_KUBEADM, .argv = argv, .timeout_ms = RUN_MS, .quiet = true, .read_only = true};
     int rc = exec_run(ctx, &run, &res, err);
+    if (rc == 0 && output)
+        *output = strdup(res.out);
     const char *unknown = strict && res.errout ? strstr(res.errout, "unknown field") : NULL;
     if (unknown)
         return err_set(err, KPEER_EINVAL, "%.*s", (int)strcspn(unknown, ",\n"), unknown);
@@ -120,20 +113,53 @@ static int read_pods(const char *root, json_t **out, struct err *err)
     return 0;
 }
 
+static int make_root(const struct exec_ctx *ctx, char root[static FILES_PATH_BYTES], struct err *err)
+{
+    int rc = exec_path(ctx, "/run/kpeer-render.XXXXXX", root, FILES_PATH_BYTES, err);
+    return rc || mkdtemp(root) ? rc : err_errno(err, errno, "cannot create %s", root);
+}
+
+/* kubeadm prints its progress and the manifests together, and no newline after the first "---". */
+static int cut_deployment(const char *output, json_t **deployment, struct err *err)
+{
+    json_auto_t *documents = NULL;
+    const char *begin = output ? strstr(output, "apiVersion: apps/v1\n") : NULL;
+    const char *end = begin ? strstr(begin, "\n---") : NULL;
+    if (!end || yamljson_load("CoreDNS", begin, (size_t)(end - begin), &documents, NULL, NULL) != 0)
+        return err_set(err, KPEER_ENOTFOUND, "kubeadm printed no Deployment");
+    *deployment = json_incref(json_array_get(documents, 0));
+    return 0;
+}
+
+int render_dns(struct exec_ctx *ctx, const char *document, json_t *patches, json_t **deployment,
+               struct err *err)
+{
+    static const char *const phase[] = {"addon", "coredns"};
+    cleanup_text char *output = NULL;
+    char root[FILES_PATH_BYTES];
+    int rc = make_root(ctx, root, err);
+    if (rc)
+        return rc;
+    rc = fill_root(root, document, patches, false, err);
+    if (rc == 0)
+        rc = run_phase(ctx, root, phase, "--print-manifest", false, &output, err);
+    (void)file_remove_tree(root, true, NULL);
+    return rc ? rc : cut_deployment(output, deployment, err);
+}
+
 int render_pods(struct exec_ctx *ctx, const char *document, json_t *patches, bool strict, json_t **pods,
                 struct err *err)
 {
     static const char *const phases[][2] = {{"control-plane", "all"}, {"etcd", "local"}};
     char root[FILES_PATH_BYTES];
     bool patch_option = json_object_size(patches) && kubeadm_rules(ctx)->old_patches;
-    int rc = exec_path(ctx, "/run/kpeer-render.XXXXXX", root, sizeof root, err);
+    int rc = make_root(ctx, root, err);
     if (rc)
         return rc;
-    if (!mkdtemp(root))
-        return err_errno(err, errno, "cannot create %s", root);
     rc = fill_root(root, document, patches, patch_option, err);
     for (size_t i = 0; rc == 0 && i < COUNT_OF(phases); i++)
-        rc = run_phase(ctx, root, phases[i], patch_option, strict, err);
+        rc = run_phase(ctx, root, phases[i], patch_option ? "--experimental-patches=/patches" : NULL, strict,
+                       NULL, err);
     if (rc == 0)
         rc = read_pods(root, pods, err);
     (void)file_remove_tree(root, true, NULL);

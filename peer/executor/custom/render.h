@@ -16,6 +16,10 @@
 int render_pods(struct exec_ctx *ctx, const char *document, json_t *patches, bool strict, json_t **pods,
                 struct err *err);
 
+/* Likewise CoreDNS's Deployment, from Kubernetes 1.31 on. KPEER_ENOTFOUND: CoreDNS is disabled. */
+int render_dns(struct exec_ctx *ctx, const char *document, json_t *patches, json_t **deployment,
+               struct err *err);
+
 /* Writes `patches` into a directory, which is created. */
 int render_write_patches(const char *directory, json_t *patches, struct err *err);
 

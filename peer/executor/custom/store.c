@@ -11,9 +11,8 @@
 #include "peer/executor/kube/files.h"
 #include "protocol/base/mem.h"
 
-#define CUSTOM_NAME  "custom.json"
-#define CLUSTER_NAME "cluster.yaml"
-#define SECRETS      API_SYSTEM "/secrets/"
+#define CUSTOM_NAME "custom.json"
+#define SECRETS     API_SYSTEM "/secrets/"
 
 static int decode_custom(const char *name, const char *text, size_t n, json_t **out, struct err *err)
 {
@@ -58,7 +57,7 @@ void custom_forget(const struct exec_ctx *ctx)
     if (ctx->dry_run)
         return;
     (void)file_remove(FILES_STATE(ctx, CUSTOM_NAME), NULL);
-    (void)file_remove(FILES_STATE(ctx, CLUSTER_NAME), NULL);
+    (void)file_remove(FILES_STATE(ctx, CUSTOM_CLUSTER_NAME), NULL);
 }
 
 int custom_publish(struct exec_ctx *ctx, const char *name, const json_t *custom, struct err *err)
@@ -98,7 +97,7 @@ int custom_fetch(struct exec_ctx *ctx, const char *name, json_t **out, struct er
 
 int custom_cluster_keep(const struct exec_ctx *ctx, const char *text, size_t n, struct err *err)
 {
-    return write_state(ctx, CLUSTER_NAME, text, n, err);
+    return write_state(ctx, CUSTOM_CLUSTER_NAME, text, n, err);
 }
 
 int custom_cluster_refresh(struct exec_ctx *ctx, char **text, struct err *err)
@@ -125,7 +124,7 @@ int custom_cluster_document(struct exec_ctx *ctx, const char *name, const char *
     size_t n = 0;
     int rc = kubeadm_at_hand(ctx, &k, err);
     if (rc == 0)
-        rc = file_read(FILES_STATE(ctx, CLUSTER_NAME), YAMLTREE_MAX_BYTES, &cluster, &n, err);
+        rc = file_read(FILES_STATE(ctx, CUSTOM_CLUSTER_NAME), YAMLTREE_MAX_BYTES, &cluster, &n, err);
     if (rc)
         return rc;
     const struct document_node node = {

@@ -1,21 +1,28 @@
 #include "peer/executor/custom/yamljson.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <yaml.h>
 
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
 #define DEPTH_MAX 40
 #define NODES_MAX 50000 /* counted after aliases are expanded */
 
+#define NBSP       "\xc2\xa0"
+#define NBSP_FOUND "invalid YAML: a no-break space (U+00A0); replace it with a space"
+
 struct reader {
     const char *name;
     yaml_document_t document;
     json_t *lines;
+    json_t *tags;  /* {POSITION OF A SCALAR: whether its explicit tag is !!str} */
+    bool is_typed; /* by a person, who may have pasted a no-break space */
     size_t nodes;
     char path[YAMLJSON_PATH_BYTES];
     struct err *err;
@@ -49,14 +56,26 @@ static json_t *convert_number(const char *text)
     return *end ? NULL : json_real(real);
 }
 
-static json_t *convert_scalar(const yaml_node_t *node, bool as_text)
+/* It is where YAML expects a space, and has become part of a key or a value. */
+static bool has_stray_nbsp(const struct reader *r, const yaml_node_t *node)
+{
+    return r->is_typed && node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+           strstr((const char *)node->data.scalar.value, NBSP) &&
+           fnmatch("@(?(-|*:)" NBSP "*|*" NBSP "?(#*))", (const char *)node->data.scalar.value,
+                   FNM_EXTMATCH) == 0;
+}
+
+static json_t *convert_scalar(struct reader *r, const yaml_node_t *node, bool as_text)
 {
     static const char *const nulls[] = {"", "~", "null", "Null", "NULL", NULL};
     static const char *const trues[] = {"true", "True", "TRUE", "yes", "Yes", "YES", "on", "On", "ON", NULL};
     static const char *const falses[] = {"false", "False", "FALSE", "no",  "No",
                                          "NO",    "off",   "Off",   "OFF", NULL};
     const char *text = (const char *)node->data.scalar.value;
-    bool plain = node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+    const json_t *tag = json_object_get(r->tags, TEXTF("%zu", node->start_mark.index));
+    bool plain = tag ? json_is_false(tag) : node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+    if (has_stray_nbsp(r, node))
+        return refuse_node(r, node, NBSP_FOUND, "");
     if (plain && is_one_of(text, nulls))
         return json_null();
     if (!plain || as_text)
@@ -103,6 +122,8 @@ static json_t *convert_mapping(struct reader *r, const yaml_node_t *node, size_t
         if (key->type != YAML_SCALAR_NODE)
             return refuse_node(r, key, "a key must be text; is this an unfilled template?", "");
         const char *name = (const char *)key->data.scalar.value;
+        if (has_stray_nbsp(r, key))
+            return refuse_node(r, key, NBSP_FOUND, "");
         if (json_object_get(object, name))
             return refuse_node(r, key, "duplicate key ", name);
         snprintf(r->path + used, sizeof r->path - used, "%s%s", used ? "." : "", name);
@@ -127,7 +148,7 @@ static json_t *convert_node(struct reader *r, int index, size_t depth, bool as_t
     if (!json_object_get(r->lines, r->path))
         json_object_set_new(r->lines, r->path, json_integer((json_int_t)node->start_mark.line + 1));
     if (node->type == YAML_SCALAR_NODE)
-        return convert_scalar(node, as_text);
+        return convert_scalar(r, node, as_text);
     return node->type == YAML_SEQUENCE_NODE ? convert_sequence(r, node, depth, as_text)
                                             : convert_mapping(r, node, depth, as_text);
 }
@@ -137,6 +158,11 @@ static int refuse_syntax(const struct reader *r, const yaml_parser_t *p, const c
     size_t line = p->problem_mark.line + 1;
     for (size_t i = 0; p->error == YAML_READER_ERROR && i < p->problem_offset && i < n; i++)
         line += bytes[i] == '\n';
+    size_t first = p->error == YAML_SCANNER_ERROR && p->context ? p->context_mark.line + 1 : line - 1;
+    for (size_t at = first; p->error != YAML_READER_ERROR && at <= line; at++)
+        if (text_odd_blank(bytes, n, at))
+            return err_set(r->err, KPEER_EINVAL, "%s:%zu: invalid YAML: %s; replace it with spaces", r->name,
+                           at, text_odd_blank(bytes, n, at));
     err_set(r->err, KPEER_EINVAL, "%s:%zu: invalid YAML: %s", r->name, line,
             p->problem ? p->problem : "out of memory");
     return err_hint(r->err, "%s",
@@ -161,11 +187,32 @@ static int read_document(struct reader *r, json_t *documents, json_t *all_lines)
     return 1;
 }
 
+/* In a loaded document, libyaml does not distinguish !!str from no tag. Its events do. */
+static json_t *find_tags(const char *bytes, size_t n)
+{
+    yaml_parser_t parser;
+    yaml_event_t event;
+    if (!memchr(bytes, '!', n) || !yaml_parser_initialize(&parser))
+        return NULL;
+    json_t *tags = json_object();
+    yaml_parser_set_input_string(&parser, (const unsigned char *)bytes, n);
+    while (yaml_parser_parse(&parser, &event) && event.type != YAML_NO_EVENT) {
+        const char *tag = event.type == YAML_SCALAR_EVENT ? (const char *)event.data.scalar.tag : NULL;
+        if (tag && text_after(tag, "tag:yaml.org,2002:"))
+            json_object_set_new(tags, TEXTF("%zu", event.start_mark.index),
+                                json_boolean(strcmp(tag, YAML_STR_TAG) == 0));
+        yaml_event_delete(&event);
+    }
+    yaml_parser_delete(&parser);
+    return tags;
+}
+
 int yamljson_load(const char *name, const char *bytes, size_t n, json_t **documents, json_t **lines,
                   struct err *err)
 {
     struct err why = {0};
-    struct reader r = {.name = name, .err = &why};
+    json_auto_t *tags = find_tags(bytes, n);
+    struct reader r = {.name = name, .tags = tags, .is_typed = lines != NULL, .err = &why};
     json_auto_t *all = json_array(), *all_lines = json_array();
     yaml_parser_t parser;
     int rc = 1;
@@ -218,6 +265,15 @@ const char *yamljson_text(const json_t *object, const char *path)
 {
     const char *text = json_string_value(yamljson_at(object, path));
     return text ? text : "";
+}
+
+const char *yamljson_show(char out[static YAMLJSON_PATH_BYTES], const json_t *value)
+{
+    if (json_is_string(value))
+        return json_string_value(value);
+    cleanup_free char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS);
+    mem_clip_text(out, YAMLJSON_PATH_BYTES, text ? text : "");
+    return out;
 }
 
 bool yamljson_is(const json_t *object, const char *path, const char *text)

@@ -4,6 +4,7 @@
 
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/custom/encrypt.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/kube/files.h"
 #include "protocol/base/mem.h"
@@ -18,37 +19,35 @@ static bool stores_plain_secrets(const struct exec_ctx *ctx)
            !strstr(text, ENCRYPT_FLAG);
 }
 
-static const char *if_known(const char *value)
+static void check_files(struct check_run *s)
 {
-    return value[0] ? value : NULL;
+    struct custom_source source =
+        custom_before_creation(s->ctx, s->facts->hostname, s->facts->kubernetes_version);
+    json_auto_t *custom = NULL, *warnings = json_array();
+    struct err why = {0};
+
+    source.warnings = warnings;
+    if (custom_read(s->ctx, &source, &custom, &why) != 0)
+        check_tell(s, FINDING_RED, why.hint[0] ? why.hint : "correct the file", "%s", why.text);
+    else if (!json_array_size(warnings))
+        check_tell(s, FINDING_GREEN, "", CUSTOM_FILE " and the patches are valid");
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        check_tell(s, FINDING_WARN, yamljson_text(json_array_get(warnings, i), "hint"), "%s",
+                   yamljson_text(json_array_get(warnings, i), "text"));
 }
 
 static void look_custom(struct check_run *s)
 {
-    const struct executor_config *cfg = s->ctx->cfg;
-    const struct custom_source source = {.fixed = {.name = s->facts->hostname,
-                                                   .endpoint = "",
-                                                   .version = if_known(s->facts->kubernetes_version),
-                                                   .pod_cidr = if_known(cfg->pod_cidr),
-                                                   .service_cidr = if_known(cfg->service_cidr)},
-                                         .parse_only = !s->facts->kubernetes_version[0]};
-    json_auto_t *custom = NULL;
-    struct err why = {0};
-
-    if (s->member && cfg->encrypt_secrets && stores_plain_secrets(s->ctx))
+    if (s->member && s->ctx->cfg->encrypt_secrets && stores_plain_secrets(s->ctx))
         check_tell(s, FINDING_WARN, "see \"Encrypting Secrets\" in kpeer's docs/customizing.md",
                    "Secrets are not encrypted: encrypt_secrets applies only to a new cluster");
-    else if (s->member || s->facts->config_digest <= 1)
-        return; /* the file is not there, or is not used */
-    else if (custom_read(s->ctx, &source, &custom, &why) == 0)
-        check_tell(s, FINDING_GREEN, "", CUSTOM_FILE " and the patches are valid");
-    else
-        check_tell(s, FINDING_RED, why.hint[0] ? why.hint : "correct the file", "%s", why.text);
+    else if (!s->member && (s->facts->config_digest > 1 || files_exists(s->ctx, CUSTOM_FILE)))
+        check_files(s);
 }
 
 const struct check check_custom = {
     .name = "kubeadm-config",
-    .why = "the cluster cannot be created with it",
+    .why = "a new cluster uses this file",
     .in_rehearsal = true,
     .look = look_custom,
 };

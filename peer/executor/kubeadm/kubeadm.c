@@ -6,6 +6,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/host/host.h"
+#include "peer/executor/kubeadm/image_names.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
@@ -55,20 +56,8 @@ const struct kubernetes *kubeadm_rules(struct exec_ctx *ctx)
     return rules ? rules : &unknown;
 }
 
-int kubeadm_image(struct exec_ctx *ctx, const char *program, char out[static PARSE_IMAGE_BYTES],
-                  struct err *err)
-{
-    struct kubeadm k;
-    struct parse_images images = {0};
-    int rc = kubeadm_at_hand(ctx, &k, err);
-    if (rc == 0)
-        rc = kubeadm_images(ctx, k.version, &images, err);
-    const char *name = parse_image_of(&images, program);
-    mem_clip_text(out, PARSE_IMAGE_BYTES, name ? name : "");
-    return rc;
-}
-
-int kubeadm_images(struct exec_ctx *ctx, const char *version, struct parse_images *images, struct err *err)
+static int list_images(struct exec_ctx *ctx, const char *version, struct parse_images *images,
+                       struct err *err)
 {
     const char *wanted = TEXTF("--kubernetes-version=%s", version);
     const char *repository = TEXTF("--image-repository=%s", ctx->cfg->image_repository);
@@ -78,6 +67,29 @@ int kubeadm_images(struct exec_ctx *ctx, const char *version, struct parse_image
     int rc = exec_ask(ctx, TOOL_KUBEADM, argv, QUERY_MS, &res, err);
     if (rc == 0)
         parse_images(res.out, res.out_bytes, images);
+    return rc;
+}
+
+int kubeadm_images(struct exec_ctx *ctx, const char *version, struct parse_images *images, struct err *err)
+{
+    int rc = list_images(ctx, version, images, err);
+    if (rc == 0)
+        image_names_customize(ctx, images);
+    return rc;
+}
+
+int kubeadm_image(struct exec_ctx *ctx, const char *program, char out[static PARSE_IMAGE_BYTES],
+                  struct err *err)
+{
+    struct kubeadm k;
+    struct parse_images images = {0};
+    int rc = kubeadm_at_hand(ctx, &k, err);
+    if (rc == 0)
+        rc = list_images(ctx, k.version, &images, err);
+    if (strcmp(program, "pause") != 0) /* which saves a worker an API request */
+        image_names_customize(ctx, &images);
+    const char *name = parse_image_of(&images, program);
+    mem_clip_text(out, PARSE_IMAGE_BYTES, name ? name : "");
     return rc;
 }
 

@@ -38,6 +38,12 @@ static bool find_interface(const char *address, char name[static STEP_INTERFACE_
     return found;
 }
 
+bool original_has_address(const char *address)
+{
+    char interface[STEP_INTERFACE_BYTES];
+    return find_interface(address, interface);
+}
+
 static bool read_mac(const struct exec_ctx *ctx, const char *interface, char mac[static MAC_BYTES])
 {
     cleanup_free char *text =

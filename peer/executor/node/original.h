@@ -17,6 +17,8 @@ void original_bind_kubelet(struct exec_ctx *ctx, const char *address);
 /* Undoes that, for a Node that moves to another address or a host that leaves. */
 void original_release_kubelet(struct exec_ctx *ctx);
 
+bool original_has_address(const char *address);
+
 /* Whether this machine has the address of the etcd member that its manifest describes. */
 bool original_has_etcd_address(const struct exec_ctx *ctx);
 

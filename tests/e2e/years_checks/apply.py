@@ -64,10 +64,43 @@ def test_a_change_and_its_rollback(trial):
     trial.note(f"a misspelled flag was rolled back in {done.seconds:.0f} s: {done.err.strip()}")
     assert_applied(lab, master)
 
-    broken = GOOD.replace('"500"', '"600"') + "imageGCHighThresholdPercent: 50\nimageGCLowThresholdPercent: 60\n"
-    done = apply(master, broken).expect(1, "imageGCLowThresholdPercent", "all hosts have the old configuration")
+    apply(master, GOOD + "imageGCHighThresholdPercent: 50\n").expect(2, "imageGCLowThresholdPercent")
+    broken = GOOD.replace('"500"', '"600"') + "evictionHard: {memory.free: 100Mi}\n"  # fails only at the start
+    done = apply(master, broken).expect(1, "memory.free", "all hosts have the old configuration")
     trial.note(f"a kubelet's wrong setting was rolled back in {done.seconds:.0f} s: {done.err.strip()}")
     assert_applied(lab, master)
+
+
+def test_each_field_is_applied_or_refused(trial):
+    """Networks from the file; then new names for etcd, and a reset that keeps the user's file."""
+    lab = trial.full(1)
+    host, = lab.hosts
+    base = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n  podSubnet: 10.50.0.0/16\n"
+    patch, own = "/etc/kpeer/patches/corednsdeployment.yaml", "/etc/kubernetes/pki/oidc-ca.crt"
+    host.put(own, "mine")
+    host.put(FILE, base)
+    host.put(patch, "spec: {replicas: three}\n")
+    host.kpeer("config", "validate").expect(2, "spec.replicas must be a number")
+    host.put(patch, "spec: {replicas: 1}\n")
+    lab.form("--expect", "1", "--interface", "eth1", seconds=SECONDS)
+    host.kubectl("get", "nodes", "-o", "jsonpath={.items[0].spec.podCIDR}").expect(0, "^10.50.")
+
+    kubelet = GOOD[GOOD.index("---"):]
+    for more, field in (("  dnsDomain: demo.internal", "dnsDomain"), ("dns: {imageTag: v1.12.1}", "dns.imageTag"),
+                        ("kubernetesVersion: v1.99.1", "kubernetesVersion"),
+                        (kubelet + "featureGates: {Gone: true}", "unrecognized feature gate: Gone")):
+        apply(host, base + more).expect(2, field)
+    running = host.pods("etcd") | host.pods("kube-apiserver")
+    apply(host, base + "etcd: {local: {serverCertSANs: [etcd.example], peerCertSANs: [peer.example]}}").expect(0)
+    pki = "/etc/kubernetes/pki/etcd"
+    for name in ("etcd.example:2379", "peer.example:2380"):
+        host.run("curl", "-sS", "--http1.1", "--noproxy", "*", "--resolve", f"{name}:{host.address}", "--cacert",
+                 f"{pki}/ca.crt", "--key", f"{pki}/peer.key", "--cert", f"{pki}/peer.crt",
+                 f"https://{name}/version").expect(0, "etcdserver")
+    assert host.pods("etcd") | host.pods("kube-apiserver") == running
+
+    host.kpeer("leave", "--force", seconds=SECONDS).expect(0)
+    assert host.sh("find /etc/kubernetes/pki -type f").out.split() == [own] and not host.pods("etcd")
 
 
 def test_three_masters_keep_answering(trial):

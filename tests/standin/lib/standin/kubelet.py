@@ -33,7 +33,10 @@ def command(_name, argv):
         refuse_unknown([word.lstrip("-").partition("=")[0] for word in argv if word != "--version"])
         host.say("Kubernetes " + host.version())
         return
-    path = host.KUBELET + "/config.yaml"
+    named = [word.partition("=")[2] for word in argv if word.startswith("--config=")]
+    path = named[-1] if named else host.KUBELET + "/config.yaml"
+    if '"nodeLeaseDurationSeconds": -' in host.read(path, ""):  # the only value that the stand-in validates
+        raise host.Failure("invalid configuration: nodeLeaseDurationSeconds must be greater than 0")
     if not host.read(path, ""):  # before all else: until kubeadm has written it, a kubelet starts in vain
         raise host.Failure(
             f'failed to load Kubelet config file {path}, error failed to read kubelet config file "{path}", error: open '
