@@ -69,6 +69,9 @@ static void test_container(void **state)
                 "2026-01-01T00:00:00Z stderr F bye");
     last_words_container(&ctx, 0, out);
     assert_string_equal(out, "kube-apiserver exited 3 times: Error: listen tcp: address in use");
+    put_program("/var/log/pods/kube-system_api-node1_2/kube-apiserver/4.log", "");
+    last_words_container(&ctx, 0, out);
+    assert_string_equal(out, "kube-apiserver exited 4 times: Error: listen tcp: address in use");
     last_words_container(&ctx, time(NULL) + 1000, out);
     assert_string_equal(out, ""); /* of an earlier cluster */
     assert_int_equal(remove_tree(root), 0);

@@ -275,9 +275,11 @@ char *last_words_read_newest(struct exec_ctx *ctx, const char *prefix, const cha
 static void read_log(struct exec_ctx *ctx, const struct ended *worst, char out[static LAST_WORDS_BYTES])
 {
     char said[LAST_WORDS_BYTES] = "";
-    cleanup_free char *log = last_words_read(ctx, worst->pod, worst->container, worst->times, 0);
-    if (log)
-        last_words_of(log, said);
+    for (unsigned back = 0; back < 2 && !said[0]; back++) { /* the newest start may have no output yet */
+        cleanup_free char *log = last_words_read(ctx, worst->pod, worst->container, worst->times - back, 0);
+        if (log)
+            last_words_of(log, said);
+    }
     snprintf(out, LAST_WORDS_BYTES, "%.60s exited %u times%s%.150s", worst->container, worst->times,
              said[0] ? ": " : "", said);
 }
