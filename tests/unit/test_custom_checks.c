@@ -117,6 +117,7 @@ static const struct example new_cluster[] = {
     {CLUSTER "etcd: {local: {extraArgs: {listen-metrics-urls: 'http://0.0.0.0:2381'}}}", ACCEPTED, ""},
     {CLUSTER "etcd: {local: {extraArgs: [{name: initial-cluster, value: a}]}}", REFUSED, "--initial-cluster"},
     {CLUSTER "dns: {disabled: true}", WARNED, "dns.disabled"},
+    {"```yaml\n" CLUSTER "```", REFUSED, ":1: invalid YAML: a Markdown code fence"},
     {CLUSTER "proxy: {disabled: true}", REFUSED, "Flannel needs kube-proxy"},
     {CLUSTER "dns:\n\timageTag: a", REFUSED, ":4: invalid YAML: a tab"},
     {CLUSTER "dns:\n" NBSP NBSP "imageTag: a", REFUSED, ":4: invalid YAML: a no-break space"},
@@ -262,10 +263,14 @@ static void test_errors_of_the_programs(void **state)
          "unrecognized feature gate: Foo"},
         {"err=\"failed to parse kubelet flag: unknown flag: --network-plugin\"\n",
          "unknown flag: --network-plugin"}};
-    char reason[ERR_TEXT_BYTES] = "map: map[value:Canary] does not contain declared merge key";
+    char reason[ERR_TEXT_BYTES] =
+        "to target:\n{Canary}\n: map: map[value:Canary] does not contain declared merge key";
 
     mask_quoted_patch(reason);
-    assert_string_equal(reason, "map:  does not contain declared merge key");
+    assert_string_equal(reason, "map does not contain declared merge key");
+    strcpy(reason, "failed to decode {Canary} into runtime.Object: json: cannot unmarshal array");
+    mask_quoted_patch(reason);
+    assert_string_equal(reason, "json: cannot unmarshal array");
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         tryout_kubelet_reason(cases[i][0], reason);
         assert_string_equal(reason, cases[i][1]);

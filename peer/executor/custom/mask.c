@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/executor/custom/yamljson.h"
+#include "protocol/base/mem.h"
 
 #define MASK "******"
 
@@ -38,9 +39,18 @@ void mask_configuration(json_t *custom)
 
 void mask_quoted_patch(char *text)
 {
-    char *begin = strstr(text, "map[");
-    const char *end = begin ? strrchr(begin, ']') : NULL;
+    /* What follows a quoted manifest or patch. */
+    static const char *const ends[] = {" into runtime.Object: ", "}\n: ", "]\n: "};
+    static const char no_key[] = " does not contain declared merge key";
 
-    if (begin && strncmp(begin, "map[string]", strlen("map[string]")) != 0)
-        memmove(begin, end ? end + 1 : "", end ? strlen(end) : 1);
+    for (size_t i = 0; i < COUNT_OF(ends); i++) {
+        const char *end = strstr(text, ends[i]);
+
+        if (end)
+            memmove(text, end + strlen(ends[i]), strlen(end + strlen(ends[i])) + 1);
+    }
+    char *begin = strstr(text, "map: map[");
+    const char *rest = begin ? strstr(begin, no_key) : NULL;
+    if (rest)
+        memmove(begin + strlen("map"), rest, strlen(rest) + 1);
 }

@@ -8,7 +8,7 @@
  * URLs with credentials or a query. */
 void mask_configuration(json_t *custom);
 
-/* Removes the part of a patch that an error of kubeadm quotes as "map[KEY:VALUE]". */
+/* If kubeadm's error quotes a patch or the patched manifest, reduces it to its cause. */
 void mask_quoted_patch(char *text);
 
 #endif

@@ -55,17 +55,16 @@ int render_read_pod(const char *path, char **text, json_t **pod, struct err *err
 }
 
 /* kubeadm's error, without its warnings ("W0102 …"), its advice, and the patch that it quotes. */
-static int report_refusal(const char *errout, struct err *err)
+static int report_refusal(char *errout, struct err *err)
 {
     char text[ERR_TEXT_BYTES] = "";
+    mask_quoted_patch(errout);
     for (const char *at = errout; *at; at += strcspn(at, "\n"), at += *at == '\n') {
-        if ((strchr("IW", at[0]) && at[1] >= '0' && at[1] <= '9') ||
-            strncmp(at, "To see the stack", 16) == 0 || text_after(at, "{") || text_after(at, "[{"))
+        if ((strchr("IW", at[0]) && at[1] >= '0' && at[1] <= '9') || strncmp(at, "To see the stack", 16) == 0)
             continue;
         mem_append_text(text, sizeof text, " ", text[0] ? 1 : 0);
         mem_append_text(text, sizeof text, at, strcspn(at, "\n"));
     }
-    mask_quoted_patch(text);
     return err_set(err, KPEER_EINVAL, "%s", text + (strncmp(text, "error: ", 7) == 0 ? 7 : 0));
 }
 

@@ -158,6 +158,8 @@ static int refuse_syntax(const struct reader *r, const yaml_parser_t *p, const c
     size_t line = p->problem_mark.line + 1;
     for (size_t i = 0; p->error == YAML_READER_ERROR && i < p->problem_offset && i < n; i++)
         line += bytes[i] == '\n';
+    if (n >= 3 && memcmp(bytes, "```", 3) == 0)
+        return err_set(r->err, KPEER_EINVAL, "%s:1: invalid YAML: a Markdown code fence; remove it", r->name);
     size_t first = p->error == YAML_SCANNER_ERROR && p->context ? p->context_mark.line + 1 : line - 1;
     for (size_t at = first; p->error != YAML_READER_ERROR && at <= line; at++)
         if (text_odd_blank(bytes, n, at))
