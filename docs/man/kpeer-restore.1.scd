@@ -2,11 +2,13 @@ kpeer-restore(1)
 
 # NAME
 
-kpeer-restore - restore a lost master on this host from a backup
+kpeer-restore - restore a lost master, or roll the cluster back
 
 # SYNOPSIS
 
-*kpeer restore* [*--yes*] [_file_] [_flags_]
+*kpeer restore* [*--dry-run*] [*--yes*] [_file_] [_flags_]
+
+*kpeer restore* *--to* _backup_ [*--dry-run*] [*--force*] [*--yes*]
 
 # DESCRIPTION
 
@@ -30,8 +32,10 @@ Volume data stays on its hosts. If a claim is newer than the backup, its volume 
 up to 90 s for that and lists these claims: apply them again to recover their data. It also lists claims whose
 directory is missing. With *-o json* they are in _volumes_, as in *kpeer-volumes*(1).
 
-The command refuses while the master is alive. If the old master returns later, no host uses it; *kpeer status* there
+Without *--to*, it refuses while the master is alive. If the old master returns later, no host uses it; *kpeer status* there
 prints what to do.
+
+With *--dry-run*, every kind of restore only decrypts and checks the backup.
 
 # DISASTER RECOVERY
 
@@ -44,7 +48,27 @@ A host with several networks uses the lost master's network. If it is not in tha
 
 The new group has a new key. On a host of the old group that returns, run *kpeer leave --force* first.
 
+# ROLLING BACK
+
+With *--to*, on a master, the running cluster returns to an earlier backup of the same minor version of Kubernetes.
+The command asks for confirmation, backs up the current state, and prints how to undo the rollback. With *-o json*,
+_made_ and _undo_ are the times of the two backups.
+
+The API is down while etcd's data is replaced. Pods that are also in the backup keep running. Newer pods with volumes
+exit before the backup's pods start. Nodes, the control plane's configuration, and the data and host of each existing
+volume stay as they are.
+
+The agents run the rollback, so it continues after ^C, a hangup or a power cut. Until the API starts again, a failure
+or *kpeer cancel* reverts to the previous data.
+
 # FLAGS
+
+*--to* _backup_
+	Roll back to _latest_, to the newest backup whose UTC time starts with _backup_ (such as _2026-12-28T21_), or to a
+	file. A file of an older kpeer needs its code; its automatic backups cannot be used.
+
+*--force*
+	With *--to*: skip workers that do not respond, and accept a changed EncryptionConfiguration.
 
 *--yes*
 	Do not ask for confirmation.
@@ -68,6 +92,7 @@ members are running to decrypt it.
 ```
 sudo kpeer restore
 sudo kpeer restore --yes /mnt/usb/cluster.backup
+sudo kpeer restore --to 2026-12-28T21
 ```
 
 # SEE ALSO

@@ -67,7 +67,7 @@ verified, also from another host. See *kpeer-protocol*(7).
 *kpeer-backup*(1)
 	back up the cluster now
 *kpeer-restore*(1)
-	restore a lost master on this host from a backup
+	restore a lost master, or roll the cluster back
 *kpeer-masters*(1)
 	list the masters, or set their number for high availability
 *kpeer-completion*(1)

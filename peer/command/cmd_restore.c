@@ -9,9 +9,12 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/command/awaited.h"
 #include "peer/base/backup_lock.h"
 #include "peer/command/command.h"
+#include "peer/command/local.h"
+#include "peer/command/operate.h"
 #include "peer/command/restore_anew.h"
 #include "peer/command/volumes_list.h"
 #include "peer/config/keysource.h"
@@ -127,6 +130,41 @@ static int look_at_agent(struct call *call, bool *runs, bool *lost, struct err *
 
 /* ---- restoring ---- */
 
+static int report_dry_run(struct call *call, uint64_t made_s, struct err *err)
+{
+    char made[32] = "";
+    struct tm tm;
+
+    if (gmtime_r(&(time_t){(time_t)made_s}, &tm))
+        strftime(made, sizeof made, "%Y-%m-%dT%H:%M:%SZ", &tm);
+    if (writer_is_data(&call->out))
+        return writer_value_new(&call->out, json_pack("{s:s,s:b}", "made", made, "dry_run", true), err);
+    fprintf(call->out.to, "the backup %s can be restored; nothing was changed\n", made);
+    return 0;
+}
+
+/* Runs a step about the source in an executor of this command, and notes which backup it has opened. */
+static int open_locally(const struct call *call, struct step step, struct source *s, bool only_checks,
+                        struct err *err)
+{
+    const struct executor_staging staging = {.dry_run = only_checks,
+                                             .force = command_flag(call, "force") != NULL};
+    cleanup_step struct step_result res = {0};
+    struct config cfg = call->cfg;
+
+    cfg.dry_run = false; /* it has to read the real cluster */
+    sodium_hex2bin(step.backup.digest, sizeof step.backup.digest, s->digest, strlen(s->digest), NULL, NULL,
+                   NULL);
+    sodium_hex2bin(step.backup_key, sizeof step.backup_key, s->key, strlen(s->key), NULL, NULL, NULL);
+    int code = local_step(&cfg, &step, &staging, &res, err);
+    sodium_memzero(&step, sizeof step);
+    if (code)
+        return code;
+    mem_hex(s->digest, res.backup.digest, sizeof res.backup.digest);
+    s->made_s = res.backup.made_s;
+    return 0;
+}
+
 /* What the backup holds, and what is lost with it. */
 static int ask_user(const struct call *call, int64_t made_s, const char *question, struct err *err)
 {
@@ -146,8 +184,11 @@ static int ask_user(const struct call *call, int64_t made_s, const char *questio
     fputs(
         "The data in volumes is not in the backup. Data on the remaining hosts stays bound to its claims.\n",
         stderr);
-    return command_confirm(call, question, "nothing was changed",
-                           "to skip the question: `sudo kpeer restore --yes`", err);
+    if (call->cfg.dry_run)
+        return 0;
+    return command_confirm(
+        call, question, "nothing was changed",
+        command_flag(call, "to") ? "add --yes" : "to skip the question: `sudo kpeer restore --yes`", err);
 }
 
 /* The cluster is gone with all its hosts. */
@@ -160,6 +201,10 @@ static int found_anew(struct call *call, struct source *s, struct err *err)
         code = ask_user(call, (int64_t)s->made_s, "Recreate the cluster on this host from this backup?", err);
     if (code)
         return code;
+    if (call->cfg.dry_run)
+        return open_locally(call, (struct step){.kind = STEP_ADOPT}, s, true, err)
+                   ? err->code
+                   : report_dry_run(call, s->made_s, err);
     sodium_hex2bin(digest, sizeof digest, s->digest, strlen(s->digest), NULL, NULL, NULL);
     sodium_hex2bin(key, sizeof key, s->key, strlen(s->key), NULL, NULL, NULL);
     code = restore_anew(call, digest, key, err);
@@ -200,9 +245,14 @@ static int take_over(struct call *call, struct source *s, bool lost, struct err 
 
     if (!code && !json_is_object(b))
         code = err_set(err, KPEER_EINVAL, "the agent's answer is malformed");
+    struct tm made = {0};
+    if (strptime(writer_text(b, "made"), "%Y-%m-%dT%H:%M:%S", &made))
+        s->made_s = (uint64_t)timegm(&made);
     if (!code)
-        code = ask_user(call, time(NULL) - json_integer_value(json_object_get(b, "age_s")),
-                        "Make this host the master of the cluster in this backup?", err);
+        code = ask_user(call, (int64_t)s->made_s, "Make this host the master of the cluster in this backup?",
+                        err);
+    if (!code && call->cfg.dry_run)
+        return report_dry_run(call, s->made_s, err);
     if (!code)
         code = ask_agent(call, false, writer_text(b, "digest"), s, &answer, err);
     if (code)
@@ -219,19 +269,103 @@ static int take_over(struct call *call, struct source *s, bool lost, struct err 
     return 0;
 }
 
+/* ---- a running cluster ---- */
+
+static int review_rollback(struct operating *op, struct err *err)
+{
+    const struct step stage = {
+        .kind = STEP_ROLLBACK_STAGE, .blob = op->order.data, .blob_bytes = op->order.data_bytes};
+    struct source *s = op->ctx;
+    int code = open_locally(op->call, stage, s, true, err);
+
+    if (code == KPEER_EAUTH && !*s->key && backup_lock_of(s->lock))
+        code = ask_words(s, err) ? err->code : open_locally(op->call, stage, s, true, err);
+    if (code)
+        return code;
+    fputs("The API stops during the rollback. Pods that are newer than the backup are stopped.\n", stderr);
+    code = ask_user(op->call, (int64_t)s->made_s, "Roll the cluster back to this backup?", err);
+    return code || op->order.options & OPTION_DRY_RUN ? code : open_locally(op->call, stage, s, false, err);
+}
+
+static bool is_same_rollback(const struct operating *op)
+{
+    static uint8_t data[STEP_BLOB_MAX];
+
+    return operate_data(op, data) >= op->order.data_bytes &&
+           memcmp(data, op->order.data, op->order.data_bytes) == 0;
+}
+
+/* `name` is what the user typed; it chooses one of this host's backups if the source has no digest. Unless
+ * this is a dry run, `result` gets the times "made" and "undo". */
+static int roll_back(struct call *call, const char *name, struct source *s, json_t *result, struct err *err)
+{
+    const char *data = TEXTF("%s", name);
+    char made[32] = "", undo[32] = "";
+    cleanup_operating struct operating op = {
+        call,
+        {.kind = OPERATION_ROLLBACK,
+         .options = operate_options(call) | (call->cfg.dry_run ? OPTION_DRY_RUN : OPTION_ASK),
+         .data = (const uint8_t *)data,
+         .data_bytes = strlen(data) + 1},
+        .review = review_rollback,
+        .is_same = is_same_rollback,
+        .only_detaches = true,
+        .ctx = s};
+    int code = operate_run(&op, err);
+
+    if (!code && sscanf(writer_text(op.plan, "notes"), "%31s %31s", made, undo) == 2) {
+        json_object_set_new(result, "made", json_string(made));
+        json_object_set_new(result, "undo", json_string(undo));
+        operate_say(&op, TEXTF("the cluster is rolled back to %s", made));
+        operate_say(&op, TEXTF("to undo that: sudo kpeer restore --to %s", undo));
+    }
+    return code;
+}
+
+static int restore_running(struct call *call, const char *name, struct source *s, struct err *err)
+{
+    json_auto_t *result = json_pack("{s:b}", "dry_run", false);
+    bool is_data = writer_is_data(&call->out);
+
+    if (roll_back(call, name, s, result, err))
+        return err->code;
+    if (call->cfg.dry_run)
+        return report_dry_run(call, s->made_s, err);
+    json_t *volumes = volumes_after_restore(call, false, is_data ? stderr : call->out.to);
+    json_object_set_new(result, "volumes", volumes ? volumes : json_null());
+    return is_data ? writer_value(&call->out, result, err) : 0;
+}
+
+static bool names_a_file(const char *backup)
+{
+    return strcmp(backup, "latest") != 0 && backup[strspn(backup, "0123456789-:TZ")] != '\0';
+}
+
 int cmd_restore(struct call *call, struct err *err)
 {
+    const char *to = command_flag(call, "to");
+    const char *file = call->arg_count ? call->args[0] : to && names_a_file(to) ? to : NULL;
     struct source s = {.digest = ""};
     char kept[CONFIG_PATH_BYTES + 100];
     bool runs = true, lost = false;
-    int code = call->arg_count ? copy_in(call, call->args[0], &s, err) : 0;
 
-    if (!code && backup_lock_of(s.lock))
+    if (to && call->arg_count) {
+        err_set(err, KPEER_EINVAL,
+                "--to takes one backup: a time such as 2026-12-28T21:23, latest, or a file");
+        return err_hint(err, "`sudo kpeer restore --to BACKUP`");
+    }
+    if (to && operate_need_root(call, err))
+        return err->code;
+    int code = file ? copy_in(call, file, &s, err) : 0;
+    if (!code && !to && backup_lock_of(s.lock))
         code = look_at_agent(call, &runs, &lost, err);
     if (!code)
-        code = runs ? take_over(call, &s, lost, err) : found_anew(call, &s, err);
+        code = to     ? restore_running(call, to, &s, err)
+               : runs ? take_over(call, &s, lost, err)
+                      : found_anew(call, &s, err);
     kept_path(call, s.digest, kept);
-    if (code && *s.digest)
+    /* After ^C, a rollback continues and may still need the copy. */
+    if (file && *s.digest && (call->cfg.dry_run || (to ? !command_stopped() : code != 0)))
         unlink(kept);
     sodium_memzero(&s, sizeof s);
     return code;

@@ -207,16 +207,20 @@ const struct command command_table[] = {
               "decrypts it if all hosts are lost.",
      .example = "  sudo kpeer backup\n  sudo kpeer backup /mnt/usb/cluster.backup"},
     {.name = "restore",
-     .summary = "restore a lost master on this host from a backup",
+     .summary = "restore a lost master, or roll the cluster back",
      .run = cmd_restore,
      .args = "FILE",
-     .flags = FLAGS({"yes", NULL, "do not ask for confirmation"}),
+     .flags = FLAGS({"to", "BACKUP", "roll a running cluster back: a UTC time, latest, or a file"},
+                    {"force", NULL, "with --to: despite workers that are off, or changed encryption keys"},
+                    {"yes", NULL, "do not ask for confirmation"}),
      .max_args = 1,
      .about = "Makes this host the master of the same cluster after the old master is permanently lost. The "
               "other workers and their pods keep running. FILE defaults to the newest backup on this host. "
               "Shows the backup's age and asks for confirmation. Refuses while the master is alive. On a new "
-              "host, FILE and its code restore the cluster without any of its old hosts.",
-     .example = "  sudo kpeer restore\n  sudo kpeer restore --yes /mnt/usb/cluster.backup",
+              "host, FILE and its code restore the cluster without any of its old hosts. With --to, on a "
+              "master, rolls the running cluster back to that backup. --dry-run only checks the backup.",
+     .example = "  sudo kpeer restore\n  sudo kpeer restore --yes /mnt/usb/cluster.backup\n"
+                "  sudo kpeer restore --to 2026-12-28T21",
      .takes_agent_flags = true},
     {.name = "preflight",
      .section = "On this host only",

@@ -24,6 +24,7 @@
 #include "peer/executor/patience.h"
 #include "peer/executor/power/power.h"
 #include "peer/executor/rekey.h"
+#include "peer/executor/rollback/rollback.h"
 #include "peer/executor/shared.h"
 #include "peer/executor/turn.h"
 #include "peer/executor/upgrade/upgrade.h"

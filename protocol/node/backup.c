@@ -175,7 +175,7 @@ void backup_request(struct node *n, uint64_t request, bool with_key)
     char hint[ERR_HINT_BYTES];
     if (!n->committed || !n->work.joined[0] || n->work.leaving) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
-                  "to see what it is waiting for: `kpeer status`");
+                  "to see what it is waiting for: `sudo kpeer status`");
     } else if (!node_is_acting(n) && with_key) {
         snprintf(hint, sizeof hint, "on %s: `sudo kpeer backup FILE`", n->acting.name);
         out_reply(n, request, KPEER_ESTATE, "only the master can write a backup to a file", hint);
@@ -316,7 +316,7 @@ static void backup_result(struct node *n, const struct running *run, const struc
 static bool is_able(const struct node *n)
 {
     return n->cfg.upkeep && !n->stopped && n->committed && n->work.ready_told && !n->keys.evicted &&
-           !n->master.step;
+           !n->master.step && !operation_suspends(n);
 }
 
 /* The members have changed: the next one is taken once they are at rest. */

@@ -26,7 +26,7 @@ static bool is_disturbed(const struct node *n)
     for (size_t i = 0; i < RUNNING_MAX; i++)
         if (n->running[i].id && step_has(n->running[i].kind, STEP_DISRUPTIVE))
             return true;
-    return false;
+    return operation_suspends(n);
 }
 
 static bool is_watched(const struct node *n)

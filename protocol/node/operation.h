@@ -82,6 +82,7 @@ void operation_store(struct node *n);
 void operation_say(struct node *n, const struct operation_host *host, const char *text);
 /* The plan, if it keeps other changes from starting; else NULL. */
 const struct operation_plan *operation_active(const struct node *n);
+bool operation_suspends(const struct node *n); /* see OPERATION_SUSPENDED */
 struct rpc_reply operation_refusal(const struct operation_plan *p);
 /* For a user's request that has to wait for an operation. True: it was refused. */
 bool operation_refuses(struct node *n, uint64_t request);

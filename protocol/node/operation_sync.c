@@ -222,6 +222,13 @@ const struct operation_plan *operation_active(const struct node *n)
                : NULL;
 }
 
+bool operation_suspends(const struct node *n)
+{
+    const struct operation_plan *p = n->operation.plan;
+    return p && p->state != OPERATION_ENDED && p->succession == n->master.number &&
+           p->cluster.changes & OPERATION_SUSPENDED;
+}
+
 struct rpc_reply operation_refusal(const struct operation_plan *p)
 {
     struct rpc_reply reply =

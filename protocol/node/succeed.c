@@ -78,13 +78,13 @@ static void succeed_free(struct node *n)
 
 const char *succeed_why_not(const struct node *n, char hint[static ERR_HINT_BYTES])
 {
-    snprintf(hint, ERR_HINT_BYTES, "to see what it is waiting for: `kpeer status`");
+    snprintf(hint, ERR_HINT_BYTES, "to see what it is waiting for: `sudo kpeer status`");
     if (!n->committed || !n->work.joined[0] || n->work.leaving)
         return "this host is not part of a cluster";
     if (!n->address[0])
         return "this host has no verified address";
     if (node_is_acting(n)) {
-        snprintf(hint, ERR_HINT_BYTES, "a backup is restored on another member once the master is lost");
+        snprintf(hint, ERR_HINT_BYTES, "to roll the running cluster back: `sudo kpeer restore --to latest`");
         return "this host is the master";
     }
     if (masters_live(n)) {
@@ -94,7 +94,7 @@ const char *succeed_why_not(const struct node *n, char hint[static ERR_HINT_BYTE
         return n->masters.list.count > 1 ? "a majority of the masters is alive" : "the master is alive";
     }
     if (succeed_rival(n)) {
-        snprintf(hint, ERR_HINT_BYTES, "to see when %.64s is the master: `kpeer members`",
+        snprintf(hint, ERR_HINT_BYTES, "to see when %.64s is the master: `sudo kpeer members`",
                  succeed_rival(n)->name);
         return "another member is restoring the cluster";
     }

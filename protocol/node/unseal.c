@@ -223,7 +223,8 @@ static void give_up(struct node *n)
     char text[ERR_TEXT_BYTES];
     snprintf(text, sizeof text, "%u of %zu members have to agree to open this backup, and %zu did%s%s",
              o->list->needed, o->list->count, o->have, o->why[0] ? ": " : "", o->why);
-    end_request(n, KPEER_EREFUSED, text, "switch more hosts on; to see which are missing: `kpeer members`");
+    end_request(n, KPEER_EREFUSED, text,
+                "switch more hosts on; to see which are missing: `sudo kpeer members`");
 }
 
 /* The user who waits learns for what, and how long that may take. */

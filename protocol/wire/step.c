@@ -122,7 +122,8 @@ int step_check(const struct step *step, struct err *err)
         return refuse_field(err, step, "group_key", "a later key of a group");
     if (fields & STEP_F_BACKUP && step->backup.bytes > BACKUP_MAX)
         return refuse_field(err, step, "backup", "a backup");
-    if (fields & STEP_F_BACKUP_KEY && sodium_is_zero(step->backup_key, sizeof step->backup_key))
+    if (fields & STEP_F_BACKUP_KEY && step->kind != STEP_ROLLBACK_STAGE &&
+        sodium_is_zero(step->backup_key, sizeof step->backup_key))
         return refuse_field(err, step, "backup_key", "the key of a backup");
     for (const struct carried *c = carried; c < carried + COUNT_OF(carried); c++) {
         const char *value = (const char *)step + c->field.at.offset;

@@ -87,7 +87,9 @@ int adopt_step_open(struct exec_ctx *ctx, const struct step *step, struct step_r
     struct parts_folder kept;
     struct step_backup b;
     find_folder(ctx, &kept);
-    adopt_forget(ctx);
+    bool only_checks = ctx->cfg->staging && ctx->cfg->staging->dry_run;
+    if (!only_checks)
+        adopt_forget(ctx);
     int rc = plane_check_none(ctx, err);
     if (rc == 0)
         rc = parts_open(ctx, step, NULL, &open, &b, err);
@@ -95,7 +97,7 @@ int adopt_step_open(struct exec_ctx *ctx, const struct step *step, struct step_r
         rc = read_settings(&open, result, err);
     if (rc == 0 && has_users_network(&open))
         result->network = STEP_NETWORK_OTHER;
-    if (rc == 0 && rename(open.path, kept.path))
+    if (rc == 0 && !only_checks && rename(open.path, kept.path))
         rc = err_errno(err, errno, "cannot store the backup's contents");
     if (rc == 0)
         rc = file_sync_folder(kept.path, err);

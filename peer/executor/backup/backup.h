@@ -41,6 +41,9 @@ void adopt_forget(struct exec_ctx *ctx);
 /* Takes back what a power cut left of a restore. For whoever has the turn to change this host. */
 void restore_take_back_unfinished(struct exec_ctx *ctx);
 
+/* Restarts the workloads of kube-system, after a restore by an etcd that cannot bump its revision. */
+void restore_restart_watchers(struct exec_ctx *ctx);
+
 /* This host's control plane comes from something else by now, or is gone. */
 void restore_forget(const struct exec_ctx *ctx);
 

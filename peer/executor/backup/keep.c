@@ -1,6 +1,7 @@
 #include "peer/executor/backup/keep.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -11,7 +12,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/backup/parts.h"
+#include "peer/executor/backup/sealed.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/pki/ca.h"
 #include "peer/executor/shared.h"
@@ -20,7 +21,7 @@
 
 #define LIST_MAX     1024
 #define DAY_S        86400
-#define IMPORTED     1 /* the number of a file that `kpeer restore` was given */
+#define PINNED(ctx)  TEXTF("%s/executor/pinned-backup", (ctx)->cfg->state_dir)
 #define BACKUPS(ctx) TEXTF("%s/backups", (ctx)->cfg->state_dir)
 
 int keep_path(const struct exec_ctx *ctx, const struct step_backup *b, char out[static PATH_MAX],
@@ -92,7 +93,10 @@ static int read_kept_head(const struct exec_ctx *ctx, const struct step_backup *
 {
     char path[PATH_MAX];
     int rc = keep_path(ctx, b, path, err);
-    return rc ? rc : parts_head(path, NULL, head, err);
+    if (rc)
+        return rc;
+    cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    return fd < 0 ? err_errno(err, errno, "cannot read the backup") : sealed_read_head(fd, head, err);
 }
 
 int keep_read_key(const struct exec_ctx *ctx, const struct step_backup *b,
@@ -127,7 +131,49 @@ json_t *keep_list(const struct exec_ctx *ctx)
     return list;
 }
 
+static struct content_item item_of(const struct step_backup *b)
+{
+    struct content_item item = {.size = b->bytes};
+    memcpy(item.digest.b, b->digest, sizeof item.digest.b);
+    return item;
+}
+
+int keep_fetch(struct exec_ctx *ctx, const struct step_backup *b, struct err *err)
+{
+    const struct content_item item = item_of(b);
+    const struct shared_run run = {
+        .item = &item, .count = 1, .name = (const char *const[]){"the cluster's backup"}};
+    struct step_backup found = *b;
+    char path[PATH_MAX];
+    if (keep_find(ctx, &found, path, NULL) == 0)
+        return 0;
+    if (!keep_make_room(ctx, 2 * item.size))
+        return err_set(err, KPEER_ENOSPC, "%s has too little free space for a copy of the cluster's backup",
+                       ctx->cfg->state_dir);
+    int rc = shared_get(ctx, &run, err);
+    if (rc == 0)
+        rc = b->made_s == KEEP_IMPORTED ? keep_path(ctx, b, path, err) : keep_new_path(ctx, b, path, err);
+    if (rc == 0)
+        rc = shared_put(ctx, &item, path, err);
+    if (rc == 0)
+        keep_prune(ctx);
+    return rc ? err_wrap(err, "no copy of the cluster's backup") : 0;
+}
+
 /* ---- retention ---- */
+
+int keep_pin(struct exec_ctx *ctx, const struct step_backup *b, struct err *err)
+{
+    char hex[CONTENT_NAME_BYTES], path[PATH_MAX];
+    if (!b)
+        return file_remove(PINNED(ctx), err);
+    const struct content_item item = item_of(b);
+    struct step_backup found = *b;
+    if (shared_is_on(ctx) && !shared_has(ctx, &item) && keep_find(ctx, &found, path, NULL) == 0)
+        (void)shared_add(ctx, path, &item, NULL);
+    mem_hex(hex, b->digest, sizeof b->digest);
+    return file_put(PINNED(ctx), hex, strlen(hex), 0600, (uid_t)-1, (gid_t)-1, err);
+}
 
 uint32_t keep_days(struct exec_ctx *ctx)
 {
@@ -147,17 +193,18 @@ static size_t count_recent(const struct exec_ctx *ctx)
 static uint64_t day_of(const struct exec_ctx *ctx, const struct step_backup *b)
 {
     struct sealed_head head;
-    return b->made_s != IMPORTED && read_kept_head(ctx, b, &head, NULL) == 0 ? head.made_s / DAY_S : 0;
+    return b->made_s != KEEP_IMPORTED && read_kept_head(ctx, b, &head, NULL) == 0 ? head.made_s / DAY_S : 0;
 }
 
 static void remove_backup(struct exec_ctx *ctx, const struct step_backup *b)
 {
-    struct content_item item;
+    const struct content_item item = item_of(b);
+    cleanup_free char *pinned = file_text(PINNED(ctx), CONTENT_NAME_BYTES);
     char path[PATH_MAX];
-    memcpy(item.digest.b, b->digest, sizeof item.digest.b);
+    if (keep_path(ctx, b, path, NULL) != 0 || (pinned && strstr(path, pinned)))
+        return;
     shared_remove(ctx, &item);
-    if (keep_path(ctx, b, path, NULL) == 0)
-        unlink(path);
+    unlink(path);
 }
 
 /* The daily backup is the first of its day. Only days with a backup count, so neither a long pause nor a

@@ -14,6 +14,8 @@
 #include "protocol/base/err.h"
 #include "protocol/wire/step.h"
 
+#define KEEP_IMPORTED 1 /* the number of a file that was brought here for a restore */
+
 /* The path of a backup's file; makes the folder. */
 int keep_path(const struct exec_ctx *ctx, const struct step_backup *b, char out[static PATH_MAX],
               struct err *err);
@@ -32,6 +34,12 @@ int keep_read_key(const struct exec_ctx *ctx, const struct step_backup *b,
 
 /* A new array, newest first, of {"made": "2026-12-28T21:23:05Z", "bytes", "digest"}. */
 json_t *keep_list(const struct exec_ctx *ctx);
+
+/* Gets it from other members, unless it is here. It counts as the newest, unless it is KEEP_IMPORTED. */
+int keep_fetch(struct exec_ctx *ctx, const struct step_backup *b, struct err *err);
+
+/* Protects one backup from deletion, and offers it to the other members if it is here. NULL: none. */
+int keep_pin(struct exec_ctx *ctx, const struct step_backup *b, struct err *err);
 
 /* How many daily backups this host keeps: backup.keep_daily, or else what its newest backup says. */
 uint32_t keep_days(struct exec_ctx *ctx);

@@ -86,7 +86,7 @@ static int open_backup(struct restore *r, struct err *err)
     restore_take_back_unfinished(r->ctx);
     if (strcmp(r->next.cluster_id, r->record.cluster_id) != 0 ||
         strcmp(r->next.address, r->step->address) != 0)
-        return err_set(err, KPEER_EINVAL, "the succession is not for this host");
+        return err_set(err, KPEER_EINVAL, "this restore was prepared for another cluster or host address");
     return plane_open_backup(r->ctx, r->step, &r->record, &r->parts, &r->document, err);
 }
 
@@ -148,15 +148,15 @@ static int settle_in(struct restore *r, struct err *err)
 }
 
 /* Where revisions begin anew, whoever watches waits for ones that come much later: these are started anew. */
-static void restart_watchers(struct restore *r)
+void restore_restart_watchers(struct exec_ctx *ctx)
 {
     static const char *const paths[] = {API_SYSTEM_APPS "/daemonsets", API_SYSTEM_APPS "/deployments"};
-    for (size_t k = 0; !r->bumped && k < COUNT_OF(paths); k++) {
+    for (size_t k = 0; k < COUNT_OF(paths); k++) {
         json_auto_t *items = json_array();
-        (void)api_list(r->ctx, API_RETRY, paths[k], items, NULL);
+        (void)api_list(ctx, API_RETRY, paths[k], items, NULL);
         for (size_t i = 0; i < json_array_size(items); i++) {
             const char *name = yamljson_text(json_array_get(items, i), "metadata.name");
-            (void)workload_restart(r->ctx, TEXTF("%s/%s", paths[k], name), NULL);
+            (void)workload_restart(ctx, TEXTF("%s/%s", paths[k], name), NULL);
         }
     }
 }
@@ -215,7 +215,8 @@ int backup_step_restore(struct exec_ctx *ctx, const struct step *step, struct st
         if (rc) {
             take_back(ctx);
         } else {
-            restart_watchers(&r);
+            if (!r.bumped)
+                restore_restart_watchers(ctx);
             cni_restart_everywhere(ctx);
         }
     }

@@ -200,24 +200,8 @@ int backup_step_take(struct exec_ctx *ctx, const struct step *step, struct step_
 int backup_step_copy(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                      struct err *err)
 {
-    struct content_item item = {.size = step->backup.bytes};
-    const struct shared_run run = {
-        .item = &item, .count = 1, .name = (const char *const[]){"the cluster's backup"}};
-    struct step_backup b = step->backup;
-    char path[PATH_MAX];
-    memcpy(item.digest.b, b.digest, sizeof item.digest.b);
-    if (!ctx->dry_run && keep_find(ctx, &b, path, NULL) == 0)
-        return 0;
-    if (!ctx->dry_run && !keep_make_room(ctx, 2 * item.size))
-        return err_set(err, KPEER_ENOSPC, "%s has too little free space for a copy of the cluster's backup",
-                       ctx->cfg->state_dir);
-    int rc = ctx->dry_run ? 0 : shared_get(ctx, &run, err);
-    rc = rc || ctx->dry_run ? rc : keep_new_path(ctx, &step->backup, path, err);
-    rc = rc || ctx->dry_run ? rc : shared_put(ctx, &item, path, err);
-    if (rc == 0 && !ctx->dry_run)
-        keep_prune(ctx);
     (void)result;
-    return rc ? err_wrap(err, "no copy of the cluster's backup") : 0;
+    return ctx->dry_run ? 0 : keep_fetch(ctx, &step->backup, err);
 }
 
 int backup_step_look(struct exec_ctx *ctx, const struct step *step, struct step_result *result,

@@ -23,7 +23,7 @@
 #define SUM_BYTES crypto_hash_sha256_BYTES
 #define FRESH     ETCD_DATA "/kpeer-restore"
 /* More than a cluster changes in any hour. */
-#define BUMP "--bump-revision=1000000000"
+#define BUMP 1000000000
 
 /* That of the etcd that runs here, or that this version of Kubernetes wants. */
 static int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES], struct err *err)
@@ -66,9 +66,9 @@ int etcd_save(struct exec_ctx *ctx, const char *folder, struct err *err)
 }
 
 /* Moves what was made into the place where etcd looks for it. */
-static int put_in_place(struct exec_ctx *ctx, struct err *err)
+static int put_in_place(struct exec_ctx *ctx, const char *path, struct err *err)
 {
-    const char *to = exec_at(ctx, ETCD_DATA "/member");
+    const char *to = exec_at(ctx, path);
     int rc = rename(exec_at(ctx, FRESH "/member"), to) ? err_errno(err, errno, "cannot install etcd's data")
                                                        : file_sync_folder(to, err);
     (void)file_remove_tree(exec_at(ctx, FRESH), true, NULL);
@@ -85,13 +85,21 @@ static bool is_of_another_etcd(const struct err *e)
 int etcd_restore(struct exec_ctx *ctx, const char *folder, const char *name, const char *address,
                  bool *bumped, struct err *err)
 {
+    const struct etcd_target alone = {name,           address, TEXTF("%s=%s", name, ETCD_URL(address, 2380)),
+                                      "etcd-cluster", BUMP,    ETCD_DATA "/member"};
+    return etcd_restore_as(ctx, folder, &alone, bumped, err);
+}
+
+int etcd_restore_as(struct exec_ctx *ctx, const char *folder, const struct etcd_target *target, bool *bumped,
+                    struct err *err)
+{
     /* The newest of the tools first: older images lack it, and its newer options. */
     static const struct {
         const char *tool;
         bool bumps;
     } tries[] = {{"etcdutl", true}, {"etcdctl", true}, {"etcdctl", false}};
     char image[PARSE_IMAGE_BYTES];
-    const char *data = TEXTF("%s" ETCD_DATA, ctx->cfg->root), *url = ETCD_URL(address, 2380);
+    const char *data = TEXTF("%s" ETCD_DATA, ctx->cfg->root), *url = ETCD_URL(target->address, 2380);
     struct err why = {0};
     int rc = etcd_image(ctx, image, err);
     if (rc == 0)
@@ -103,11 +111,12 @@ int etcd_restore(struct exec_ctx *ctx, const char *folder, const char *name, con
                               "snapshot",
                               "restore",
                               TEXTF("%s/etcd.db", folder),
-                              TEXTF("--name=%s", name),
-                              TEXTF("--initial-cluster=%s=%s", name, url),
+                              TEXTF("--name=%s", target->name),
+                              TEXTF("--initial-cluster=%s", target->members),
                               TEXTF("--initial-advertise-peer-urls=%s", url),
                               TEXTF("--data-dir=%s/kpeer-restore", data),
-                              tries[i].bumps ? BUMP : NULL,
+                              TEXTF("--initial-cluster-token=%s", target->token),
+                              tries[i].bumps ? TEXTF("--bump-revision=%lld", target->bump) : NULL,
                               "--mark-compacted",
                               NULL};
         const struct image_program p = {
@@ -124,7 +133,26 @@ int etcd_restore(struct exec_ctx *ctx, const char *folder, const char *name, con
     }
     if (rc && err)
         *err = why;
-    return rc ? err_wrap(err, "restoring etcd's data") : put_in_place(ctx, err);
+    return rc ? err_wrap(err, "restoring etcd's data") : put_in_place(ctx, target->path, err);
+}
+
+int etcd_snapshot_revision(struct exec_ctx *ctx, const char *folder, long long *revision, struct err *err)
+{
+    char image[PARSE_IMAGE_BYTES];
+    cleanup_free char *text = NULL;
+    const char *argv[] = {"etcdutl",          "snapshot", "status", TEXTF("%s/etcd.db", folder),
+                          "--write-out=json", NULL};
+    const struct image_program p = {
+        .image = image, .env = ETCD_API, .folders = {folder}, .argv = argv, .out = &text};
+    int rc = etcd_image(ctx, image, err);
+    if (rc == 0 && image_program_run(ctx, &p, err) != 0) {
+        argv[0] = "etcdctl";
+        rc = image_program_run(ctx, &p, err);
+    }
+    json_auto_t *status = rc ? NULL : json_loads(text, 0, NULL);
+    if (rc == 0 && json_unpack(status, "{s:I}", "revision", revision) != 0)
+        rc = err_set(err, KPEER_EINVAL, "etcd reports no revision for the snapshot");
+    return rc;
 }
 
 int etcd_control(struct exec_ctx *ctx, const struct planes *planes, const char *folder,

@@ -5,11 +5,13 @@
 #ifndef KPEER_ETCD_H
 #define KPEER_ETCD_H
 
+#include <jansson.h>
 #include <stdbool.h>
 
 #include "peer/base/text.h"
 #include "peer/executor/context.h"
 #include "peer/executor/kube/parse.h"
+#include "peer/executor/web.h"
 #include "protocol/base/err.h"
 
 #define ETCD_DATA      "/var/lib/etcd"
@@ -32,6 +34,34 @@ int etcd_check(const char *path, struct err *err);
  * begin anew. */
 int etcd_restore(struct exec_ctx *ctx, const char *folder, const char *name, const char *address,
                  bool *bumped, struct err *err);
+
+/* The same for one of several members, which all need the same `members`, `token` and `bump`. */
+struct etcd_target {
+    const char *name, *address;
+    const char *members, *token; /* --initial-cluster and --initial-cluster-token */
+    long long bump;
+    const char *path; /* below ETCD_DATA, in place of its directory "member" */
+};
+int etcd_restore_as(struct exec_ctx *ctx, const char *folder, const struct etcd_target *target, bool *bumped,
+                    struct err *err);
+
+/* Of `folder`/etcd.db. */
+int etcd_snapshot_revision(struct exec_ctx *ctx, const char *folder, long long *revision, struct err *err);
+
+/* ---- its keys ---- */
+
+/* This host's credentials; the paths are those of exec_at. */
+struct web_client etcd_client(const struct exec_ctx *ctx);
+
+/* POST /v3/kv/VERB to this host's member, retried for two minutes. Releases `request`; `out` may be NULL. */
+int etcd_call(struct exec_ctx *ctx, const char *verb, json_t *request, json_t **out, struct err *err);
+
+/* A key or value for a request, and a request about a key, or about all below it if it ends with a slash. */
+json_t *etcd_encode(const char *text);
+json_t *etcd_range(const char *key);
+
+/* The caller frees *value, which is empty if the key does not exist. */
+int etcd_get(struct exec_ctx *ctx, const char *key, char **value, size_t *n, struct err *err);
 
 /* ---- its members ---- */
 

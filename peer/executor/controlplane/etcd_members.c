@@ -63,12 +63,17 @@ size_t etcd_parse_members(const char *text, struct etcd_member out[static ETCD_M
 
 /* ---- asking it ---- */
 
+struct web_client etcd_client(const struct exec_ctx *ctx)
+{
+    return (struct web_client){.ca = exec_at(ctx, ETCD_PKI "/ca.crt"),
+                               .own_file = exec_at(ctx, ETCD_PKI "/healthcheck-client.crt"),
+                               .key_file = exec_at(ctx, ETCD_PKI "/healthcheck-client.key")};
+}
+
 static int get_from_etcd(const struct exec_ctx *ctx, const char *address, uint16_t port, const char *path,
                          struct web_answer *out, struct err *err)
 {
-    const struct web_client client = {.ca = exec_at(ctx, ETCD_PKI "/ca.crt"),
-                                      .own_file = exec_at(ctx, ETCD_PKI "/healthcheck-client.crt"),
-                                      .key_file = exec_at(ctx, ETCD_PKI "/healthcheck-client.key")};
+    const struct web_client client = etcd_client(ctx);
     int rc = web_get(address, port, path, &client, out, err);
     return rc || out->status == 200 ? rc : err_set(err, KPEER_EIO, "HTTP status %d", out->status);
 }

@@ -131,8 +131,9 @@ int plane_phase(struct exec_ctx *ctx, const struct plane_phase *p, const char *s
     int rc = custom_run(ctx, (const char *const[]){"init", "phase", p->phase, p->part, NULL}, step, document,
                         p->extra, err);
     /* kubeadm's own errors are those of a host that has no cluster yet, which may be reset. */
-    return rc == KPEER_EIO ? err_hint(err, "nothing: it is retried; for the whole output: `kpeer events`")
-                           : rc;
+    return rc == KPEER_EIO
+               ? err_hint(err, "nothing: it is retried; for the whole output: `sudo kpeer events`")
+               : rc;
 }
 
 int plane_renew_configs(struct exec_ctx *ctx, const char *step, const char *document, struct err *err)

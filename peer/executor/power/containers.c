@@ -216,9 +216,17 @@ static int stop_together(struct exec_ctx *ctx, const json_t *pods, const json_t 
     return rc;
 }
 
+/* `uids` NULL: all pods. */
+static bool is_selected(const json_t *container, const char *uids)
+{
+    const char *uid = apps_text(container, "labels", "io.kubernetes.pod.uid", NULL);
+
+    return !uids || (*uid && strstr(uids, TEXTF("%.*s", POWER_UID_DIGITS, uid)));
+}
+
 /* Replaces the items of `out` with the running containers of all stages up to this one. */
-static int list_stage(struct exec_ctx *ctx, const json_t *pods, enum power_stage stage, json_t *out,
-                      struct err *err)
+static int list_stage(struct exec_ctx *ctx, const json_t *pods, enum power_stage stage, const char *uids,
+                      json_t *out, struct err *err)
 {
     json_auto_t *words = json_pack("[s,s,s]", "ps", "-o", "json");
     cleanup_result struct spawn_result res = {0};
@@ -229,7 +237,8 @@ static int list_stage(struct exec_ctx *ctx, const json_t *pods, enum power_stage
     const json_t *all = json_object_get(listing, "containers");
     json_array_clear(out);
     for (size_t i = 0; i < json_array_size(all); i++)
-        if (power_stage_of(json_array_get(all, i), pods) <= stage)
+        if (power_stage_of(json_array_get(all, i), pods) <= stage &&
+            is_selected(json_array_get(all, i), uids))
             json_array_append(out, json_array_get(all, i));
     return listing ? 0 : err_set(err, KPEER_EINVAL, "cannot read crictl's list of containers");
 }
@@ -250,7 +259,7 @@ static void flush_volumes(struct exec_ctx *ctx)
         rc = waiting_pause(ctx, &wait, NULL, "file systems are being flushed");
 }
 
-int power_stop_containers(struct exec_ctx *ctx, enum power_stage last, struct err *err)
+static int stop_stages(struct exec_ctx *ctx, enum power_stage last, const char *uids, struct err *err)
 {
     json_auto_t *pods = json_array(), *containers = json_array();
     char node[STEP_NAME_BYTES];
@@ -261,16 +270,26 @@ int power_stop_containers(struct exec_ctx *ctx, enum power_stage last, struct er
     (void)api_list(ctx, last < POWER_PLANE ? API_BRIEF : API_QUICK,
                    TEXTF("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", node), pods, NULL);
     for (enum power_stage stage = POWER_APPLICATIONS; rc == 0 && stage <= last; stage++) {
-        rc = list_stage(ctx, pods, stage, containers, err);
+        rc = list_stage(ctx, pods, stage, uids, containers, err);
         if (rc == 0 && json_array_size(containers))
             rc = stop_together(ctx, pods, containers, err);
         if (rc == 0 && stage == POWER_APPLICATIONS && (stage == last || json_array_size(containers)))
             flush_volumes(ctx);
     }
     if (rc == 0)
-        rc = list_stage(ctx, pods, last, containers, err);
+        rc = list_stage(ctx, pods, last, uids, containers, err);
     if (rc != 0 || !json_array_size(containers))
         return rc;
     err_set(err, KPEER_EIO, "cannot stop the pod %s", pod_name(json_array_get(containers, 0)));
     return err_hint(err, "on that host: `sudo crictl ps`; `sudo journalctl -u containerd`");
+}
+
+int power_stop_containers(struct exec_ctx *ctx, enum power_stage last, struct err *err)
+{
+    return stop_stages(ctx, last, NULL, err);
+}
+
+int power_stop_pods(struct exec_ctx *ctx, const char *uids, struct err *err)
+{
+    return stop_stages(ctx, POWER_ALL, uids, err);
 }

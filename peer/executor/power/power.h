@@ -25,6 +25,10 @@ enum power_stage {
  * has to be stopped. Without the API, only kube-system counts as POWER_SERVICES, and sidecars do not wait. */
 int power_stop_containers(struct exec_ctx *ctx, enum power_stage last, struct err *err);
 
+/* The same for some pods: `uids` has the first digits of each one's UID, separated by spaces. */
+#define POWER_UID_DIGITS 8
+int power_stop_pods(struct exec_ctx *ctx, const char *uids, struct err *err);
+
 /* For a container as crictl lists it, and the pods of this Node. A sidecar stops after the containers of its
  * pod that start after it. */
 const json_t *power_pod_of(const json_t *container, const json_t *pods);

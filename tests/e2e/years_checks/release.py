@@ -62,6 +62,8 @@ def upgrade_and_restore(trial: Trial, commit: str) -> None:
     lab.tool("stop", master.name)
     wait_until("the master is missed", lambda: all(
         "failed" in {member["state"] for member in host.members()["members"]} for host in (heir, other)), 60)
+    heir.kpeer("restore", "--dry-run", seconds=400).expect(0, "nothing was changed")
+    assert not heir.has("/etc/kubernetes/admin.conf")
     heir.kpeer("restore", "--yes", seconds=400).expect(0, made[:len("2026-01-01T00:00")])  # the release's backup
     all_ready([heir, other], 180)
     assert_served(outside, heir, [heir, other])
