@@ -1,10 +1,14 @@
 /* NetworkPolicy: the Node's label, why a host does not enforce, and when the controller is installed. */
+#include <errno.h>
+#include <linux/netlink.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -83,6 +87,36 @@ static void test_label(void **state)
     assert_string_equal(label_for("", NO_PODS), "");
 }
 
+/* A stand-in kernel replies with these errors to the queue rule and to the queue's conntrack flag. */
+static const char *missing_option(int rule_error, int flag_error)
+{
+    const int errors[] = {rule_error, flag_error};
+    int fds[2];
+
+    assert_int_equal(socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, fds), 0);
+    for (size_t i = 0; i < COUNT_OF(errors); i++) {
+        const struct {
+            struct nlmsghdr header;
+            struct nlmsgerr body;
+        } reply = {{.nlmsg_type = NLMSG_ERROR}, {.error = -errors[i]}};
+
+        assert_int_equal(send(fds[1], &reply, sizeof reply, 0), sizeof reply);
+    }
+    const char *missing = policy_kernel_query(fds[0]);
+    close(fds[0]);
+    close(fds[1]);
+    return missing ? missing : "";
+}
+
+static void test_kernel_options(void **state)
+{
+    assert_string_equal(missing_option(0, ENODEV), "");    /* Debian */
+    assert_string_equal(missing_option(0, EPERM), "");     /* another program has bound that queue */
+    assert_string_equal(missing_option(EPERM, EPERM), ""); /* without root */
+    assert_string_equal(missing_option(0, EOPNOTSUPP), "CONFIG_NETFILTER_NETLINK_GLUE_CT"); /* Raspberry Pi */
+    assert_string_equal(missing_option(ENOENT, ENODEV), "CONFIG_NFT_QUEUE");
+}
+
 static void expect_judged(const char *label, bool installed, const char *pods, enum outcome outcome,
                           const char *words)
 {
@@ -102,7 +136,7 @@ static void test_why_it_is_not_enforced(void **state)
     expect_judged("supported", true, POD(POLICY_NAME, IMAGE, PULLING), OUTCOME_FAILED, "ImagePullBackOff");
     expect_judged("supported", true, NO_PODS, OUTCOME_FAILED, "it has no pod here");
     expect_judged("supported", false, NO_PODS, OUTCOME_WARNED, "the cluster has no controller");
-    expect_judged("unsupported", true, NO_PODS, OUTCOME_WARNED, "its kernel has no nft_queue");
+    expect_judged("unsupported", true, NO_PODS, OUTCOME_WARNED, "its kernel lacks CONFIG_NFT_QUEUE");
     expect_judged("other", true, NO_PODS, OUTCOME_SKIPPED, "left to your");
     expect_judged("disabled", false, NO_PODS, OUTCOME_SKIPPED, "switched off");
     expect_judged("no", true, NO_PODS, OUTCOME_SKIPPED, "switched off");
@@ -176,6 +210,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_label),
+        TEST(test_kernel_options),
         TEST(test_why_it_is_not_enforced),
         TEST(test_only_flannel_clusters_get_it),
         TEST(test_a_restored_cluster_gets_no_new_defaults),

@@ -81,7 +81,7 @@ const char *policy_choose_label(const struct exec_ctx *ctx, const char *present,
         return labels[HOST_OTHER];
     if (ctx->cfg->network_policy == POLICY_SETTING_OFF)
         return labels[HOST_DISABLED];
-    return labels[policy_kernel_supports(ctx) ? HOST_SUPPORTED : HOST_UNSUPPORTED];
+    return labels[policy_kernel_missing(ctx) ? HOST_UNSUPPORTED : HOST_SUPPORTED];
 }
 
 static void set_label(struct exec_ctx *ctx, const char *node, const char *value)
@@ -105,11 +105,12 @@ enum outcome policy_judge(struct probing *p, const char *label, const json_t *ca
                              "skipped: left to your pod network or policy controller");
     if (state == HOST_DISABLED || (state == HOST_STATES && label[0]))
         return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: NetworkPolicy is switched off");
-    if (state == HOST_UNSUPPORTED)
-        return probes_report(
-            p, OUTCOME_WARNED,
-            "boot a kernel with CONFIG_NFT_QUEUE, or keep the pods that need policies off this host",
-            NOT_ENFORCED "its kernel has no nft_queue");
+    const char *missing = state == HOST_UNSUPPORTED ? policy_kernel_missing(p->ctx) : NULL;
+    if (missing)
+        return probes_report(p, OUTCOME_WARNED,
+                             "boot a kernel with that option, or run the pods that need isolation on other "
+                             "hosts; see docs/networking.md",
+                             NOT_ENFORCED "its kernel lacks %s", missing);
     if (!own && !policy_is_noted(canary, POLICY_INSTALLED))
         return probes_report(p, OUTCOME_WARNED,
                              HINT_ON "the masters, set network_policy: true in kpeer.yaml and run `sudo "

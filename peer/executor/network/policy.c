@@ -37,7 +37,7 @@ bool policy_is_noted(const json_t *service, const char *annotation)
 
 bool policy_needs_image(const struct exec_ctx *ctx)
 {
-    if (!is_allowed(ctx) || !policy_kernel_supports(ctx))
+    if (!is_allowed(ctx) || policy_kernel_missing(ctx))
         return false;
     if (ctx->cfg->network_policy == POLICY_SETTING_ON || !files_exists(ctx, KUBE_KUBELET))
         return true;

@@ -25,8 +25,12 @@ struct apps_look;
 
 /* ---- policy_kernel.c ---- */
 
-/* Whether the kernel has nftables' queue expression (nft_queue). Without root, it is assumed. */
-bool policy_kernel_supports(const struct exec_ctx *ctx);
+/* The first kernel option that the controller needs and this kernel lacks. NULL if there is none, and
+ * without root. */
+const char *policy_kernel_missing(const struct exec_ctx *ctx);
+
+/* The same, asked over `fd`, a NETLINK_NETFILTER socket. */
+const char *policy_kernel_query(int fd);
 
 /* ---- policy.c ---- */
 

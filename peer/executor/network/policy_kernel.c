@@ -1,12 +1,11 @@
-/*
- * Asks the kernel whether it accepts a rule that queues packets, as `nft --check` would; hosts need not have
- * nft. The batch has no end marker, so the kernel checks it, loads modules for it, and discards it.
- */
+/* Asks the kernel over netlink for the features that the NetworkPolicy controller needs. Nothing is changed,
+ * except that the kernel loads modules. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
+#include <linux/netfilter/nfnetlink_queue.h>
 #include <linux/netlink.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -18,6 +17,8 @@
 #define NAME          "kpeer-check"
 #define NFT(type)     (NFNL_SUBSYS_NFTABLES << 8 | (type))
 #define NESTED(type)  (NLA_F_NESTED | (type))
+#define QUEUE_CONFIG  (NFNL_SUBSYS_QUEUE << 8 | NFQNL_MSG_CONFIG)
+#define QUEUE_OPTION  "CONFIG_NFT_QUEUE"
 #define MESSAGE_BYTES 512
 
 struct batch {
@@ -100,19 +101,56 @@ static void build_batch(struct batch *b)
     put_rule(b);
 }
 
-bool policy_kernel_supports(const struct exec_ctx *ctx)
+/* Returns the first error, or 0 for an acknowledgment. The kernel has replied when send() returns. */
+static int send_request(int fd, const struct batch *b)
 {
-    struct batch batch = {0};
     struct {
         struct nlmsghdr header;
         int error;
-    } reply; /* the first error, or the rule's acknowledgment; it is there when send() returns */
+    } reply;
 
-    if (ctx->dry_run || ctx->cfg->root[0])
-        return files_exists(ctx, "/sys/module/nft_queue");
+    if (send(fd, b->bytes, b->used, 0) < 0 ||
+        recv(fd, &reply, sizeof reply, MSG_DONTWAIT) != (ssize_t)sizeof reply)
+        return -EIO;
+    return reply.header.nlmsg_type == NLMSG_ERROR ? reply.error : -EIO;
+}
+
+/* Like `nft --check`: the batch has no end marker, so the kernel validates the rule and discards it. */
+static bool has_queue_rules(int fd)
+{
+    struct batch batch = {0};
+
     build_batch(&batch);
+    int error = send_request(fd, &batch);
+    return error == 0 || error == -EPERM;
+}
+
+/* The controller recognizes replies by a conntrack label that it sets in its verdict. A kernel that ignores
+ * the label drops the replies to isolated pods, including DNS. nfqnl_recv_config() checks the flag before it
+ * looks up the queue, so no queue has to be bound. */
+static bool has_queue_conntrack(int fd)
+{
+    const uint32_t flag = htonl(NFQA_CFG_F_CONNTRACK);
+    struct batch batch = {0};
+    size_t message = begin_message(&batch, QUEUE_CONFIG, NLM_F_ACK);
+
+    put_attribute(&batch, NFQA_CFG_FLAGS, &flag, sizeof flag);
+    put_attribute(&batch, NFQA_CFG_MASK, &flag, sizeof flag);
+    end_message(&batch, message);
+    return send_request(fd, &batch) != -EOPNOTSUPP;
+}
+
+const char *policy_kernel_query(int fd)
+{
+    if (!has_queue_rules(fd))
+        return QUEUE_OPTION;
+    return has_queue_conntrack(fd) ? NULL : "CONFIG_NETFILTER_NETLINK_GLUE_CT";
+}
+
+const char *policy_kernel_missing(const struct exec_ctx *ctx)
+{
+    if (ctx->dry_run || ctx->cfg->root[0])
+        return files_exists(ctx, "/sys/module/nft_queue") ? NULL : QUEUE_OPTION;
     cleanup_fd int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
-    return fd >= 0 && send(fd, batch.bytes, batch.used, 0) >= 0 &&
-           recv(fd, &reply, sizeof reply, MSG_DONTWAIT) == (ssize_t)sizeof reply &&
-           reply.header.nlmsg_type == NLMSG_ERROR && (reply.error == 0 || reply.error == -EPERM);
+    return fd < 0 ? QUEUE_OPTION : policy_kernel_query(fd);
 }
