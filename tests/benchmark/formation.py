@@ -21,7 +21,7 @@ from .load import Meter
 
 HOSTS = 3
 ROUNDS = 5
-AIM = 0.8  # of the parallel script's time
+AIM = 0.8  # of the faster script's time
 SECONDS = 400
 KPEER, SEQUENTIAL, PARALLEL = WAYS = ("kpeer up on each", "sequential script", "parallel script")
 PHASE = re.compile(r"^(.+?) +([0-9.]+) s +\(at +([0-9.]+) s\)$")
@@ -131,10 +131,10 @@ def measure(figures, rounds, tell):
     return phases
 
 
-def verdict(mine, script):
-    if not isinstance(mine, Summary) or not isinstance(script, Summary):
+def verdict(mine, *scripts):
+    if not all(isinstance(each, Summary) for each in (mine, *scripts)):
         return "–"
-    share = mine.median / script.median
+    share = mine.median / min(script.median for script in scripts)
     return f"{share:.2f}× (aim: ≤ {AIM}×: {'met' if share <= AIM else '**missed**'})"
 
 
@@ -150,12 +150,12 @@ def section(figures, phases):
              "Nodes Ready: a test pod on each worker must reach their Service by name. The control plane reports when "
              "Nodes became Ready, in whole seconds. The scripts keep kubeadm's defaults; kpeer's settings are in "
              "`peer/executor/kube/manifests/init.yaml`.", "",
-             report.line(["", *WAYS, "ahead", "against the parallel script"]), report.line(["---"] * (len(WAYS) + 3))]
+             report.line(["", *WAYS, "ahead", "against the faster script"]), report.line(["---"] * (len(WAYS) + 3))]
     for row in (READY, BY_NAME):
         sums = {way: figures.summary(HOSTS, way, row) for way in WAYS}
         lines.append(report.line([row, *(report.cell(each, report.seconds) for each in sums.values()),
                                   ahead(sums[KPEER], {way: sums[way] for way in (SEQUENTIAL, PARALLEL)}),
-                                  verdict(sums[KPEER], sums[PARALLEL])]))
+                                  verdict(sums[KPEER], sums[SEQUENTIAL], sums[PARALLEL])]))
     for way in WAYS:
         lines += ["", report.line([way, "median", "spread"]), report.line(["---"] * 3)]
         for what, samples in phases[way].items():
