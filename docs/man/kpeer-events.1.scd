@@ -151,13 +151,13 @@ For global flags, see *kpeer*(1).
 Print the last ten minutes, then follow:
 
 ```
-kpeer events --since 10m
+sudo kpeer events --since 10m
 ```
 
 Failures so far, as JSON:
 
 ```
-kpeer events --no-follow -o json | jq 'select(.code)'
+sudo kpeer events --no-follow -o json | jq 'select(.code)'
 ```
 
 # SEE ALSO

@@ -43,7 +43,7 @@ reason. *2*: invalid _n_. *4*: no master responds, or timeout. *130*: interrupte
 # EXAMPLES
 
 ```
-kpeer masters
+sudo kpeer masters
 sudo kpeer masters 3
 ```
 

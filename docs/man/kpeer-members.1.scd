@@ -58,15 +58,15 @@ For global flags, see *kpeer*(1).
 # EXAMPLES
 
 ```
-kpeer members
-kpeer members -o wide
-kpeer members --watch
+sudo kpeer members
+sudo kpeer members -o wide
+sudo kpeer members --watch
 ```
 
 Members that are not ready:
 
 ```
-kpeer members -o json |
+sudo kpeer members -o json |
     jq -r '.members[] | select(.phase != "ready") | .name'
 ```
 

@@ -137,14 +137,15 @@ See *kpeer*(1). *3*: no agent is running.
 # EXAMPLES
 
 ```
-kpeer metrics
-kpeer metrics | grep kpeer_members
+sudo kpeer metrics
+sudo kpeer metrics | grep kpeer_members
 ```
 
 For the textfile collector of an existing node exporter:
 
 ```
-kpeer metrics > /var/lib/prometheus/node-exporter/kpeer.prom.new && mv /var/lib/prometheus/node-exporter/kpeer.prom.new /var/lib/prometheus/node-exporter/kpeer.prom
+cd /var/lib/prometheus/node-exporter
+sudo sh -c 'kpeer metrics > kpeer.prom.new && mv kpeer.prom.new kpeer.prom'
 ```
 
 # SEE ALSO

@@ -92,13 +92,13 @@ See *kpeer*(1). *0*: this host is healthy. *1*: it is not. *3*: no agent is runn
 # EXAMPLES
 
 ```
-kpeer status
+sudo kpeer status
 ```
 
 As a monitoring check:
 
 ```
-kpeer status > /dev/null || echo "kpeer: this host is not healthy"
+sudo kpeer status > /dev/null || echo "kpeer: this host is not healthy"
 ```
 
 # SEE ALSO

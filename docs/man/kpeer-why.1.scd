@@ -81,7 +81,7 @@ counts as a problem. *6*: the caller may not query the agent.
 
 ```
 sudo kpeer why
-kpeer why node3
+sudo kpeer why node3
 ```
 
 Print only the next step:

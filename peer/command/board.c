@@ -89,7 +89,7 @@ size_t board_put(const struct board *b, const struct writer *w, size_t rows, siz
     }
     if (all || !rows)
         return shown;
-    snprintf(line, sizeof line, "  and %zu more: kpeer members", count - shown);
+    snprintf(line, sizeof line, "  and %zu more: sudo kpeer members", count - shown);
     put_cell(w, line, TINT_DIM, 0, columns);
     fputc('\n', w->to);
     return shown + 1;

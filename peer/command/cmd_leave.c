@@ -52,7 +52,8 @@ static int await_end(struct leaving *l, struct awaited *a, struct err *err)
         return code;
     if (kind == CONTROL_NOTHING) {
         err_set(err, KPEER_ETIMEOUT, "timed out while leaving; the agent continues in the background");
-        return err_hint(err, "to resume: `sudo kpeer leave`; or only this host: `sudo kpeer leave --force`");
+        return err_hint(
+            err, "to resume: `sudo kpeer leave`; or, to reset only this host: `sudo kpeer leave --force`");
     }
     if (awaited_next(a, progress_now_ms() + STOP_MS, &kind, &data, NULL) == 0)
         return err_set(err, KPEER_ETIMEOUT, "this host has left, but its agent does not stop");
@@ -73,11 +74,10 @@ static int leave_without_agent(struct call *call, struct leaving *l, struct err 
     if (l->unit && daemon_is_set_up(&call->cfg) && has_left(&call->cfg) && !daemon_runs(&call->cfg))
         return 0;
     if (!leave_alone_can(&call->cfg))
-        return err_hint(err, "was kpeer up given a --state-dir or --run-dir? Repeat them");
+        return err_hint(err, "use the same --state-dir and --run-dir that the agent was started with");
     if (!command_flag(call, "force"))
-        return err_hint(
-            err,
-            "`sudo kpeer up`, then: `sudo kpeer leave`; or, without the group: `sudo kpeer leave --force`");
+        return err_hint(err, "`sudo kpeer up`, then: `sudo kpeer leave`; or, to reset only this host: `sudo "
+                             "kpeer leave --force`");
     progress_say(&l->progress, TINT_WARN,
                  "no agent is running here: the other hosts are not notified that this host leaves");
     return leave_alone(call, err);
@@ -134,7 +134,7 @@ static int move_volumes(struct call *call, const json_t *status, struct err *err
 static void tell_what_stays(struct leaving *l, const struct call *call)
 {
     if (access(call->cfg.key_file, F_OK) == 0)
-        progress_say(&l->progress, TINT_NONE, "the group's key stays: %s", call->cfg.key_file);
+        progress_say(&l->progress, TINT_NONE, "keeping the group key: %s", call->cfg.key_file);
     for (size_t i = 0; i < l->kubeconfigs.count; i++)
         progress_say(&l->progress, TINT_NONE, "keeping this kubeconfig of the cluster: %s",
                      l->kubeconfigs.file[i].path);

@@ -82,7 +82,7 @@ static int judge_masters(struct watch *w, const json_t *masters, struct err *err
     if (now < w->until_ms)
         return 0;
     err_set(err, KPEER_ETIMEOUT, "the cluster has %s", text);
-    return err_hint(err, "the agents continue in the background: `kpeer status`");
+    return err_hint(err, "the agents continue in the background: `sudo kpeer status`");
 }
 
 static bool are_there(const struct watch *w, const json_t *masters)

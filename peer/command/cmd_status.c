@@ -35,18 +35,20 @@ static void show_phase(struct call *call, const json_t *s, bool healthy)
     print_line(call, "phase", healthy ? TINT_GOOD : TINT_WARN, text);
 }
 
-static void show_election(struct call *call, const json_t *e)
+static void show_election(struct call *call, const json_t *e, bool has_cluster)
 {
     char text[300];
     long long n = json_integer_value(json_object_get(e, "electorate"));
     const char *leader = writer_text(e, "leader_name");
 
+    if (n == 0 && has_cluster) /* this host joined after the election */
+        return;
     if (n == 0)
-        snprintf(text, sizeof text, "not bound to a set of hosts yet");
+        snprintf(text, sizeof text, "not started");
     else
-        snprintf(text, sizeof text, "%lld hosts decide%s, term %lld%s%s", n,
-                 json_is_true(json_object_get(e, "constituted")) ? "" : " (not all bound yet)",
-                 (long long)json_integer_value(json_object_get(e, "term")), *leader ? ", led by " : "",
+        snprintf(text, sizeof text, "%lld voting host%s%s, term %lld%s%s", n, n == 1 ? "" : "s",
+                 json_is_true(json_object_get(e, "constituted")) ? "" : " (not all confirmed yet)",
+                 (long long)json_integer_value(json_object_get(e, "term")), *leader ? ", leader " : "",
                  leader);
     print_line(call, "election", TINT_NONE, text);
 }
@@ -72,7 +74,7 @@ static void show_certificates(struct call *call, const json_t *c)
 
     if (!*writer_text(c, "end"))
         return;
-    snprintf(text, sizeof text, "valid until %.10s, renewed on %.10s", writer_text(c, "end"),
+    snprintf(text, sizeof text, "valid until %.10s, automatic renewal on %.10s", writer_text(c, "end"),
              writer_text(c, "renewal"));
     print_line(call, "certificate", TINT_NONE, text);
 }
@@ -83,7 +85,7 @@ static void show_backup(struct call *call, const json_t *b)
     long long copies = json_integer_value(json_object_get(b, "copies"));
 
     if (*writer_text(b, "made")) {
-        snprintf(text, sizeof text, "of %.16sZ, kept here and on %lld other%s", writer_text(b, "made"),
+        snprintf(text, sizeof text, "%.16sZ, stored here and on %lld other host%s", writer_text(b, "made"),
                  copies, copies == 1 ? "" : "s");
         print_line(call, "backup", TINT_NONE, text);
     }
@@ -133,10 +135,11 @@ static void show_status(struct call *call, const json_t *s, const json_t *causes
              *writer_text(s, "address") ? writer_text(s, "address") : "none verified yet",
              *writer_text(s, "interface") ? " on " : "", writer_text(s, "interface"));
     print_line(call, "address", TINT_NONE, text);
-    show_election(call, json_object_get(s, "election"));
+    show_election(call, json_object_get(s, "election"), json_is_object(json_object_get(s, "cluster")));
     show_cluster(call, json_object_get(s, "cluster"));
     if (*writer_text(s, "kubernetes")) {
-        snprintf(text, sizeof text, "%s: %s", writer_text(s, "kubernetes"), writer_text(s, "kubernetes_why"));
+        snprintf(text, sizeof text, "%s (%s)", writer_text(s, "kubernetes"),
+                 writer_text(s, "kubernetes_why"));
         print_line(call, "kubernetes", TINT_NONE, text);
     }
     show_masters(call, json_object_get(s, "masters"));
@@ -151,7 +154,8 @@ static void show_status(struct call *call, const json_t *s, const json_t *causes
     if (*writer_text(s, "id") &&
         strcmp(writer_text(s, "id"), writer_text(json_object_get(s, "cluster"), "founder")) == 0)
         show_backup(call, json_object_get(s, "backup"));
-    print_line(call, "waiting", TINT_WARN, writer_text(s, "waiting"));
+    bool blocked = writer_is(json_object_get(s, "facts"), "waiting", "check");
+    print_line(call, blocked ? "blocked" : "waiting for", TINT_WARN, writer_text(s, "waiting"));
     bool explained = json_is_object(json_object_get(s, "fault")) && *writer_text(s, "error") &&
                      !strstr(writer_text(json_array_get(causes, 0), "text"), writer_text(s, "error"));
     if (explained)

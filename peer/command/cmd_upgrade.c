@@ -79,7 +79,7 @@ int cmd_upgrade(struct call *call, struct err *err)
         return upgrade_kpeer(call, err);
     if (call->arg_count && !wanted_normalise(call->args[0], op.order.wanted, sizeof op.order.wanted)) {
         err_set(err, KPEER_EINVAL, "\"%.40s\" is not a Kubernetes version", call->args[0]);
-        return err_hint(err, "write it as 1.37 or 1.37.2, or leave it out for the newest compatible version");
+        return err_hint(err, "write it as 1.37 or 1.37.2, or leave it out for the newest tested version");
     }
     int code = operate_run(&op, err);
     if (code != KPEER_ECANCELED || !command_stopped())

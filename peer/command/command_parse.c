@@ -25,8 +25,8 @@ static const struct {
     {"join add", "on a member: `sudo kpeer up --invite`; it prints the command to run here"},
     {"start init install create", "`sudo kpeer up`"},
     {"invite token", "`sudo kpeer up --invite`"},
-    {"nodes node hosts list ls ps get", "`kpeer members`"},
-    {"logs log watch", "`kpeer events --since 10m`"},
+    {"nodes node hosts list ls ps get", "`sudo kpeer members`"},
+    {"logs log watch", "`sudo kpeer events --since 10m`"},
     {"info health doctor", "`sudo kpeer why`"},
     {"stop down", "to stop the agent for a while: `sudo systemctl stop kpeer`; to take this host out of the "
                   "cluster: `sudo kpeer leave`"},

@@ -99,7 +99,7 @@ int inspect_group(struct inspect *in, json_t **out, struct err *err)
 
     if (command_connect(in->call, &a.asks, &none) != 0)
         return 0;
-    progress_set(&in->progress, "group", "the hosts check each other", 0);
+    progress_set(&in->progress, "group", "running the checks between hosts", 0);
     int code = control_request(a.asks, "survey", NULL, err);
     if (!code)
         code = awaited_next(&a, progress_now_ms() + REPORT_SURVEY_MS, &kind, out, err);

@@ -57,7 +57,7 @@ int leave_alone(struct call *call, struct err *err)
     snprintf(folder, sizeof folder, "%s/agent", call->cfg.state_dir);
     code = store_open(&store, folder, err); /* and none starts meanwhile */
     if (code == KPEER_ESTATE)
-        return err_hint(err, "was kpeer up given a --run-dir? Repeat it");
+        return err_hint(err, "use the same --run-dir that the agent was started with");
     if (code)
         return code;
     code = put_back(call, err);

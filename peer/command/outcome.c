@@ -52,7 +52,7 @@ static const char *own_address(const json_t *members)
 /* From here to an app in the browser, each line as it is to be typed. */
 static void tell_first_app(struct progress *p, const json_t *members, const char *flags, bool has_pool)
 {
-    progress_say(p, TINT_NONE, "next, an app in the browser:");
+    progress_say(p, TINT_NONE, "next, deploy a test app:");
     progress_type(p, "sudo kpeer kubeconfig --install%s", flags);
     progress_type(p, "kubectl create deployment web --image=nginx");
     progress_type(p, "kubectl expose deployment web --type=LoadBalancer --port=8080 --target-port=80");
@@ -97,7 +97,7 @@ void outcome_tell(struct progress *p, const struct outcome *o)
         writer_duration(took + strlen(took), sizeof took - strlen(took), o->took_ms);
     }
     progress_say(p, TINT_GOOD, "%s: %s is a %s of the cluster at %s (Kubernetes %s)%s",
-                 o->rehearsed    ? "rehearsed"
+                 o->rehearsed    ? "dry run"
                  : lacks_network ? "joined"
                  : o->took_ms    ? "ready"
                                  : "all is well",

@@ -23,37 +23,37 @@ static const struct form {
     {"agent-started", "agent started[: %x]", NULL, TINT_NONE},
     {"member-discovered", "found [%n][ at %a][: %x]", NULL, TINT_NONE},
     {"member-alive", "[%n ]is alive[ at %a][: %x]", NULL, TINT_GOOD},
-    {"member-suspect", "[%n ]is silent[: %x]", NULL, TINT_WARN},
-    {"member-failed", "[%n ]is gone[: %x]", "", TINT_BAD},
+    {"member-suspect", "[%n ]is not responding[: %x]", NULL, TINT_WARN},
+    {"member-failed", "[%n ]is unreachable[: %x]", "", TINT_BAD},
     {"member-left", "[%n ]left the group[: %x]", "", TINT_NONE},
     {"address-proven", "address %a is verified[: %x]", NULL, TINT_GOOD},
-    {"address-lost", "no address is verified any more[: %x]", "", TINT_WARN},
+    {"address-lost", "this host has lost its verified address[: %x]", "", TINT_WARN},
     {"health-lost", "[%n ]is unhealthy[: %x]", "", TINT_BAD},
     {"health-back", "[%n ]is healthy again[: %x]", "", TINT_GOOD},
-    {"electorate-bound", "bound to a set of hosts[: %x]", NULL, TINT_NONE},
-    {"electorate-constituted", "all hosts of the set are bound to it[: %x]", NULL, TINT_GOOD},
-    {"electorate-released", "the set of hosts is abandoned[: %x]", NULL, TINT_WARN},
+    {"electorate-bound", "voting hosts proposed[: %x]", NULL, TINT_NONE},
+    {"electorate-constituted", "voting hosts confirmed[: %x]", NULL, TINT_GOOD},
+    {"electorate-released", "election canceled[: %x]", NULL, TINT_WARN},
     {"election-started", "election started[: %x]", NULL, TINT_NONE},
-    {"elected", "[%n ]is elected[: %x]", "[%n ]is chosen as the master", TINT_GOOD},
-    {"lease-lost", "the lease is lost[: %x]", NULL, TINT_WARN},
-    {"init-started", "the control plane is being started[ on %n][: %x]", "the control plane starts[ on %n]",
+    {"elected", "[%n ]is elected[: %x]", "[%n ]is elected master", TINT_GOOD},
+    {"lease-lost", "lost the election lease[: %x]", NULL, TINT_WARN},
+    {"init-started", "starting the control plane[ on %n][: %x]", "starting the control plane[ on %n]",
      TINT_NONE},
     {"init-finished", "the control plane is up[ on %n][: %x][ (%t)]", NULL, TINT_GOOD},
-    {"record-committed", "the cluster is decided[: %x]", NULL, TINT_GOOD},
-    {"ticket-issued", "ticket issued[ for %n][: %x]", NULL, TINT_NONE},
-    {"ticket-opened", "ticket opened[: %x]", NULL, TINT_NONE},
-    {"join-started", "joining[: %x]", "this host joins the cluster", TINT_NONE},
+    {"record-committed", "cluster record committed[: %x]", NULL, TINT_GOOD},
+    {"ticket-issued", "join token issued[ for %n][: %x]", NULL, TINT_NONE},
+    {"ticket-opened", "join token received[: %x]", NULL, TINT_NONE},
+    {"join-started", "joining[: %x]", "joining the cluster", TINT_NONE},
     {"join-finished", "joined[: %x][ (%t)]", NULL, TINT_GOOD},
     {"console-served", "admin kubeconfig given[ to %n]", NULL, TINT_NONE},
     {"console-refused", "admin kubeconfig refused[ to %n]", NULL, TINT_WARN},
     {"verify-started", "running a test pod[, for %n]", NULL, TINT_NONE},
     {"master-replaced", "[%n is ]the new master[: %x]", "", TINT_WARN},
-    {"backup-opened", "agreed that a backup is opened[ on %n]", "", TINT_WARN},
+    {"backup-opened", "approved decrypting a backup[ on %n]", "", TINT_WARN},
     {"invited", "an invitation is open[: %x]", NULL, TINT_NONE},
     {"key-given", "key given[: %x]", "%x", TINT_GOOD},
     {"invitation-spoiled", "invitation withdrawn[: %x]", "", TINT_WARN},
-    {"node-ready", "Node[ %n] is ready[: %x][ (%t)]", "tested: the Node is Ready, and a pod on it answers",
-     TINT_GOOD},
+    {"node-ready", "Node[ %n] is ready[: %x][ (%t)]",
+     "verified: the Node is Ready, and a test pod on it responds", TINT_GOOD},
     {"step-started", "%n[: %x] …", NULL, TINT_DIM},
     {"step-progress", "%n[: %x]", NULL, TINT_DIM},
     {"step-finished", "%n is done[: %x][ (%t)]", NULL, TINT_NONE},
@@ -61,7 +61,7 @@ static const struct form {
     {"conflict", "conflict[: %n][: %x]", "", TINT_BAD},
     {"phase", "→ %x[ (after %t)]", NULL, TINT_BOLD},
     {"blocked", "waiting[: %n][: %x]", "", TINT_WARN},
-    {"renamed", "this host has another name[: %x]", "", TINT_WARN},
+    {"renamed", "renamed[: %x]", "", TINT_WARN},
     {"key-rotated", "received a new group key[: %x]", "received a new group key", TINT_GOOD},
     {"key-closed", "the old group key is refused from now on[: %x]", NULL, TINT_GOOD},
     {"evicted", "[%n ]is evicted[: %x]", "", TINT_BAD},
@@ -95,6 +95,17 @@ static const char *name_of(const json_t *event, char id[static 32])
     return id;
 }
 
+/* A progress line starts with its phase, which may repeat the name of the step. */
+static const char *text_without_step(const json_t *event)
+{
+    const char *step = writer_text(event, "step"), *text = writer_text(event, "text");
+    size_t n = strlen(step);
+    bool repeats = writer_is(event, "event", "step-progress") && strncmp(text, step, n) == 0 &&
+                   strncmp(text + n, ": ", 2) == 0;
+
+    return repeats ? text + n + 2 : text;
+}
+
 static const char *value_of(const json_t *event, char letter, char took[static 32])
 {
     switch (letter) {
@@ -103,7 +114,7 @@ static const char *value_of(const json_t *event, char letter, char took[static 3
     case 'a':
         return writer_text(event, "address");
     case 'x':
-        return writer_text(event, "text");
+        return text_without_step(event);
     default:
         took[0] = '\0';
         if (json_object_get(event, "took_ms"))

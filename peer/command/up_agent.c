@@ -51,7 +51,7 @@ static int end_agent(struct up *up, json_t *runs, const struct up_change *change
     if (!code)
         code = up_check_members(up, runs, err);
     if (code) {
-        progress_say(&up->progress, TINT_WARN, "nothing is changed: the agent continues as before");
+        progress_say(&up->progress, TINT_WARN, "nothing was changed: the agent keeps its current settings");
         return code;
     }
     code = await_step(up, err);
@@ -110,7 +110,7 @@ void up_go_back(struct up *up)
         close(turn);
     }
     if (turn >= 0 && !code)
-        progress_say(&up->progress, TINT_WARN, "the agent runs again, with the settings that it had before");
+        progress_say(&up->progress, TINT_WARN, "restarted the agent with its previous settings");
     else
         progress_say(&up->progress, TINT_BAD, "no agent is running now: %s", why.text);
 }
@@ -208,7 +208,7 @@ static int start_agent(struct up *up, struct err *err)
     if (!code)
         code = daemon_start(up->call, how, sizeof how, err);
     if (!code)
-        progress_say(&up->progress, TINT_NONE, "the agent runs (%s)", how);
+        progress_say(&up->progress, TINT_NONE, "started the agent (%s)", how);
     return code;
 }
 

@@ -21,9 +21,9 @@ int up_failed(struct up *up, struct err *err)
         err_set(err, code, "%s (host %s is not ready)", error, name);
     else
         err_set(err, code, "host %s failed%s%s: %s", name, *up->failed_step ? " in " : "", up->failed_step,
-                *error ? error : "see kpeer events --since 10m");
+                *error ? error : "see sudo kpeer events --since 10m");
     return err_hint(err, "%s",
-                    *hint ? hint : "for details: `kpeer status`; when it is fixed: `sudo kpeer up`");
+                    *hint ? hint : "for details: `sudo kpeer status`; when it is fixed: `sudo kpeer up`");
 }
 
 int up_timed_out(struct up *up, struct err *err)
@@ -47,9 +47,8 @@ int up_timed_out(struct up *up, struct err *err)
             *error ? error : waiting);
     if (*writer_text(cause, "next"))
         return err_hint(err, "%s", writer_text(cause, "next"));
-    return err_hint(
-        err,
-        "the agent continues; check again with: `sudo kpeer up`, `kpeer status`, `kpeer events --since 10m`");
+    return err_hint(err, "the agent continues; check again with: `sudo kpeer up`, `sudo kpeer status`, `sudo "
+                         "kpeer events --since 10m`");
 }
 
 static void tell_notes(struct up *up, const json_t *members)
@@ -77,7 +76,7 @@ static void tell_masters(struct up *up)
         return;
     progress_say(&up->progress, TINT_WARN, "note: the cluster has %lld of %lld masters so far%s%s", count,
                  wanted, *missing ? ": " : "", missing);
-    progress_advise(&up->progress, "  try: ", *hint ? hint : "`kpeer masters`");
+    progress_advise(&up->progress, "  try: ", *hint ? hint : "`sudo kpeer masters`");
 }
 
 /* What the others are is told where it can be had: this host is ready without it. */
@@ -114,6 +113,6 @@ int up_unwell(struct up *up, struct err *err)
 int up_detached(struct up *up)
 {
     progress_say(&up->progress, TINT_WARN, "detached: the agent continues");
-    progress_advise(&up->progress, "  ", "to resume: `sudo kpeer up`; to end it: `sudo kpeer leave`");
+    progress_advise(&up->progress, "  ", "to resume: `sudo kpeer up`; to cancel: `sudo kpeer leave`");
     return COMMAND_DETACHED;
 }

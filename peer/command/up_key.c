@@ -65,10 +65,11 @@ static int refuse_keyless(const struct listen_result *heard, struct err *err)
             err_set(err, KPEER_EREFUSED,
                     "this host has no group key, and %zu groups already exist here (seen from %s)",
                     heard->group_count, groups);
-        return err_hint(err,
-                        "to join it, on %s: `sudo kpeer up --invite`; or, if it was started so, here: `sudo "
-                        "kpeer up --trust-subnet`; for a group of your own, here: `sudo kpeer key generate`",
-                        from);
+        return err_hint(
+            err,
+            "to join it, on %s: `sudo kpeer up --invite`; or, if that group has no key, here: `sudo kpeer up "
+            "--trust-subnet`; for a group of your own, here: `sudo kpeer key generate`",
+            from);
     }
     address_text(&heard->newcomer[0], from);
     err_set(err, KPEER_EREFUSED,
@@ -88,7 +89,7 @@ static int make_key(struct call *call, struct progress *p, struct err *err)
         return code;
     progress_say(p, TINT_GOOD, "no group found: generated a new group key, %s", call->cfg.key_file);
     if (!command_flag(call, "invite")) {
-        progress_say(p, TINT_NONE, "other hosts get it with the code that this command prints:");
+        progress_say(p, TINT_NONE, "to add other hosts, get an invitation code:");
         progress_type(p, "sudo kpeer up --invite%s", folders_flags());
     }
     return 0;

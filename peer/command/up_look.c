@@ -158,7 +158,7 @@ int up_look(struct up *up, struct err *err)
         code = ask_question(&up->members, "members", err);
     up->looked_ms = progress_now_ms();
     if (code == KPEER_ETIMEOUT && !up->silent)
-        progress_say(&up->progress, TINT_WARN, "the agent of this host does not answer: waiting");
+        progress_say(&up->progress, TINT_WARN, "waiting for this host's agent to respond");
     up->silent = code == KPEER_ETIMEOUT;
     if (code)
         return up->silent ? 0 : code;

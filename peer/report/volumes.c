@@ -16,7 +16,7 @@ static const struct {
                                  "sudo kpeer upgrade --kpeer"},
     [VOLUMES_SLOW] = {"timeout", "it did not list its volumes in time: check its disk"},
     [VOLUMES_LISTED] = {"listed", ""},
-    [VOLUMES_DOWN] = {"down", "it does not answer: see kpeer members"},
+    [VOLUMES_DOWN] = {"down", "it does not answer: see sudo kpeer members"},
 };
 
 static const char *state_of(const struct volume *v)

@@ -34,7 +34,7 @@ const struct probe probes[PROBE_COUNT] = {
         {"master",
          .next = "give one host 2 CPUs and 1700 MB or more, or remove role: worker from one that has them"},
     [PROBE_KUBEADM_CONFIG] = {.check = "kubeadm-config"},
-    [PROBE_ANSWER] = {"answer", .next = "see `kpeer members`; on each of them: `kpeer status`"},
+    [PROBE_ANSWER] = {"answer", .next = "see `sudo kpeer members`; on each of them: `sudo kpeer status`"},
     [PROBE_PORT] = {"port", .next = "open it there (`sudo nft list ruleset`, `sudo iptables -S`, `sudo ufw "
                                     "status`), and in any firewall in between"},
     [PROBE_MODULES] = {"modules", HOST, "the kernel modules are loaded", NULL},

@@ -39,7 +39,7 @@ int upgrade_way(struct nodes *nodes, const char *target, struct err *err)
     if (version_compare(&to, &now) < 0) {
         err_set(err, KPEER_EREFUSED, "the cluster has Kubernetes %s already, and cannot be downgraded to %s",
                 nodes->version, target);
-        return err_hint(err, "for the newest compatible version: `sudo kpeer upgrade`");
+        return err_hint(err, "for the newest tested version: `sudo kpeer upgrade`");
     }
     if (!all_have(nodes, nodes->version))
         ok = add_to_way(nodes, nodes->version);

@@ -43,12 +43,13 @@ static void tell_formation(struct node *n, uint32_t done)
 {
     const struct ballot *b = &n->formation.mine;
     if (done & FORMATION_RELEASED)
-        out_text(out_event(n, EVENT_ELECTORATE_RELEASED, NULL), "the set of hosts changed; settling again");
+        out_text(out_event(n, EVENT_ELECTORATE_RELEASED, NULL),
+                 "the hosts have changed; restarting discovery");
     if (done & FORMATION_BOUND)
-        out_text(out_event(n, EVENT_ELECTORATE_BOUND, NULL), "%u hosts, number %u", b->set.count,
+        out_text(out_event(n, EVENT_ELECTORATE_BOUND, NULL), "%u hosts, attempt %u", b->set.count,
                  b->set.number);
     if (done & FORMATION_CONSTITUTED)
-        out_text(out_event(n, EVENT_ELECTORATE_CONSTITUTED, NULL), "%u hosts decide", b->set.count);
+        out_text(out_event(n, EVENT_ELECTORATE_CONSTITUTED, NULL), "%u in total", b->set.count);
     if (done & FORMATION_STANDS)
         out_event(n, EVENT_ELECTION_STARTED, &n->me->id)->term = b->term;
     if (done & FORMATION_VOTED)

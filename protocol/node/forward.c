@@ -21,7 +21,7 @@ void forward_change(struct node *n, uint64_t request, const struct rpc *rpc)
 {
     if (!n->committed || !n->work.joined[0] || n->work.leaving || n->cfg.dry_run) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
-                  "to see what it is waiting for: `kpeer status`");
+                  "to see what it is waiting for: `sudo kpeer status`");
         return;
     }
     for (size_t i = 0; i < PENDING_MAX; i++)
@@ -66,7 +66,7 @@ static void forward_tick(struct node *n)
             continue;
         (void)snprintf(text, sizeof text, "the master %s does not answer", n->acting.name);
         out_reply(n, rpc_end(&n->pending[i]), KPEER_ETIMEOUT, text,
-                  "check whether it is alive: `kpeer members`; if it has an older kpeer, run the same "
+                  "check whether it is alive: `sudo kpeer members`; if it has an older kpeer, run the same "
                   "command there");
     }
 }

@@ -251,7 +251,7 @@ static bool may_lead(struct node *n, uint64_t request)
     if (!n->committed)
         out_reply(n, request, KPEER_ESTATE,
                   "there is no cluster yet, so no host is allowed to rotate the key or to evict a host",
-                  "to see what it is waiting for: `kpeer status`");
+                  "to see what it is waiting for: `sudo kpeer status`");
     else if (masters_speak_apart(n) && older_agent(n)) {
         snprintf(hint, sizeof hint, "install this kpeer on %s, or start %s again and run the command there",
                  older_agent(n)->name, node_name_of(n, &n->masters.base.master));
@@ -365,7 +365,7 @@ void key_evict(struct node *n, uint64_t request, const char *who, bool keep_key)
     if (found != 1)
         out_reply(n, request, found ? KPEER_EINVAL : KPEER_ENOTFOUND,
                   found ? "several members have this name" : "there is no such member",
-                  "use a name or an id from: `kpeer members -o wide`");
+                  "use a name or an id from: `sudo kpeer members -o wide`");
     else if (m->self || peer_id_equal(&m->id, &n->acting.id)) {
         snprintf(hint, sizeof hint, "on %s: `sudo kpeer leave`", m->name);
         out_reply(n, request, KPEER_EREFUSED,

@@ -25,7 +25,7 @@ void work_leave_removal(struct node *n)
     out_text(a, "the master %s to drain and delete this host's Node, for %d s at most", n->acting.name,
              REMOVAL_MS / 1000);
     if (!master || !node_lives(master))
-        snprintf(a->hint, sizeof a->hint, "it is unreachable; without it: `sudo kpeer leave --force`");
+        snprintf(a->hint, sizeof a->hint, "it is unreachable; to leave anyway: `sudo kpeer leave --force`");
 }
 
 /* With three hosts the cluster can do without this one, as soon as others are masters, too. */
@@ -74,7 +74,7 @@ void work_leave(struct node *n, const struct node_event *ev)
         char hint[ERR_HINT_BYTES];
         work_leave_hint(n, hint);
         out_reply(n, ev->request, KPEER_EREFUSED,
-                  "this host is the only control plane: if it leaves, the cluster is gone", hint);
+                  "this host is the only control plane: if it leaves, the cluster is deleted", hint);
         return;
     }
     w->leave_request = ev->request;
@@ -96,8 +96,8 @@ void work_leave_tick(struct node *n)
     if (w->leaving == LEAVE_REMOVAL && n->now_ms >= w->leave_until_ms) {
         out_reply(n, w->leave_request, KPEER_ETIMEOUT,
                   "the master did not drain and delete this host's Node in time",
-                  "is the master alive? `kpeer members`; for the local part only: `sudo kpeer leave "
-                  "--force`; to stay after all: `kubectl uncordon NODE`");
+                  "is the master alive? `sudo kpeer members`; to reset only this host: `sudo kpeer leave "
+                  "--force`; to keep this host in the cluster: `kubectl uncordon NODE`");
         w->leaving = LEAVE_NONE;
         w->proved = false; /* its Node may be gone */
         node_persist_promises(n);
@@ -118,7 +118,8 @@ bool work_leave_failed(struct node *n, const struct step_result *r)
         return true; /* it was under way for another reason, and begins anew */
     if (w->leave_request)
         out_reply(n, w->leave_request, r->code, r->text,
-                  r->hint[0] ? r->hint : "kpeer retries; to continue without it: `sudo kpeer leave --force`");
+                  r->hint[0] ? r->hint
+                             : "kpeer retries; to continue to leave anyway: `sudo kpeer leave --force`");
     w->leave_request = 0;
     w->reset_ms = n->now_ms + RETRY_MS;
     mem_clip_text(w->error, sizeof w->error, r->text);

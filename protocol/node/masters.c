@@ -216,9 +216,8 @@ static void tell_change(struct node *n, const struct master_list *was)
     const struct master_list *now = &n->masters.list;
     for (size_t i = 0; i < now->count; i++)
         if (masters_index(was, &now->member[i]) < 0)
-            out_text(out_event(n, EVENT_MASTERS_CHANGED, &now->member[i]),
-                     "%s is a master from now on, %u of %u", node_name_of(n, &now->member[i]), now->count,
-                     now->wanted);
+            out_text(out_event(n, EVENT_MASTERS_CHANGED, &now->member[i]), "%s is now a master, %u of %u",
+                     node_name_of(n, &now->member[i]), now->count, now->wanted);
     for (size_t i = 0; i < was->count; i++)
         if (masters_index(now, &was->member[i]) < 0)
             out_text(out_event(n, EVENT_MASTERS_CHANGED, &was->member[i]),
@@ -317,7 +316,7 @@ static void follow_leader(struct node *n)
         return;
     n->acting.id = *leader;
     mem_copy_text(n->acting.name, sizeof n->acting.name, node_name_of(n, leader));
-    out_text(out_event(n, EVENT_MASTERS_CHANGED, leader), "%s acts for the cluster", n->acting.name);
+    out_text(out_event(n, EVENT_MASTERS_CHANGED, leader), "%s is now the acting master", n->acting.name);
     masters_hear_grant(n); /* what it had told us before we knew that it acts */
 }
 

@@ -39,7 +39,7 @@ static void set_wanted(struct node *n, uint8_t wanted, struct rpc_reply *out)
         snprintf(out->text, sizeof out->text, "%u master%s wanted, and %u %s there now", wanted,
                  wanted == 1 ? " is" : "s are", l->count, l->count == 1 ? "is" : "are");
     if (l->count != wanted)
-        mem_copy_text(out->hint, sizeof out->hint, "to see the progress: `kpeer members`");
+        mem_copy_text(out->hint, sizeof out->hint, "to see the progress: `sudo kpeer members`");
 }
 
 static bool is_serving(const struct node *n, const struct rpc *rpc)

@@ -310,7 +310,7 @@ static void promote_member(struct node *n, const struct member *m)
     p->asked_ms = n->now_ms;
     p->look_ms = p->heard_ms = 0;
     p->said[0] = '\0';
-    out_text(out_event(n, EVENT_MASTERS_CHANGED, &m->id), "%s is made a master", m->name);
+    out_text(out_event(n, EVENT_MASTERS_CHANGED, &m->id), "promoting %s to master", m->name);
 }
 
 static void go_on(struct node *n)
@@ -407,7 +407,7 @@ static void explain_unfit(const struct node *n, const struct member *m, char *ou
     else if (!m->further)
         snprintf(out, room, "%s has an older kpeer", m->name);
     else if (m->profile.role == ROLE_WORKER)
-        snprintf(out, room, "%s is to be a worker (role)", m->name);
+        snprintf(out, room, "%s has role: worker", m->name);
     else if (!check_fit_for_master(&m->profile))
         snprintf(out, room, "%s has %u CPUs and %u MB", m->name, f->cpus, f->memory_mb);
     else if (!serve_may_be_console(n, m))
@@ -451,8 +451,7 @@ void masters_plan_word(const struct node *n, struct rpc_reply *out)
     if (masters_are_final(n)) {
         *out = rpc_done(KPEER_ELIMIT, MASTERS_FINAL, "to start over, on a worker: `sudo kpeer restore`");
     } else if (who) {
-        snprintf(out->text, sizeof out->text, "%s becomes one%s%s", who->name, p->said[0] ? ": " : "",
-                 p->said);
+        snprintf(out->text, sizeof out->text, "promoting %s%s%s", who->name, p->said[0] ? ": " : "", p->said);
     } else if (p->error[0] && n->now_ms < p->retry_ms) {
         out->code = KPEER_EIO;
         mem_copy_text(out->text, sizeof out->text, p->error);

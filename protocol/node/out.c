@@ -141,9 +141,9 @@ void out_no_master(struct node *n, uint64_t request)
 {
     char text[160];
     snprintf(text, sizeof text, "the master %s is unreachable", n->acting.name);
-    out_reply(
-        n, request, KPEER_EIO, text,
-        "see that it is on: `kpeer members`; if it is permanently lost, on a worker: `sudo kpeer restore`");
+    out_reply(n, request, KPEER_EIO, text,
+              "check that it is running: `sudo kpeer members`; if it is permanently lost, on a worker: `sudo "
+              "kpeer restore`");
 }
 
 static struct running *free_slot(struct node *n)

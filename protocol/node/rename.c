@@ -148,12 +148,12 @@ void rename_done(struct node *n, enum step_kind kind)
     w->renames++;
     memcpy(n->cfg.name, w->new_name, sizeof n->cfg.name);
     if (image_name_is_none(w->first_name) && !is_shared(n, called_before))
-        out_text(out_event(n, EVENT_RENAMED, &n->me->id), "this host was called %s, as its image has it",
-                 w->first_name);
+        out_text(out_event(n, EVENT_RENAMED, &n->me->id),
+                 "this host was called %s, the default name of its image", w->first_name);
     else
         out_text(out_event(n, EVENT_RENAMED, &n->me->id), "this host was called %s, like another host%s",
                  w->first_name,
-                 w->new_ids          ? ", and had the same machine-id: they are clones. It has its own now"
+                 w->new_ids ? ", and had the same machine-id: they are clones. It now has a new machine-id"
                  : n->home.clone     ? ": they are clones"
                  : has_image_name(n) ? ": the name comes from their image"
                                      : "");

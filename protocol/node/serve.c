@@ -425,7 +425,7 @@ void serve_kubeconfig(struct node *n, uint64_t request)
     upkeep_look_soon(n);
     if (!n->committed)
         out_reply(n, request, KPEER_ESTATE, "there is no cluster yet",
-                  "to see what it is waiting for: `kpeer status`");
+                  "to see what it is waiting for: `sudo kpeer status`");
     else if (!node_is_acting(n))
         forward_kubeconfig(n, request);
     else if (!read_kubeconfig(n, n->self, request))

@@ -72,13 +72,12 @@ static void waiting_for_others(const struct node *n, const struct electorate *se
 {
     uint32_t here = count_here(n, set);
     if (2 * here > set->count) {
-        say_waiting(out, MATTER_DECIDED,
-                    "the %u host%s that decide%s already: this one came later and joins then", set->count,
-                    set->count == 1 ? "" : "s", set->count == 1 ? "s" : "");
+        say_waiting(out, MATTER_DECIDED, "%u other host%s to create the cluster; this host will then join",
+                    set->count, set->count == 1 ? "" : "s");
         return;
     }
-    say_waiting(out, MATTER_DEADLOCK, "%u hosts that decide already, of which %u %s here", set->count, here,
-                here == 1 ? "is" : "are");
+    say_waiting(out, MATTER_DEADLOCK, "an earlier election among %u hosts, of which only %u %s reachable",
+                set->count, here, here == 1 ? "is" : "are");
     for (size_t i = 0; i < n->member_count; i++)
         if (decides_without_us(n, n->member[i]))
             add_host(out, &n->member[i]->id);
@@ -91,18 +90,18 @@ static void waiting_to_settle(const struct node *n, struct node_status *out)
     if (others)
         waiting_for_others(n, others, out);
     else if (expect > alive)
-        say_waiting(out, MATTER_HOSTS, "%u more host%s: %u of %u expected are here", expect - alive,
+        say_waiting(out, MATTER_HOSTS, "%u more host%s: found %u of %u expected", expect - alive,
                     expect - alive == 1 ? "" : "s", alive, expect);
     else if (alive == 1 && !n->cfg.pinned && expect != 1)
         say_waiting(out, MATTER_HOSTS, "other hosts: run kpeer up on them too (none was found yet)");
     else if (n->address[0] == '\0')
-        say_waiting(out, MATTER_ADDRESS, "an address on which another host reaches this one");
+        say_waiting(out, MATTER_ADDRESS, "another host to verify this host's address");
     else if (n->formation.mine.bound)
-        say_waiting(out, MATTER_SETTLING, "the other hosts to agree on who decides (%u hosts)",
+        say_waiting(out, MATTER_SETTLING, "the other hosts to confirm the list of voters (%u hosts)",
                     n->formation.mine.set.count);
     else
-        say_waiting(out, MATTER_SETTLING, "%u host%s to settle: no new host for %u s", alive,
-                    alive == 1 ? "" : "s",
+        say_waiting(out, MATTER_SETTLING,
+                    "more hosts (%u so far): the election starts after %u s without a new one", alive,
                     (alive == 1 ? FORMATION_LONE_SETTLES : 1) * n->cfg.settle_ms / 1000);
 }
 
@@ -124,8 +123,8 @@ static bool lost_majority(const struct node *n, struct node_status *out)
         if (m && m->name[0] && used < sizeof names)
             used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "", m->name);
     }
-    say_waiting(out, MATTER_QUORUM, "a majority of the %u hosts that decide: %u of them %s here%s%s",
-                set->count, here, here == 1 ? "is" : "are", names[0] ? "; unreachable: " : "", names);
+    say_waiting(out, MATTER_QUORUM, "a majority of the %u voting hosts: only %u %s reachable%s%s", set->count,
+                here, here == 1 ? "is" : "are", names[0] ? "; unreachable: " : "", names);
     return true;
 }
 
@@ -135,7 +134,7 @@ static void waiting_for_decision(const struct node *n, struct node_status *out)
         return;
     if (peer_id_equal(&n->formation.mine.vote, &n->me->id) && version_awaited(n))
         say_waiting(out, MATTER_SETTLING,
-                    "%s to install its packages: the newest Kubernetes that works on all hosts is taken",
+                    "%s to install its packages, which determine the Kubernetes version",
                     version_awaited(n)->name);
     else if (n->work.master_red && strcmp(n->work.unfit, n->work.error) != 0)
         say_waiting(out, MATTER_SETTLING, "the master to create the cluster; as a master, %s", n->work.unfit);
@@ -153,7 +152,18 @@ static void waiting_for_ticket(const struct node *n, struct node_status *out)
     else if (!is_here(node_member(n, &n->acting.id)))
         say_waiting(out, MATTER_MASTER, "the master %s, which is unreachable", name);
     else
-        say_waiting(out, MATTER_TICKET, "a ticket from the master %s", name);
+        say_waiting(out, MATTER_TICKET, "a join token from the master %s", name);
+}
+
+static const char *describe_step(enum step_kind kind)
+{
+    static const char *const descriptions[STEP_KIND_COUNT] = {
+        [STEP_INSPECT] = "inspection",
+        [STEP_FIX] = "installation and repairs",
+        [STEP_PREPARE] = "preparation",
+        [STEP_PROVE] = "Node verification",
+    };
+    return descriptions[kind] ? descriptions[kind] : step_word(kind);
 }
 
 /* What this host waits for. */
@@ -172,11 +182,10 @@ static void waiting_for(const struct node *n, struct node_status *out)
     if (w->blocked[0])
         say_waiting(out, MATTER_CHECK, "%s", w->blocked);
     else if (w->main_step)
-        say_waiting(out, MATTER_STEP, "%s on this host%s%s", step_word(w->main_kind),
+        say_waiting(out, MATTER_STEP, "%s on this host%s%s", describe_step(w->main_kind),
                     w->missing[0] ? ": " : "", w->missing);
     else if (n->cfg.pinned && n->address[0] == '\0')
-        say_waiting(out, MATTER_ADDRESS,
-                    "an address of the interface, or in the subnet, that is set for this host");
+        say_waiting(out, MATTER_ADDRESS, "an IPv4 address on the configured interface or subnet");
     else if (!n->committed && !n->formation.constituted)
         waiting_to_settle(n, out);
     else if (!n->committed)
@@ -187,7 +196,7 @@ static void waiting_for(const struct node *n, struct node_status *out)
         say_waiting(out, MATTER_PROBE, "the master to reach the probe pod %s on this host", w->pod_address);
     else if (n->address[0] == '\0')
         /* Whoever starts alone, after a power cut perhaps, is heard by nobody. */
-        say_waiting(out, MATTER_ADDRESS, "an address on which another host reaches this one");
+        say_waiting(out, MATTER_ADDRESS, "another host to verify this host's address");
     if (out->waiting_for == MATTER_ADDRESS)
         mem_copy_text(
             out->hint, sizeof out->hint,
@@ -236,13 +245,11 @@ static void show_moved(const struct node *n, struct node_status *out)
     if (n->master.number || !peer_id_equal(&master->id, &n->decided.founder) || led)
         return; /* each host's own rule leads to it, or will in a moment */
     if ((master->self || (is_here(master) && master->has_profile && at[0])) && strcmp(built_at, at) != 0)
-        status_error(
-            out, MATTER_MOVED,
-            "give the master its address again, and a fixed one; where that cannot be, as on another "
-            "network, recreate it: on each host: `sudo kpeer leave --force`; when all have left: `sudo "
-            "kpeer up`",
-            "the master %s is at %s now, but the cluster's endpoint is %s", n->acting.name, at,
-            n->record.endpoint);
+        status_error(out, MATTER_MOVED,
+                     "restore the master's old address and make it static; or recreate the cluster: on each "
+                     "host: `sudo kpeer leave --force`; when all have left: `sudo kpeer up`",
+                     "the master %s is at %s now, but the cluster's endpoint is %s", n->acting.name, at,
+                     n->record.endpoint);
     else if (!master->self && !home_has_moved(n) && n->work.proved &&
              strcmp(n->work.proven_address, n->address) != 0)
         status_error(out, MATTER_MOVED,
@@ -314,11 +321,11 @@ static void show_full(const struct node *n, struct node_status *out)
 static void show_backup(const struct node *n, struct node_status *out)
 {
     if (backup_is_alone(n))
-        status_error(out, MATTER_BACKUP,
-                     "see why on another member: `kpeer events --since 1h`; until then: `sudo kpeer backup "
-                     "FILE`, and copy FILE off this host",
-                     "no other member has had a copy of the cluster's backup for %d hours",
-                     BACKUP_ALONE_MS / 3600000);
+        status_error(
+            out, MATTER_BACKUP,
+            "see why on another member: `sudo kpeer events --since 1h`; until then: `sudo kpeer backup "
+            "FILE`, and copy FILE off this host",
+            "no other member has had a copy of the cluster's backup for %d hours", BACKUP_ALONE_MS / 3600000);
 }
 
 static void show_step_error(const struct node *n, struct node_status *out)

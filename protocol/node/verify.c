@@ -116,7 +116,7 @@ static void begin_trial(struct node *n, struct member *asker, uint64_t request, 
     }
     if (!n->work.proved) {
         refuse_asker(n, asker, request, KPEER_ESTATE, "the master is not ready yet",
-                     "to see the progress: `kpeer members`");
+                     "to see the progress: `sudo kpeer members`");
         return;
     }
     if (network_is_awaited(n)) {
@@ -262,7 +262,7 @@ void verify_request(struct node *n, uint64_t request, uint32_t timeout_ms)
     if (!n->committed || n->work.joined[0] == '\0' || n->work.leaving)
         out_reply(n, request, KPEER_ESTATE,
                   n->committed ? "this host is not part of the cluster" : "there is no cluster yet",
-                  "to see what it is waiting for: `kpeer status`");
+                  "to see what it is waiting for: `sudo kpeer status`");
     else if (node_is_acting(n))
         begin_trial(n, n->self, request, timeout_ms);
     else
@@ -301,7 +301,7 @@ static void await_master(struct node *n)
                   "to delete the remaining test objects: `sudo kpeer verify`");
     else
         out_reply(n, request, KPEER_ETIMEOUT, "the master did not answer in time",
-                  "is the master alive? `kpeer members`");
+                  "is the master alive? `sudo kpeer members`");
 }
 
 static void verify_tick(struct node *n)

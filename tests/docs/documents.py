@@ -6,6 +6,7 @@ import shlex
 FENCE = re.compile(r"^```(\w*)\n(.*?)^```", re.M | re.S)
 CALL = re.compile(r"(?:^|[\s;(])(?:sudo )?kpeer ([a-z]+)\b(?=([^\n]*))")
 EXAMPLE = re.compile(r"(?:^|[\s;(])kpeer (?=[a-z])([^|;>&#)\n]*)", re.M)
+WITHOUT_SUDO = re.compile(r"^ *(kpeer (?:status|members|events|metrics|masters))\b(?!.*--run-dir)", re.M)
 BUILT_IN = {"help"}  # `kpeer help`, which is no command of the table
 
 
@@ -52,6 +53,8 @@ def check_parses(tables, where, code, faults):
     for call, fault in zip(calls, tables.faults_of("calls", map("\t".join, calls))):
         if fault:
             faults.tell(where, f"kpeer {' '.join(call)}: {fault}")
+    for call in WITHOUT_SUDO.findall(code):
+        faults.tell(where, f"{call} needs sudo")
     return {call[0] for call in calls}
 
 

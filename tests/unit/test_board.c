@@ -101,10 +101,11 @@ static void test_who_is_ready_makes_room(void **state)
     free(text);
     text = shown(b, 3, 79, 0, &lines);
     assert_int_equal(lines, 3);
-    assert_string_equal(text, "  c  worker  joining\n  d  worker  joining\n  and 2 more: kpeer members\n");
+    assert_string_equal(text,
+                        "  c  worker  joining\n  d  worker  joining\n  and 2 more: sudo kpeer members\n");
     free(text);
     text = shown(b, 2, 79, 0, &lines);
-    assert_string_equal(text, "  c  worker  joining\n  and 3 more: kpeer members\n");
+    assert_string_equal(text, "  c  worker  joining\n  and 3 more: sudo kpeer members\n");
     free(text);
     text = shown(b, 0, 79, 0, &lines);
     assert_int_equal(lines, 0);

@@ -266,7 +266,7 @@ static void test_a_member_that_starts_alone(void **state)
         world_start(w, i);
         world_run(w, 60000);
         assert_int_not_equal(status_of(w, i).phase, PHASE_READY);
-        assert_string_equal(status_of(w, i).waiting, "an address on which another host reaches this one");
+        assert_string_equal(status_of(w, i).waiting, "another host to verify this host's address");
         assert_string_not_equal(status_of(w, i).hint, "");
     }
     world_free(w);

@@ -225,6 +225,11 @@ static void test_event_text(void **state)
     progress_event_text(tree, text, sizeof text);
     assert_string_equal(text, "join failed: no?[31m way (1.2 s)");
     json_decref(tree);
+    tree =
+        json_pack("{s:s, s:s, s:s}", "event", "step-progress", "step", "undo", "text", "undo: reverted /x");
+    progress_event_text(tree, text, sizeof text);
+    assert_string_equal(text, "undo: reverted /x");
+    json_decref(tree);
 }
 
 struct replay {

@@ -102,7 +102,8 @@ enum outcome verify_load_balancer(struct probing *p)
         if (text_after(note, SERVICES_REFUSED))
             return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: %s", text_after(note, SERVICES_REFUSED));
     } while (trial_pause(p->ctx, p->targets->until_ms));
-    return probes_report(p, OUTCOME_FAILED, "on the master: `kpeer events`; check any other load balancer",
+    return probes_report(p, OUTCOME_FAILED,
+                         "on the master: `sudo kpeer events`; check any other load balancer",
                          "a LoadBalancer Service gets no address");
 }
 

@@ -190,5 +190,5 @@ const char *parse_hint(const char *cause)
     for (size_t i = 0; i < COUNT_OF(known); i++)
         if (strstr(cause, known[i].sign))
             return known[i].hint;
-    return "for the whole output: `kpeer events`";
+    return "for the whole output: `sudo kpeer events`";
 }

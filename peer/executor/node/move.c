@@ -93,7 +93,7 @@ static int await_api(struct exec_ctx *ctx, const char *name, struct err *err)
             return rc;
     }
     err_set(err, KPEER_ETIMEOUT, "the Node still has this host's old address: %.200s", last.text);
-    return err_hint(err, "kpeer retries; check the master: `kpeer members`");
+    return err_hint(err, "kpeer retries; check the master: `sudo kpeer members`");
 }
 
 int kube_move(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)

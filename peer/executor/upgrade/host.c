@@ -95,7 +95,7 @@ static void advise_on_kubeadm(struct err *err)
                       "it, add CoreDNSUnsupportedPlugins to ignore_preflight on the masters");
     else if (hint_has_command(err->hint, "sudo kubeadm reset") ||
              hint_has_command(err->hint, "sudo kpeer up"))
-        err_hint(err, "kubeadm's output is on that host: `kpeer events --since 30m`");
+        err_hint(err, "kubeadm's output is on that host: `sudo kpeer events --since 30m`");
 }
 
 /* The control plane, or on a worker the kubelet's configuration, by the kubeadm of that version. */

@@ -103,7 +103,7 @@ static void note_reached(struct trial *t, const struct host *h)
         trial_note(t, FINDING_RED, PROBE_REACHED, "on that host: `sudo journalctl -u kubelet -n 50`",
                    "%s does not start a pod: %s", h->name, h->pod.found ? h->pod.state : "it is not there");
     else if (!h->started)
-        trial_note(t, FINDING_WARN, PROBE_REACHED, "to see its state and version: `kpeer members`",
+        trial_note(t, FINDING_WARN, PROBE_REACHED, "to see its state and version: `sudo kpeer members`",
                    "%s ran no checks inside its pod: its agent is stopped, or is an older kpeer", h->name);
 }
 

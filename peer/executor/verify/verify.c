@@ -49,9 +49,10 @@ static void note_unplaced(struct trial *t)
     if (t->all == 1)
         parse_node(json_array_get(t->listed, 0), &node);
     if (!node.role_taint[0]) {
-        trial_note(t, FINDING_RED, PROBE_SCHEDULED,
-                   "is a worker ready? `kpeer members`; is it cordoned or full? `kubectl describe nodes`",
-                   "the test pod cannot be scheduled: %s", state);
+        trial_note(
+            t, FINDING_RED, PROBE_SCHEDULED,
+            "is a worker ready? `sudo kpeer members`; is it cordoned or full? `kubectl describe nodes`",
+            "the test pod cannot be scheduled: %s", state);
         return;
     }
     const char *next =

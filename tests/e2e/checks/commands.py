@@ -112,9 +112,9 @@ def test_a_typing_error_ends_no_agent(trial):
                                ("KPEER_USER=nobody-here kpeer up", 2, "there is no user nobody-here"),
                                ("KPEER_POD_CIDR=192.168.0.0/16 kpeer up --subnet 192.168.56.0/24", 2, "is within pod_cidr"),
                                ("kpeer up --key-file /etc/kpeer/grup.key", 1, "grup.key")):
-        host.sh(line, seconds=20).expect(status, "the agent continues as before", told)
+        host.sh(line, seconds=20).expect(status, "the agent keeps its current settings", told)
         assert host.agent() == agent, f"{line} ended the agent"
-    host.sh("KPEER_USER=root kpeer up", seconds=60).expect(2, "runs again, with the settings that it had before")
+    host.sh("KPEER_USER=root kpeer up", seconds=60).expect(2, "restarted the agent with its previous settings")
     assert host.agent() not in (0, agent)
     assert listens_on(host) == ["eth1"] and host.status()["election"]["expect"] == 2
 
@@ -141,9 +141,9 @@ def test_up_waits_for_an_agent_that_stands_still(trial):
     flags = ("--expect", "1", "--interface", "eth1")
     host.orders("kubeadm-init start hold")
     job = host.up("--timeout", "8s", *flags)
-    wait_until("the control plane is under way", lambda: "the control plane starts" in job.text(), 30)
+    wait_until("the control plane is under way", lambda: "starting the control plane" in job.text(), 30)
     host.signal_agent(signal.SIGSTOP)
-    job.wait(30).expect(4, "does not answer: waiting", "did not answer within 8 s", "agent.log")
+    job.wait(30).expect(4, "agent to respond", "did not answer within 8 s", "agent.log")
     host.orders()
     job = host.up("--timeout", "300s", *flags)
     pause = time.monotonic() + 6
@@ -222,7 +222,8 @@ def test_wrong_usage(trial):
     host.kpeer("ups").expect(2, "ups")
     host.kpeer().expect(2, "try: kpeer --help")
     host.kpeer("--help").expect(0, "Getting started:\n  up .*\n  members .*\n  why .*\n  kubeconfig .*\n  leave ")
-    for habit, right in (("join", "on a member: sudo kpeer up --invite"), ("nodes", "kpeer members"), ("logs", "kpeer events"),
+    for habit, right in (("join", "on a member: sudo kpeer up --invite"), ("nodes", "sudo kpeer members"),
+                         ("logs", "sudo kpeer events"),
                          ("reset", "sudo kpeer leave"), ("uninstall", "sudo kpeer leave"), ("start", "sudo kpeer up"),
                          ("stop", "systemctl stop kpeer"), ("remove", "evict --keep-key HOST"), ("delete", "sudo kpeer leave")):
         host.kpeer(habit).expect(2, f"unknown command \"{habit}\"\n  try: .*{right}")
@@ -364,7 +365,7 @@ def test_rehearsal_changes_nothing(trial):
                 "/home/guest/run", "--timeout", "180s")  # fmt: skip
     jobs = [host.start(*rehearse) for host in lab.hosts]
     for job in jobs:
-        job.wait(70).expect(0, "rehearsed: node\\d is a (master|worker)", "ready so far: \\d host",
+        job.wait(70).expect(0, "dry run: node\\d is a (master|worker)", "ready so far: \\d host",
                             "kpeer leave --force --state-dir /home/guest/state --run-dir /home/guest/run")
     events = ("events", "--since", "10m", "--no-follow", "--run-dir", "/home/guest/run")
     shown = "".join(host.get("/home/guest/state/agent.log") + host.kpeer(*events).expect(0).text for host in lab.hosts)

@@ -104,9 +104,9 @@ def test_a_majority_is_lost_for_good_before_the_decision(trial):
         hold.reach(VOTED)
         wait_until("all are bound", lambda: left.status()["election"]["constituted"], 20)
         lab.tool("wipe", *(host.name for host in lost))
-    wait_until("it is noticed", lambda: re.search("a majority of the 3 hosts that decide: 1 of them is here; unreachable: "
+    wait_until("it is noticed", lambda: re.search("a majority of the 3 voting hosts: only 1 is reachable; unreachable: "
                                                        "(node1, node2|node2, node1)", left.status()["waiting"]), 60)  # fmt: skip
-    left.kpeer("status").expect(1, "waiting +a majority", "try .*kpeer leave --force")
+    left.kpeer("status").expect(1, "waiting for +a majority", "try .*kpeer leave --force")
     for host in lost:
         lab.tool("start", host.name)
     lab.refresh()
@@ -114,7 +114,7 @@ def test_a_majority_is_lost_for_good_before_the_decision(trial):
         lab.furnish(host)
     jobs = [host.up(*FLAGS) for host in lost]
     for host in lost:
-        wait_until("they are told", lambda h=host: h.phase() and "3 hosts that decide already" in h.status()["waiting"], 30)
+        wait_until("they are told", lambda h=host: h.phase() and "election among 3 hosts" in h.status()["waiting"], 30)
     left.kpeer("leave", "--force", seconds=60).expect(0)
     for job in (*jobs, left.up(*FLAGS)):
         job.wait(110).expect(0)

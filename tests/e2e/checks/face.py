@@ -50,7 +50,7 @@ def formation(trial, count, columns, rows):
         lines = watch(screen, columns, seen, "up has ended",
                       lambda lines: any("ended with 0" in line for line in lines))
         assert any(re.search("ready: node1 is a (master|worker)", line) for line in lines), "\n".join(lines)
-        assert any("next, an app in the browser:" in line for line in lines), "\n".join(lines)
+        assert any("next, deploy a test app:" in line for line in lines), "\n".join(lines)
     for job in jobs:
         job.wait(110).expect(0)
     trial.note(f"{len(seen)} looks at the board")

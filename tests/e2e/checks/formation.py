@@ -149,7 +149,7 @@ def test_two_of_three_form_nothing_and_say_what_they_wait_for(trial):
     for host in early:
         assert host.cluster() is None and host.ran("kubeadm init") == 0, "two hosts formed a cluster of three"
         wait_until("it waits for the third", lambda h=host: "of 3 expected" in h.status()["waiting"], 20)
-        host.kpeer("status").expect(1, "waiting +.*3")
+        host.kpeer("status").expect(1, "waiting for +.*3")
     assert all(job.running() for job in jobs)
     jobs.append(late.up("--expect", "3", "--timeout", "300s"))
     for job in jobs:

@@ -60,7 +60,7 @@ def test_init_fails_always_everywhere(trial):
     tried = [host for host in lab.hosts if "step-failed" in kinds(host)]
     assert tried, "nobody founded"
     for host in tried:
-        host.kpeer("status").expect(1, "kubeadm init exited with status 1", "try +for the whole output: kpeer events")
+        host.kpeer("status").expect(1, "kubeadm init exited with status 1", "try +for the whole output: sudo kpeer events")
         host.kpeer("events", "--no-follow").expect(0, "control-plane")
     assert not any(host.cluster() for host in lab.hosts)
     for host in lab.hosts:

@@ -317,6 +317,6 @@ def test_leaving_without_the_master(trial):
     job = worker.start("kpeer", "leave")
     wait_until("it has asked and waits", lambda: worker.has_asked("leave"), 20)
     worker.signal_agent(signal.SIGCONT)
-    said = f"waiting: the master {master.name} to drain.*without it: sudo (kpeer leave --force)"
+    said = f"waiting: the master {master.name} to drain.*to leave anyway: sudo (kpeer leave --force)"
     command = wait_until("it says so", lambda: re.search(said, job.text(), re.S), 10)[1]
     worker.run(*command.split(), seconds=90).expect(0, "left the group")

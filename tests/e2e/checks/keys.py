@@ -88,7 +88,7 @@ def test_a_code_brings_the_key_to_other_hosts(trial):
     agent = late.agent()
     late.kpeer("up", "--code", slip, seconds=10).expect(2, "mistyped")
     assert late.agent() == agent, "a typing error ended its agent"
-    late.kpeer("up", "--code", other, seconds=60).expect(1, "runs again, with the settings that it had before", "a different code")
+    late.kpeer("up", "--code", other, seconds=60).expect(1, "restarted the agent with its previous settings", "a different code")
     assert late.get(KEY) == own and late.agents()
     last = late.up("--code", newest, "--expect", "3", "--timeout", "360s")
     wait_until("it has the group's key", lambda: late.get(KEY) == first.get(KEY), 40)

@@ -176,7 +176,7 @@ def test_a_leave_that_asks_in_the_wrong_place_takes_nothing_away(trial):
         host.kpeer("leave").expect(3, "no agent", "--state-dir")
         assert host.has(UNIT) and host.has(ENABLED) and host.agents()
         host.path("/var/lib/kpeer/agent").mkdir(parents=True, exist_ok=True)
-    host.kpeer("leave", "--force", *folders[:2]).expect(1, "try: was kpeer up .* given a --run-dir")
+    host.kpeer("leave", "--force", *folders[:2]).expect(1, "try: use the same --run-dir")
     assert host.has(UNIT) and host.agents()
     host.kpeer("leave", "--force", *folders, seconds=100).expect(0, "left the group")
     assert not host.has(UNIT) and not host.has(ENABLED)

@@ -29,7 +29,7 @@ def test_beside_a_real_cluster(trial):
         host.kpeer("up", "--dry-run").expect(6, "is not a dry run, and keeps running", "--state-dir")
     jobs = [host.up("--dry-run", "--expect", "2", *OWN) for host in lab.hosts]
     for job in jobs:
-        job.wait(90).expect(0, "this dry run uses port 7383", "rehearsed: node\\d", "would ")
+        job.wait(90).expect(0, "this dry run uses port 7383", "dry run: node\\d", "would ")
     for host in lab.hosts:
         assert host.kpeer("status", "-o", "json", *OWN).expect(0).json()["rehearsal"]
         assert not host.kpeer("status", "-o", "json").expect(0).json()["rehearsal"]
@@ -83,7 +83,7 @@ def test_up_twice_at_once(trial):
     host, = trial.lab(1, keys=False).hosts
     jobs = [host.up("--expect", "1", "--interface", "eth1") for _ in range(3)]
     said = [job.wait(120).expect(0, "ready|all is well").text for job in jobs]
-    assert sum("the agent runs (" in text for text in said) == 1, said
+    assert sum("started the agent (" in text for text in said) == 1, said
     assert host.ran("kubeadm init") == 1
 
 

@@ -79,7 +79,7 @@ def test_an_evicted_host_is_refused_by_all_and_knows_it(trial):
     bad = worker_of(lab.hosts)
     here = living(lab.hosts, bad)
     master.kpeer("evict", master.name).expect(6, "the master cannot be evicted", f"on {master.name}: sudo kpeer leave")
-    master.kpeer("evict", "nobody").expect(1, "no such member", "try: use a name or an id from: kpeer members -o wide")
+    master.kpeer("evict", "nobody").expect(1, "no such member", "try: use a name or an id from: sudo kpeer members -o wide")
     master.kpeer("members", "-o", "wide").expect(0, bad.name)
     master.kpeer("evict", "--keep-key", bad.name).expect(1, "this member is alive", "evict HOST, without --keep-key")
     worker_of(here).kpeer("evict", bad.name, seconds=100).expect(0, "key 1: all 3 hosts have it")

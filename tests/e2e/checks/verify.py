@@ -119,8 +119,8 @@ def test_before_there_is_a_cluster(trial):
     host = trial.lab(1).hosts[0]
     host.up("--expect", "2")
     wait_until("its agent answers", lambda: host.kpeer("status", "-o", "json").status in (0, 1), 30)
-    host.kpeer("verify").expect(1, "there is no cluster yet", "to see what it is waiting for: kpeer status")
-    host.kpeer("status").expect(1, "waiting +\\S")
+    host.kpeer("verify").expect(1, "there is no cluster yet", "to see what it is waiting for: sudo kpeer status")
+    host.kpeer("status").expect(1, "waiting for +\\S")
 
 
 @seldom

@@ -208,7 +208,7 @@ def test_a_majority_that_is_off(trial):
     founder = wait_until("somebody founds", lambda: next((h for h in lab.hosts if h.obeyed("hang")), None), 60)
     one, other = (host for host in lab.hosts if host is not founder)
     lab.tool("stop", founder.name, other.name)
-    finds(one, "quorum", founder, f"a majority of the 3 hosts that decide.*{other.name}")
+    finds(one, "quorum", founder, f"a majority of the 3 voting hosts.*{other.name}")
 
 
 def test_a_group_of_hosts_that_are_too_small(trial):

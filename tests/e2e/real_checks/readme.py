@@ -74,7 +74,7 @@ def follow_readme(trial, lab):
     host = lab.hosts[-1]
     nodes = play(lab, host, "\n".join(lines("start")[2:]))
     assert len(re.findall(rf"^node\d +Ready .* v{OWN} ", nodes.out, re.M)) == 3, nodes
-    commands, url = re.search(r"an app in the browser:\n(.*)\nand open (\S+)", ups[-1].text, re.S).groups()
+    commands, url = re.search(r"deploy a test app:\n(.*)\nand open (\S+)", ups[-1].text, re.S).groups()
     app = play(lab, host, commands)
     shown = wait_until(f"a page at {url}", lambda: page(lab, url), 120)
     assert shown.startswith("pod web-"), shown
