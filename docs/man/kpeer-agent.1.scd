@@ -71,6 +71,9 @@ _agent/identity_
 _agent/operation_
 	The plan of the latest upgrade, reboot or other operation.
 
+_agent/repository_
+	The report of the last backup to the repository.
+
 _agent/promises_
 	This host's election state, and the cluster that it created or joined.
 

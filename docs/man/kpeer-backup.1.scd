@@ -8,10 +8,15 @@ kpeer-backup - back up the cluster now
 
 *kpeer backup* [*--passphrase*] [_file_] [_flags_]
 
+*kpeer backup* [*--init*] [*--list*] [_flags_]
+
 # DESCRIPTION
 
 Saves etcd's data, the cluster's CA keys and its configuration. If the master is lost, another member can replace it
-from the backup; see *kpeer-restore*(1). A backup does not include volumes, images, or anything outside Kubernetes.
+from the backup; see *kpeer-restore*(1).
+
+With the setting _backup.repository_ and without _file_, it then stores that backup and the data of kpeer's volumes in
+the repository. The first run shows the repository's password, once. Images are not backed up.
 
 Run it on any member; the master takes the backup, after any that is in progress. With _file_, which works only on the
 master, the backup is also written there, for example to a USB drive. The command then prints a code that decrypts the
@@ -28,9 +33,16 @@ be running to restore it. A new member gets a share with the next backup. A sing
 decrypt a backup: write a _file_, or add a host.
 
 With *-o json* it prints one object: _made_, _age\_s_, _bytes_, _digest_, _file_ and, with _file_, _code_. On other
-members than the master it prints a _message_.
+members than the master it prints a _message_. _repository_ has _location_, _made_, _error_, _claims_ and, once,
+_password_. Each claim has _claim_, _made_, _bytes_, _pause_ms_, _warning_ (why it may be inconsistent) and _error_.
 
 # FLAGS
+
+*--init*
+	Create the repository even if the location had one before, or is on the host's own disk.
+
+*--list*
+	List the backups on this host and in the repository. A directory is listed only where it is mounted.
 
 *--passphrase*
 	Protect _file_ with your own passphrase instead of a code. It is prompted for or read from standard input, and must
@@ -40,7 +52,7 @@ For global flags, see *kpeer*(1).
 
 # EXIT STATUS
 
-See *kpeer*(1). *1*: also if _file_ is given on a host that is not the master. *4*: after 15 minutes.
+See *kpeer*(1). *1*: also if a claim was not backed up, or if _file_ is given on a host that is not the master. *4*: after 15 minutes.
 
 # EXAMPLES
 

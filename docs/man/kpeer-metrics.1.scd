@@ -67,6 +67,12 @@ The group:
 	third of their lifetime is left.
 *kpeer_backup_timestamp_seconds*
 	Unix time of the newest backup on this host; absent if none is known.
+*kpeer_repository_backup_failed*
+	1 if the last backup to the repository failed, also if only for one claim.
+*kpeer_volume_backup_timestamp_seconds*
+	By _claim_: Unix time of its last backup in the repository; 0 if it has none.
+*kpeer_volume_backup_consistent*
+	By _claim_: 1 if that backup is as of one moment.
 *kpeer_backup_copies*
 	On the master that takes backups: other members that have a copy of the newest one.
 

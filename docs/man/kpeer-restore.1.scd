@@ -43,6 +43,9 @@ If all hosts are lost, run the command with _file_ on a new host without an agen
 (*kpeer-backup*(1)) or reads it from standard input, and recreates the cluster with its CA, networks, Kubernetes
 version and all objects. The lost hosts' Nodes are deleted. Then add the other hosts with *kpeer up --invite*.
 
+With *--backup-repository* in place of _file_, it prompts for the repository's password and uses the newest backup, or
+that of *--to*. It then invites the other hosts, and restores the volumes as they join.
+
 A host with several networks uses the lost master's network. If it is not in that network, choose one with
 *--interface*.
 

@@ -74,6 +74,9 @@ The agent's flags follow. *kpeer agent*, *kpeer preflight* and *kpeer config* al
 *--interface* _name_, *--subnet* _cidr_
 	Use this interface, or the address in this subnet, instead of the detected one.
 
+*--backup-repository* _location_, *--backup-credentials* _file_
+	Where the cluster and its volumes are backed up; see _backup.repository_ in *kpeer.yaml*(5).
+
 *--role* _role_
 	A _master_ (or _control-plane_) is preferred in the election, and the others wait while it is prepared. A _worker_ is
 	never a candidate. _auto_ leaves it to the election.

@@ -2,7 +2,7 @@ kpeer-volumes(1)
 
 # NAME
 
-kpeer-volumes - list, move, reassign or delete the volumes of all hosts
+kpeer-volumes - list, move, restore, reassign or delete volumes
 
 # SYNOPSIS
 
@@ -14,9 +14,13 @@ kpeer-volumes - list, move, reassign or delete the volumes of all hosts
 
 *kpeer volumes* *remove* [*--yes*] _volume_ [_flags_]
 
+*kpeer volumes* *restore* [*--from* _backup_] [*--only*] _namespace_/_claim_ [_host_] [_flags_]
+
+*kpeer volumes* *restore* [*--from* _backup_] *--missing* | *--all* [_flags_]
+
 # DESCRIPTION
 
-Lists the volumes in _/var/lib/kpeer-volumes_ of all hosts, with their claim, used space and state. Each host answers from its
+Lists the volumes in _/var/lib/kpeer-volumes_ of all hosts, with their claim, used space, state and last backup. Each host answers from its
 own record, so this works on any host, also while the master is down. Where no agent runs, it lists this host only. It needs
 root.
 
@@ -58,17 +62,30 @@ reason. Run *give* and *remove* on the volume's host. Both refuse a volume that 
 	rsync while the pods run, and evicts them for the final copy. The source is deleted after a comparison by checksum.
 	The move continues after ^C: repeat the command to follow it, or stop it with *kpeer-cancel*(1).
 
+*restore* _namespace_/_claim_ [_host_]
+	Restores the claim from the backup repository, with the other claims of its pod, after a confirmation. The default
+	_host_ is the claim's own if it is ready. A deleted claim is created again. Replaced data is kept as a _released_ volume.
+
 # FLAGS
 
+*--all*, *--missing*
+	*restore*: every claim of the cluster, or every claim whose data no host has.
+
+*--from* _backup_
+	*restore*: the newest backup whose time starts with this, such as _2026-12-27_.
+
+*--only*
+	*restore*: not the other claims of the same pod.
+
 *--dry-run*
-	*move*: only run the checks.
+	*move*, *restore*: only run the checks.
 
 *--force*
-	*move*: continue even if a pod cannot run on _host_, a pod or Job would be lost, a PodDisruptionBudget forbids the
+	*move*, *restore*: continue even if a pod cannot run on _host_, a pod or Job would be lost, a PodDisruptionBudget forbids the
 	eviction, or less than 15% of the kubelet's disk would stay free.
 
 *--yes*
-	*move*, *remove*: do not ask for confirmation.
+	Do not ask for confirmation.
 
 For global flags, see *kpeer*(1).
 
@@ -76,14 +93,15 @@ For global flags, see *kpeer*(1).
 
 With *-o json* the list is an object with two arrays.
 
-*volumes* has _host_, _name_, _claim_, _state_, _used_bytes_, _used_is_complete_, _reclaim_policy_, _path_ and _commands_
+*volumes* has _host_, _name_, _claim_, _state_, _used_bytes_, _used_is_complete_, _reclaim_policy_, _path_, _backup_ (as a claim in
+*kpeer-backup*(1)) and _commands_
 (_give_ and _remove_). A field that does not apply is null.
 
 *hosts* has _name_, _state_ and _problem_. The state is _listed_, _down_, _older_ (up, but without an answer, as with an older
 kpeer), _timeout_ or _problem_ (such as a disk that is not mounted).
 
 *give* prints _name_ and _claim_, and *remove* prints _removed_. *move* prints _claim_, _source_, _target_, _volumes_
-(empty if the claim was there already), _used_bytes_ and _dry_run_.
+(empty if the claim was there already), _used_bytes_ and _dry_run_. *restore* prints _restored_ and _dry_run_.
 
 # EXIT STATUS
 

@@ -55,7 +55,7 @@ verified, also from another host. See *kpeer-protocol*(7).
 *kpeer-verify*(1)
 	test from inside pods that each host can run applications
 *kpeer-volumes*(1)
-	list, move, reassign or delete the volumes of all hosts
+	list, move, restore, reassign or delete volumes
 *kpeer-reboot*(1)
 	drain and reboot all hosts, one at a time
 *kpeer-poweroff*(1)

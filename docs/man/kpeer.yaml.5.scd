@@ -372,6 +372,20 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	How long a host is down before its stateless pods are replaced, from 1s to 5m. Default: _10s_.
 	Example: _failover_delay: 1m_.
 
+*backup.repository*
+	On the master: where the cluster and its volumes are backed up with restic. A directory, _sftp:USER@HOST:PATH_ or
+	_s3:URL_. Flag: *--backup-repository*.
+	Example: _backup: {repository: /mnt/usb/kpeer}_.
+
+*backup.credentials_file*
+	A file that only root can read, with an SSH private key, or lines such as AWS_ACCESS_KEY_ID=... and
+	RESTIC_PASSWORD=... Flag: *--backup-credentials*.
+	Example: _backup: {credentials_file: /etc/kpeer/backup-credentials}_.
+
+*backup.pause*
+	On the master: the longest pause of a pod for a consistent backup. _0s_ never pauses. Default: _5s_.
+	Example: _backup: {pause: 20s}_.
+
 *backup.interval*
 	How often the master backs up the cluster (*kpeer-backup*(1)). Default: _1h_.
 	Example: _backup: {interval: 15m}_.

@@ -10,6 +10,7 @@
 
 #include "discovery/discovery.h"
 #include "peer/agent/store.h"
+#include "peer/report/backups.h"
 #include "peer/report/writer.h"
 #include "protocol/trust/keyring.h"
 #include "peer/base/file.h"
@@ -250,6 +251,30 @@ static void put_disk(struct page *p)
                 metrics_label(claim, "claim", d->largest[i].claim), d->largest[i].used_bytes);
 }
 
+static void put_claims(struct page *p, const json_t *claims, bool times)
+{
+    char label[METRICS_LABEL_BYTES];
+    const json_t *c;
+
+    for (size_t i = 0; (c = json_array_get(claims, i)) != NULL; i++)
+        fprintf(p->to, "%s{%s} %lld\n", p->name, metrics_label(label, "claim", writer_text(c, "claim")),
+                times ? writer_number(c, "made_s") : *writer_text(c, "made") && !*writer_text(c, "warning"));
+}
+
+static void put_repository(struct page *p)
+{
+    const struct repository_status status = node_repository(p->src->node);
+    json_auto_t *report = report_backups(&status);
+
+    put_gauge(p, "kpeer_repository_backup_failed", "1 if the last backup to the repository failed.",
+              status.error[0] != '\0');
+    begin_metric(p, "gauge", "kpeer_volume_backup_timestamp_seconds",
+                 "When a claim was last backed up; 0: never.");
+    put_claims(p, json_object_get(report, "claims"), true);
+    begin_metric(p, "gauge", "kpeer_volume_backup_consistent", "1 if that backup is as of one moment.");
+    put_claims(p, json_object_get(report, "claims"), false);
+}
+
 static void put_links(struct page *p)
 {
     const struct transport_stats *l = p->src->links;
@@ -317,6 +342,7 @@ char *metrics_page(const struct metrics_source *src, size_t *n)
     put_group(&p);
     put_work(&p);
     put_disk(&p);
+    put_repository(&p);
     put_links(&p);
     put_sharing(&p);
     put_process(&p);

@@ -1,8 +1,14 @@
 #include "peer/base/backup_lock.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <sodium.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "peer/base/file.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/typed.h"
 
@@ -73,7 +79,7 @@ static int derive_key(const uint8_t *head, const char *words, uint8_t key[static
                   : 0;
 }
 
-int backup_lock_close(enum backup_lock lock, const char *words,
+static int close_lock(enum backup_lock lock, uint32_t passes, uint32_t mib, const char *words,
                       const uint8_t key[static BACKUP_LOCK_KEY_BYTES], uint8_t out[static BACKUP_LOCK_BYTES],
                       struct err *err)
 {
@@ -82,14 +88,28 @@ int backup_lock_close(enum backup_lock lock, const char *words,
     memcpy(out, MAGIC, 8);
     out[8] = VERSION;
     out[9] = (uint8_t)lock;
-    put_number(out + OFF_PASSES, PASSES);
-    put_number(out + OFF_MIB, MEMORY_MIB);
+    put_number(out + OFF_PASSES, passes);
+    put_number(out + OFF_MIB, mib);
     randombytes_buf(out + OFF_SALT, OFF_BOX - OFF_SALT);
     int rc = derive_key(out, words, own, err);
     if (rc == 0)
         crypto_secretbox_easy(out + OFF_BOX, key, BACKUP_LOCK_KEY_BYTES, out + OFF_NONCE, own);
     sodium_memzero(own, sizeof own);
     return rc;
+}
+
+int backup_lock_close(enum backup_lock lock, const char *words,
+                      const uint8_t key[static BACKUP_LOCK_KEY_BYTES], uint8_t out[static BACKUP_LOCK_BYTES],
+                      struct err *err)
+{
+    return close_lock(lock, PASSES, MEMORY_MIB, words, key, out, err);
+}
+
+int backup_lock_close_quickly(const char *words, const uint8_t key[static BACKUP_LOCK_KEY_BYTES],
+                              uint8_t out[static BACKUP_LOCK_BYTES], struct err *err)
+{
+    return close_lock(BACKUP_PASSPHRASE, crypto_pwhash_OPSLIMIT_INTERACTIVE,
+                      crypto_pwhash_MEMLIMIT_INTERACTIVE >> 20, words, key, out, err);
 }
 
 enum backup_lock backup_lock_of(const uint8_t head[static BACKUP_LOCK_BYTES])
@@ -113,4 +133,30 @@ int backup_lock_open(const uint8_t head[static BACKUP_LOCK_BYTES], const char *w
                      backup_lock_of(head) == BACKUP_CODE ? "code" : "passphrase");
     sodium_memzero(own, sizeof own);
     return rc;
+}
+
+/* The file is whole or not there at all. The folder may be one that others write to: whatever they prepared
+ * there is not written to. */
+int backup_lock_export(const char *from, const char *to, const uint8_t lock[static BACKUP_LOCK_BYTES],
+                       struct err *err)
+{
+    char fresh[PATH_MAX];
+    uint8_t digest[32];
+    cleanup_fd int in = open(from, O_RDONLY | O_CLOEXEC);
+
+    if (in < 0)
+        return err_errno(err, errno, "%s", from);
+    if (snprintf(fresh, sizeof fresh, "%s.XXXXXX", to) >= (int)sizeof fresh)
+        return err_set(err, KPEER_EINVAL, "the path of the file is too long");
+    cleanup_fd int out = mkostemp(fresh, O_CLOEXEC);
+    if (out < 0)
+        return err_errno(err, errno, "%s", fresh);
+    if (!file_write_all(out, lock, BACKUP_LOCK_BYTES) || file_copy(in, out, INT64_MAX, digest) < 0 ||
+        fsync(out) || rename(fresh, to)) {
+        int code = err_errno(err, errno, "%s", to);
+
+        unlink(fresh);
+        return code;
+    }
+    return file_sync_folder(to, err);
 }

@@ -27,6 +27,14 @@ int backup_lock_close(enum backup_lock lock, const char *words,
                       const uint8_t key[static BACKUP_LOCK_KEY_BYTES], uint8_t out[static BACKUP_LOCK_BYTES],
                       struct err *err);
 
+/* With a repository's password, and 64 MiB: restic's key file has the same password and a similar cost. */
+int backup_lock_close_quickly(const char *words, const uint8_t key[static BACKUP_LOCK_KEY_BYTES],
+                              uint8_t out[static BACKUP_LOCK_BYTES], struct err *err);
+
+/* Writes the lock and the sealed backup `from` to the file `to`. */
+int backup_lock_export(const char *from, const char *to, const uint8_t lock[static BACKUP_LOCK_BYTES],
+                       struct err *err);
+
 /* What the first bytes of a file say. */
 enum backup_lock backup_lock_of(const uint8_t head[static BACKUP_LOCK_BYTES]);
 

@@ -14,6 +14,7 @@
 /* "ID NAMESPACE/NAME" for each directory with a claim. Older agents keep only this file. */
 #define VOLUMES_CLAIMS VOLUMES_DIR "/claims"
 #define VOLUMES_OWNERS VOLUMES_DIR "/owners"
+#define VOLUMES_BACKUP VOLUMES_DIR "/backup" /* temporary copies during a backup */
 /* While the file ID.moving exists, only the move changes that volume's directory and record. */
 #define VOLUMES_MOVING   ".moving"
 #define VOLUMES_DISABLED "its kpeer.yaml has volumes: false"

@@ -11,6 +11,7 @@
 #include "peer/base/text.h"
 #include "peer/command/awaited.h"
 #include "peer/base/backup_lock.h"
+#include "peer/command/backup_repository.h"
 #include "peer/command/command.h"
 #include "peer/command/passphrase.h"
 #include "peer/config/keysource.h"
@@ -30,32 +31,6 @@ static int find_kept(const struct call *call, const char *digest, char out[stati
             return 0;
     return kept.error ? err_errno(err, kept.error, "%s", dir)
                       : err_set(err, KPEER_ENOTFOUND, "the backup is no longer in %s", dir);
-}
-
-/* The file is whole or not there at all. The folder may be one that others write to: whatever they prepared
- * there is not written to. */
-static int copy_out(const char *from, const char *to, const uint8_t lock[static BACKUP_LOCK_BYTES],
-                    struct err *err)
-{
-    char fresh[CONFIG_PATH_BYTES + 16];
-    uint8_t digest[32];
-    cleanup_fd int in = open(from, O_RDONLY | O_CLOEXEC);
-
-    if (in < 0)
-        return err_errno(err, errno, "%s", from);
-    if (snprintf(fresh, sizeof fresh, "%s.XXXXXX", to) >= (int)sizeof fresh)
-        return err_set(err, KPEER_EINVAL, "the path of the file is too long");
-    cleanup_fd int out = mkostemp(fresh, O_CLOEXEC);
-    if (out < 0)
-        return err_errno(err, errno, "%s", fresh);
-    if (!file_write_all(out, lock, BACKUP_LOCK_BYTES) || file_copy(in, out, INT64_MAX, digest) < 0 ||
-        fsync(out) || rename(fresh, to)) {
-        int code = err_errno(err, errno, "%s", to);
-
-        unlink(fresh);
-        return code;
-    }
-    return file_sync_folder(to, err);
 }
 
 /* What the user is to keep, and the file's lock, which it opens. */
@@ -89,7 +64,7 @@ static int write_file(const char *kept, const char *file, const char *hex, const
     }
     code = backup_lock_close(w->lock, w->text, key, lock, err);
     sodium_memzero(key, sizeof key);
-    return code ? code : copy_out(kept, file, lock, err);
+    return code ? code : backup_lock_export(kept, file, lock, err);
 }
 
 static void tell_words(const struct call *call, const char *file, const struct words *w)
@@ -99,12 +74,11 @@ static void tell_words(const struct call *call, const char *file, const struct w
             call->out.to,
             "Write this code down, and store it separately from the file. It is shown only once:\n\n  %s\n\n",
             w->text);
-    fputs("The data in volumes is not in this backup: copy it separately. sudo kpeer volumes lists it.\n",
-          call->out.to);
+    fputs("The data in volumes is not in this file. To back it up, set backup.repository.\n", call->out.to);
     fprintf(call->out.to, "If all hosts are lost, on a new one:\n  sudo kpeer restore %s\n", file);
 }
 
-static int back_up(struct call *call, const char *file, struct words *w, struct err *err)
+static int back_up(struct call *call, const char *file, struct words *w, json_t **out, struct err *err)
 {
     char kept[PATH_MAX];
     json_auto_t *answer = NULL;
@@ -112,8 +86,9 @@ static int back_up(struct call *call, const char *file, struct words *w, struct 
                            &(struct awaited_step){.name = "backup", .timeout_ms = LIMIT_MS}, &answer, err);
     json_t *b = json_object_get(answer, "backup");
 
+    *out = json_incref(b ? b : answer);
     if (!code && !b && !file) /* the master has it */
-        return command_tell(call, answer, err);
+        return writer_is_data(&call->out) ? 0 : command_tell(call, answer, err);
     if (!code && !json_is_object(b))
         code = err_set(err, KPEER_EINVAL, "the agent's answer is malformed");
     if (!code)
@@ -125,7 +100,7 @@ static int back_up(struct call *call, const char *file, struct words *w, struct 
     if (!code && w->lock == BACKUP_CODE)
         json_object_set_new(b, "code", json_string(w->text));
     if (code || writer_is_data(&call->out))
-        return code ? code : writer_value(&call->out, b, err);
+        return code;
     fprintf(call->out.to, "backed up: %.1f MB in %s\n",
             (double)json_integer_value(json_object_get(b, "bytes")) / 1e6, writer_text(b, "file"));
     if (*writer_text(b, "warning"))
@@ -139,8 +114,13 @@ int cmd_backup(struct call *call, struct err *err)
 {
     const char *file = call->arg_count ? call->args[0] : NULL;
     struct words w = {.lock = BACKUP_UNLOCKED};
+    json_auto_t *answer = NULL, *saved = NULL, *repository = backup_repository_status(call);
     int code = 0;
 
+    if (file && (command_flag(call, "list") || command_flag(call, "init")))
+        return err_set(err, KPEER_EINVAL, "--list and --init take no file");
+    if (command_flag(call, "list"))
+        return backup_repository_list(call, err);
     if (!file && command_flag(call, "passphrase")) {
         err_set(err, KPEER_EINVAL, "--passphrase encrypts a file, but no file was given");
         return err_hint(err, "`sudo kpeer backup --passphrase FILE`");
@@ -148,7 +128,13 @@ int cmd_backup(struct call *call, struct err *err)
     if (file)
         code = choose_words(call, &w, err);
     if (!code)
-        code = back_up(call, file, &w, err);
+        code = back_up(call, file, &w, &answer, err);
     secret_release(w.text);
-    return code;
+    if (code)
+        return code;
+    if (!file && (repository || call->cfg.executor.backup_repository[0] || command_flag(call, "init")))
+        code = backup_repository_save(call, &saved, err);
+    json_object_set(answer, "repository", saved);
+    int written = writer_is_data(&call->out) ? writer_value(&call->out, answer, err) : 0;
+    return code ? code : written;
 }

@@ -12,11 +12,13 @@
 #include "peer/base/text.h"
 #include "peer/command/awaited.h"
 #include "peer/base/backup_lock.h"
+#include "peer/command/backup_repository.h"
 #include "peer/command/command.h"
 #include "peer/command/local.h"
 #include "peer/command/operate.h"
 #include "peer/command/restore_anew.h"
 #include "peer/command/volumes_list.h"
+#include "peer/command/volumes_restore.h"
 #include "peer/config/keysource.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/content.h"
@@ -32,6 +34,7 @@ struct source {
     uint8_t lock[BACKUP_LOCK_BYTES];
     char key[2 * BACKUP_LOCK_KEY_BYTES + 1]; /* in hex; empty: not known */
     uint64_t made_s;                         /* as the file says */
+    char fetched[32];                        /* its time, if it is from the repository */
 };
 
 static void kept_path(const struct call *call, const char *digest, char out[static CONFIG_PATH_BYTES + 100])
@@ -83,6 +86,24 @@ static int copy_in(const struct call *call, const char *from, struct source *s, 
         code = err_errno(err, errno, "%s", to);
     if (code)
         unlink(fresh);
+    return code;
+}
+
+/* If the password was changed after the backup, the user is asked for the earlier one. */
+static int fetch_source(const struct call *call, const char *made, struct source *s, struct err *err)
+{
+    json_auto_t *answer = NULL;
+    uint8_t key[BACKUP_LOCK_KEY_BYTES];
+
+    fputs("Fetching the backup from the repository.\n", stderr);
+    if (backup_repository_ask(call, json_pack("{s:s,s:s}", "query", "cluster", "made", made), &answer, err))
+        return err->code;
+    int code = copy_in(call, writer_text(answer, "file"), s, err);
+    unlink(writer_text(answer, "file"));
+    mem_clip_text(s->fetched, sizeof s->fetched, writer_text(answer, "made"));
+    if (!code && backup_lock_open(s->lock, writer_text(answer, "password"), key, NULL) == 0)
+        mem_hex(s->key, key, sizeof key);
+    sodium_memzero(key, sizeof key);
     return code;
 }
 
@@ -181,9 +202,8 @@ static int ask_user(const struct call *call, int64_t made_s, const char *questio
                 made);
     else
         fprintf(stderr, "The backup is %s old (%sZ). Later changes to the cluster are lost.\n", age, made);
-    fputs(
-        "The data in volumes is not in the backup. Data on the remaining hosts stays bound to its claims.\n",
-        stderr);
+    fputs("Data on the remaining hosts stays bound to its claims. Lost volumes need a backup repository.\n",
+          stderr);
     if (call->cfg.dry_run)
         return 0;
     return command_confirm(
@@ -195,7 +215,7 @@ static int ask_user(const struct call *call, int64_t made_s, const char *questio
 static int found_anew(struct call *call, struct source *s, struct err *err)
 {
     uint8_t digest[crypto_hash_sha256_BYTES], key[BACKUP_LOCK_KEY_BYTES];
-    int code = ask_words(s, err);
+    int code = *s->key ? 0 : ask_words(s, err);
 
     if (!code)
         code = ask_user(call, (int64_t)s->made_s, "Recreate the cluster on this host from this backup?", err);
@@ -207,8 +227,10 @@ static int found_anew(struct call *call, struct source *s, struct err *err)
                    : report_dry_run(call, s->made_s, err);
     sodium_hex2bin(digest, sizeof digest, s->digest, strlen(s->digest), NULL, NULL, NULL);
     sodium_hex2bin(key, sizeof key, s->key, strlen(s->key), NULL, NULL, NULL);
-    code = restore_anew(call, digest, key, err);
+    code = restore_anew(call, digest, key, *s->fetched, err);
     sodium_memzero(key, sizeof key);
+    if (!code && *s->fetched)
+        code = volumes_restore_missing(call, s->fetched, true, err);
     if (!code)
         json_decref(volumes_after_restore(call, true, stderr));
     return code;
@@ -331,6 +353,10 @@ static int restore_running(struct call *call, const char *name, struct source *s
         return err->code;
     if (call->cfg.dry_run)
         return report_dry_run(call, s->made_s, err);
+    json_auto_t *repository = backup_repository_status(call);
+    if (*writer_text(repository, "made") &&
+        volumes_restore_missing(call, writer_text(result, "made"), false, err))
+        return err->code;
     json_t *volumes = volumes_after_restore(call, false, is_data ? stderr : call->out.to);
     json_object_set_new(result, "volumes", volumes ? volumes : json_null());
     return is_data ? writer_value(&call->out, result, err) : 0;
@@ -357,15 +383,17 @@ int cmd_restore(struct call *call, struct err *err)
     if (to && operate_need_root(call, err))
         return err->code;
     int code = file ? copy_in(call, file, &s, err) : 0;
-    if (!code && !to && backup_lock_of(s.lock))
+    if (!code && (file ? !to && backup_lock_of(s.lock) : call->cfg.executor.backup_repository[0] != '\0'))
         code = look_at_agent(call, &runs, &lost, err);
+    if (!code && !file && (!runs || (to && backup_repository_is_needed(call, to))))
+        code = operate_need_root(call, err) ? err->code : fetch_source(call, to ? to : "latest", &s, err);
     if (!code)
-        code = to     ? restore_running(call, to, &s, err)
-               : runs ? take_over(call, &s, lost, err)
-                      : found_anew(call, &s, err);
+        code = to && runs ? restore_running(call, to, &s, err)
+               : runs     ? take_over(call, &s, lost, err)
+                          : found_anew(call, &s, err);
     kept_path(call, s.digest, kept);
     /* After ^C, a rollback continues and may still need the copy. */
-    if (file && *s.digest && (call->cfg.dry_run || (to ? !command_stopped() : code != 0)))
+    if ((file || *s.fetched) && *s.digest && (call->cfg.dry_run || (to ? !command_stopped() : code != 0)))
         unlink(kept);
     sodium_memzero(&s, sizeof s);
     return code;

@@ -3,6 +3,7 @@
 
 #include "peer/base/text.h"
 #include "peer/command/assess.h"
+#include "peer/command/backup_repository.h"
 #include "peer/command/command.h"
 #include "peer/report/advice.h"
 
@@ -95,6 +96,25 @@ static void show_backup(struct call *call, const json_t *b)
     }
 }
 
+/* A claim gets a line if its backup differs from the rest. */
+static void show_repository(struct call *call, const json_t *r)
+{
+    const json_t *claims = json_object_get(r, "claims"), *c;
+    char age[64];
+
+    if (*writer_text(r, "made"))
+        print_line(call, "repository", TINT_NONE,
+                   TEXTF("%s: last backup %s; claims: %zu", writer_text(r, "location"),
+                         backup_repository_age(age, r), json_array_size(claims)));
+    for (size_t i = 0; (c = json_array_get(claims, i)) != NULL; i++) {
+        const char *problem = writer_text(c, *writer_text(c, "error") ? "error" : "warning");
+        if (*problem)
+            print_line(call, "claim", TINT_WARN,
+                       TEXTF("%s: last backup %s (%s)", writer_text(c, "claim"),
+                             backup_repository_age(age, c), problem));
+    }
+}
+
 /* Nothing to say of one that is to be the only one. */
 static void show_masters(struct call *call, const json_t *m)
 {
@@ -154,6 +174,7 @@ static void show_status(struct call *call, const json_t *s, const json_t *causes
     if (*writer_text(s, "id") &&
         strcmp(writer_text(s, "id"), writer_text(json_object_get(s, "cluster"), "founder")) == 0)
         show_backup(call, json_object_get(s, "backup"));
+    show_repository(call, json_object_get(s, "repository"));
     bool blocked = writer_is(json_object_get(s, "facts"), "waiting", "check");
     print_line(call, blocked ? "blocked" : "waiting for", TINT_WARN, writer_text(s, "waiting"));
     bool explained = json_is_object(json_object_get(s, "fault")) && *writer_text(s, "error") &&

@@ -10,6 +10,7 @@
 #include "peer/command/command.h"
 #include "peer/command/volumes_list.h"
 #include "peer/command/volumes_move.h"
+#include "peer/command/volumes_restore.h"
 #include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/migration.h"
@@ -123,15 +124,36 @@ static int remove_volume(struct call *call, const char *id, struct err *err)
     return 0;
 }
 
+static int restore_volumes(struct call *call, struct err *err)
+{
+    int many = !!command_flag(call, "missing") + !!command_flag(call, "all");
+    const char *first = call->arg_count > 1 ? call->args[1] : "";
+    const char *claim = TEXTF("%s%s", strchr(first, '/') ? "" : "default/", first);
+
+    if (many ? many > 1 || first[0] : !first[0]) {
+        err_set(err, KPEER_EINVAL, "volumes restore needs either a claim, --missing or --all");
+        return err_hint(err, "`sudo kpeer volumes restore NAMESPACE/CLAIM`");
+    }
+    if (!many && check_claim(claim, err))
+        return err->code;
+    return volumes_restore(call, many ? NULL : claim, call->arg_count > 2 ? call->args[2] : "", err);
+}
+
 int cmd_volumes(struct call *call, struct err *err)
 {
+    if (call->arg_count > 0 && strcmp(call->args[0], "restore") == 0)
+        return restore_volumes(call, err);
+    if (command_flag(call, "from") || command_flag(call, "only") || command_flag(call, "missing") ||
+        command_flag(call, "all"))
+        return err_set(err, KPEER_EINVAL,
+                       "--from, --only, --missing and --all are only for: kpeer volumes restore");
     if (call->arg_count == 3 && strcmp(call->args[0], "move") == 0) {
         const char *claim = TEXTF("%s%s", strchr(call->args[1], '/') ? "" : "default/", call->args[1]);
         return check_claim(claim, err) ? err->code : volumes_move_claim(call, claim, call->args[2], err);
     }
     if (command_flag(call, "dry-run") || command_flag(call, "force"))
         return err_set(err, KPEER_EINVAL,
-                       "--dry-run and --force are only for: kpeer volumes move CLAIM HOST");
+                       "--dry-run and --force are only for: kpeer volumes move, and kpeer volumes restore");
     if (call->arg_count == 0)
         return volumes_list(call, err);
     bool gives = strcmp(call->args[0], "give") == 0 && call->arg_count == 3;

@@ -81,18 +81,22 @@ const struct command command_table[] = {
               "The test objects are deleted, after ^C too.",
      .example = "  sudo kpeer verify\n  sudo kpeer verify --timeout 5m -o json"},
     {.name = "volumes",
-     .summary = "list, move, reassign or delete the volumes of all hosts",
+     .summary = "list, move, restore, reassign or delete volumes",
      .run = cmd_volumes,
-     .args = "give|move|remove",
-     .flags = FLAGS({"dry-run", NULL, "move: only check"},
-                    {"force", NULL, "move: even if a pod is lost or cannot run on the host"},
-                    {"yes", NULL, "move, remove: do not ask for confirmation"}),
+     .args = "give|move|remove|restore",
+     .flags = FLAGS({"dry-run", NULL, "move, restore: only check"},
+                    {"force", NULL, "move, restore: even if a pod is lost or cannot run on the host"},
+                    {"from", "BACKUP", "restore: the backup's time, or its start (default: the newest)"},
+                    {"only", NULL, "restore: not the other claims of the same pod"},
+                    {"missing", NULL, "restore: every claim whose data is lost"},
+                    {"all", NULL, "restore: every claim"}, {"yes", NULL, "do not ask for confirmation"}),
      .max_args = 3,
      .about = "Lists each volume with its host, claim, used space and state, including data whose claim is "
               "gone. On the volume's host, `give VOLUME NAMESPACE/CLAIM` reserves such data for a claim, and "
               "`remove VOLUME` deletes it. `move NAMESPACE/CLAIM HOST` moves a claim's data and pods to "
-              "another host.",
+              "another host. `restore NAMESPACE/CLAIM [HOST]` gets its data from the backup repository.",
      .example = "  sudo kpeer volumes\n  sudo kpeer volumes move shop/data-db-0 node3\n"
+                "  sudo kpeer volumes restore shop/data-db-0\n"
                 "  sudo kpeer volumes give local-0123456789ab shop/data-db-0\n"
                 "  sudo kpeer volumes remove local-0123456789ab"},
     {.name = "metrics",
@@ -200,13 +204,16 @@ const struct command command_table[] = {
      .run = cmd_backup,
      .args = "FILE",
      .flags = FLAGS(
-         {"passphrase", NULL, "protect FILE with a passphrase (prompt or standard input) instead of a code"}),
+         {"passphrase", NULL, "protect FILE with a passphrase (prompt or standard input) instead of a code"},
+         {"list", NULL, "list the backups on this host and in the repository"},
+         {"init", NULL, "create the repository again, or on this host's own disk"}),
      .max_args = 1,
-     .about = "Saves etcd's data, the cluster's CA keys and its configuration in one encrypted file, which a "
-              "majority of the other members can decrypt. The master does this automatically every hour, and "
-              "other members keep copies. With FILE, also writes the backup there and prints a code that "
-              "decrypts it if all hosts are lost.",
-     .example = "  sudo kpeer backup\n  sudo kpeer backup /mnt/usb/cluster.backup"},
+     .about = "Saves etcd's data, the cluster's CA keys and its configuration, as the master does every "
+              "hour. With the setting backup.repository, also stores them there, with the data of all "
+              "volumes. FILE works only on the master: it gets the cluster's backup without the volumes, and "
+              "a code that decrypts it is printed.",
+     .example =
+         "  sudo kpeer backup\n  sudo kpeer backup --list\n  sudo kpeer backup /mnt/usb/cluster.backup"},
     {.name = "restore",
      .summary = "restore a lost master, or roll the cluster back",
      .run = cmd_restore,
@@ -218,7 +225,8 @@ const struct command command_table[] = {
      .about = "Makes this host the master of the same cluster after the old master is permanently lost. The "
               "other workers and their pods keep running. FILE defaults to the newest backup on this host. "
               "Shows the backup's age and asks for confirmation. Refuses while the master is alive. On a new "
-              "host, FILE and its code restore the cluster without any of its old hosts. With --to, on a "
+              "host, FILE and its code restore the cluster without any of its old hosts, and "
+              "--backup-repository its volumes too. With --to, on a "
               "master, rolls the running cluster back to that backup. --dry-run only checks the backup.",
      .example = "  sudo kpeer restore\n  sudo kpeer restore --yes /mnt/usb/cluster.backup\n"
                 "  sudo kpeer restore --to 2026-12-28T21",

@@ -7,6 +7,8 @@
 #include "peer/command/command.h"
 
 static char flags[2 * CONFIG_PATH_BYTES + 32];
+static const struct command *commands;
+static size_t commands_count;
 
 /* By a flag, a variable, or a file that other commands do not read by themselves. */
 static bool is_named(const struct config *cfg, size_t key)
@@ -15,10 +17,12 @@ static bool is_named(const struct config *cfg, size_t key)
            (cfg->origin[key] == CONFIG_FROM_FILE && strcmp(cfg->file, CONFIG_DEFAULT_FILE) != 0);
 }
 
-void folders_set(const struct config *cfg)
+void folders_set(const struct config *cfg, const struct command *table, size_t count)
 {
     size_t used = 0;
 
+    commands = table;
+    commands_count = count;
     flags[0] = '\0';
     for (size_t i = 0; i < config_schema_count; i++) {
         const struct config_key *key = &config_schema[i];
@@ -43,10 +47,10 @@ static size_t command_length(const char *text)
 
     if (strncmp(text, program, n) != 0)
         return 0;
-    for (size_t i = 0; i < command_count; i++) {
-        size_t name = strlen(command_table[i].name);
+    for (size_t i = 0; i < commands_count; i++) {
+        size_t name = strlen(commands[i].name);
 
-        if (strncmp(text + n, command_table[i].name, name) == 0 && !isalnum((unsigned char)text[n + name]) &&
+        if (strncmp(text + n, commands[i].name, name) == 0 && !isalnum((unsigned char)text[n + name]) &&
             text[n + name] != '-')
             return n + name;
     }

@@ -10,8 +10,10 @@
 
 #include "peer/config/config.h"
 
-/* Call it once, before anything is shown. */
-void folders_set(const struct config *cfg);
+struct command;
+
+/* Call it once with the table of commands, before anything is shown. */
+void folders_set(const struct config *cfg, const struct command *table, size_t count);
 
 /* " --state-dir DIR --run-dir DIR", as far as the user has named them; else "". */
 const char *folders_flags(void);

@@ -96,7 +96,7 @@ static bool is_node_working(struct call *call)
            json_is_true(json_object_get(json_object_get(status, "fault"), "node_works"));
 }
 
-int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, struct err *err)
+int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, bool invites, struct err *err)
 {
     char interface[STEP_INTERFACE_BYTES];
     struct address old;
@@ -110,10 +110,17 @@ int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, s
     if (code)
         return code;
     fputs("The backup is intact. The cluster is recreated from it on this host:\n", stderr);
-    const char *const more[] = {"--expect=1", *interface ? TEXTF("--interface=%s", interface) : NULL, NULL};
-    code = daemon_run_up(call, more, err);
+    const char *const more[] = {"--invite", "--expect=1",
+                                *interface ? TEXTF("--interface=%s", interface) : NULL, NULL};
+    invites &= call->cfg.trust != TRUST_SUBNET;
+    code = daemon_run_up(call, more + 1, err);
     if (code && !(code == 1 && is_node_working(call)))
         return code;
+    if (invites) { /* only now, or a host would join before the lost Nodes are removed */
+        fputs("The cluster is back. Its volumes are restored as the other hosts join.\n", stderr);
+        (void)daemon_run_up(call, more, err);
+        return 0;
+    }
     fputs("The cluster is back. The Nodes of the lost hosts were removed; their pods start again where there "
           "is room.\nTo add a host, run this here, then run the printed command there:\n  sudo kpeer up "
           "--invite\n",

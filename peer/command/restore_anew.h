@@ -10,6 +10,6 @@
 
 /* Founds the cluster of one of this host's backups on this host, as `kpeer up` does with a new one. Returns
  * the exit status of that, or a code. `key` opens the backup. */
-int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, struct err *err);
+int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, bool invites, struct err *err);
 
 #endif

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
+#include "peer/command/backup_repository.h"
 #include "peer/command/local.h"
 #include "peer/command/progress.h"
 #include "peer/report/volumes.h"
@@ -14,11 +15,11 @@
 #define RESERVE_MS 90000
 #define POLL_MS    1000
 
-enum column { HOST, NAME, CLAIM, USED, STATE, POLICY, PATH, COLUMNS };
+enum column { HOST, NAME, CLAIM, USED, STATE, BACKUP, POLICY, PATH, COLUMNS };
 
-static const struct writer_column columns[COLUMNS] = {{"HOST", false}, {"VOLUME", false}, {"CLAIM", false},
-                                                      {"USED", false}, {"STATE", false},  {"POLICY", true},
-                                                      {"PATH", true}};
+static const struct writer_column columns[COLUMNS] = {{"HOST", false},  {"VOLUME", false}, {"CLAIM", false},
+                                                      {"USED", false},  {"STATE", false},  {"BACKUP", false},
+                                                      {"POLICY", true}, {"PATH", true}};
 
 int volumes_ask(const struct call *call, bool recheck, json_t **out, struct err *err)
 {
@@ -47,6 +48,24 @@ static int list_without_agent(const struct call *call, json_t **out, struct err 
 
 /* ---- the table ---- */
 
+static bool has_claim(const json_t *volume)
+{
+    return writer_is(volume, "state", "bound") || writer_is(volume, "state", "missing");
+}
+
+static void add_backups(const struct call *call, const json_t *volumes)
+{
+    json_auto_t *repository = backup_repository_status(call);
+    json_t *volume, *claim;
+
+    for (size_t i = 0; (volume = json_array_get(volumes, i)) != NULL; i++) {
+        json_object_set_new(volume, "backup", json_null());
+        for (size_t k = 0; (claim = json_array_get(json_object_get(repository, "claims"), k)) != NULL; k++)
+            if (has_claim(volume) && writer_is(claim, "claim", writer_text(volume, "claim")))
+                json_object_set(volume, "backup", claim);
+    }
+}
+
 static void format_used(const json_t *volume, char *out, size_t room)
 {
     if (writer_is(volume, "state", "missing") || writer_is(volume, "state", "unused"))
@@ -67,8 +86,8 @@ static enum writer_tint tint_of(const json_t *volume)
 
 static int print_table(const struct call *call, const json_t *volumes, struct err *err)
 {
-    static const char *const fields[COLUMNS] = {"host",  "name",           "claim", "",
-                                                "state", "reclaim_policy", "path"};
+    static const char *const fields[COLUMNS] = {"host",  "name", "claim",          "",
+                                                "state", "",     "reclaim_policy", "path"};
     size_t rows = json_array_size(volumes);
     cleanup_free struct writer_cell *cells = calloc(rows * COLUMNS + 1, sizeof *cells);
     if (!cells)
@@ -81,6 +100,9 @@ static int print_table(const struct call *call, const json_t *volumes, struct er
             writer_safe(row[k].text, sizeof row[k].text, text[0] ? text : "-");
         }
         format_used(volume, row[USED].text, sizeof row[USED].text);
+        if (has_claim(volume))
+            mem_clip_text(row[BACKUP].text, sizeof row[BACKUP].text,
+                          backup_repository_age((char[64]){0}, json_object_get(volume, "backup")));
         row[STATE].tint = tint_of(volume);
     }
     return writer_table(&call->out, columns, COLUMNS, cells, rows, err);
@@ -94,7 +116,10 @@ static void print_advice(FILE *to, const json_t *volume)
     const char *claim = writer_text(volume, "claim");
     const char *name = writer_text(volume, "name");
     const char *host = writer_text(volume, "host");
-    if (writer_is(volume, "state", "missing"))
+    if (writer_is(volume, "state", "missing") && *writer_text(json_object_get(volume, "backup"), "made"))
+        fprintf(to, "\nThe claim %s has no data on %s. To restore it:\n  sudo kpeer volumes restore %s\n",
+                claim, host, claim);
+    else if (writer_is(volume, "state", "missing"))
         fprintf(to,
                 "\nThe claim %s has no data: %s does not exist on %s.\nRestore that directory, or delete the "
                 "claim and apply it again.\n",
@@ -132,6 +157,7 @@ int volumes_list(struct call *call, struct err *err)
     const json_t *hosts = json_object_get(report, "hosts");
     for (size_t i = 0; i < json_array_size(hosts); i++)
         json_object_del(json_array_get(hosts, i), "checked");
+    add_backups(call, volumes);
     if (writer_is_data(&call->out))
         return writer_value(&call->out, report, err);
     if (json_array_size(volumes) > 0)

@@ -8,7 +8,7 @@
 #include "protocol/wire/field.h"
 #include "protocol/wire/migration.h"
 
-static struct migration planned_move(const struct operating *op)
+struct migration volumes_planned(const struct operating *op)
 {
     static uint8_t data[STEP_BLOB_MAX];
     struct migration m;
@@ -20,7 +20,7 @@ static struct migration planned_move(const struct operating *op)
 /* A request with a source is from `leave`, for which any move away from that host will do. */
 static bool is_same_move(const struct operating *op)
 {
-    const struct migration running = planned_move(op), *wanted = op->ctx;
+    const struct migration running = volumes_planned(op), *wanted = op->ctx;
 
     return wanted->source[0]
                ? strcmp(running.source, wanted->source) == 0
@@ -30,7 +30,7 @@ static bool is_same_move(const struct operating *op)
 static int confirm_move(struct operating *op, struct err *err)
 {
     operate_show_notes(op);
-    return op->order.options & OPTION_ASK && planned_move(op).volume_count
+    return op->order.options & OPTION_ASK && volumes_planned(op).volume_count
                ? command_confirm(op->call, "Move the data?", "nothing was changed", "add --yes", err)
                : 0;
 }
@@ -53,7 +53,7 @@ static int run_move(struct call *call, struct migration *m, uint32_t options, bo
                 json_is_false(json_object_get(op.plan, "checked"));
     if (code)
         return code;
-    *m = planned_move(&op);
+    *m = volumes_planned(&op);
     if (!m->volume_count || !(options & OPTION_DRY_RUN))
         operate_say(&op, TEXTF("claim %s is %s on %s%s", m->claim, m->volume_count ? "now" : "already",
                                m->target, m->pods_unready ? ", but its pods are not ready yet" : ""));

@@ -342,6 +342,25 @@ static void note_operation(struct why *w)
                        *step ? step : writer_text(op, "state")));
 }
 
+static void note_repository(struct why *w)
+{
+    const json_t *r = json_object_get(w->status, "repository");
+    const char *next = "on the master: `sudo kpeer backup`";
+
+    if (*writer_text(r, "error"))
+        why_note(w, "backup", NULL, *writer_text(r, "hint") ? writer_text(r, "hint") : next,
+                 TEXTF("the last backup to the repository failed: %s", writer_text(r, "error")));
+    else if (why_flag(r, "overdue"))
+        why_note(w, "backup", NULL, next,
+                 TEXTF("the repository has had no backup since %s", writer_text(r, "made")));
+    else if (json_is_object(r) && !*writer_text(r, "made") && why_is(w->status, "phase", "ready"))
+        why_note(w, "backup", NULL, next,
+                 "the repository has no backup yet; the master needs the setting backup.repository");
+    if (json_is_false(json_object_get(r, "password_shown")))
+        why_note(w, "backup", NULL, next,
+                 "the repository's password has not been shown yet, and a restore on new hosts needs it");
+}
+
 /* ---- in order ---- */
 
 /* A cause before its consequences. What is `surface` counts only where nothing stands above it. */
@@ -368,6 +387,7 @@ void why_find(struct why *w)
             rules[i].find(w);
     }
     note_operation(w);
+    note_repository(w);
     why_find_notes(w);
     why_find_warning(w);
 }

@@ -115,7 +115,8 @@ void config_for_node(const struct config *cfg, struct node_config *out)
     out->upkeep = out->apps = !cfg->dry_run;
     out->floating = cfg->executor.virtual_ip[0] || cfg->executor.pool_count;
     out->health_ms = cfg->dry_run ? 0 : HEALTH_BEATS * cfg->heartbeat_ms;
-    out->backup_ms = cfg->executor.backup_keep ? cfg->backup_ms : 0;
+    out->backup_ms = cfg->executor.backup_keep ? cfg->executor.backup_ms : 0;
+    out->repository = cfg->executor.backup_repository[0];
 }
 
 /* What is set for some images themselves comes before what the mirror has for them; a mirror's name means

@@ -93,7 +93,6 @@ struct config {
     char flannel_images[128];
     struct executor_images images;
     uint32_t share_disk_mb; /* 0: nothing is shared */
-    uint32_t backup_ms;     /* from one backup to the next */
     uint32_t share_rate_mb; /* a second; 0: no limit */
 
     /* What is set there as it is: a setting of the core's or the executor's alone needs no field here. */
@@ -129,6 +128,7 @@ enum config_type {
     CONFIG_TAINT_LIST,  /* KEY[=VALUE]:EFFECT */
     CONFIG_HOST_IP,     /* an IPv4 address that a host can have */
     CONFIG_POOL_LIST,   /* parts of protocol/base/ipset.h */
+    CONFIG_REPOSITORY,  /* an absolute path, sftp:… or s3:…, as restic takes them */
     CONFIG_REGISTRIES,  /* a map of maps (config_registries.h); outside a file in YAML's flow style */
 };
 

@@ -11,6 +11,7 @@
 int place_set_path(void *field, const struct config_key *key, const char *text, struct err *err);
 int place_set_mirror(void *field, const struct config_key *key, const char *text, struct err *err);
 int place_set_source(void *field, const struct config_key *key, const char *text, struct err *err);
+int place_set_repository(void *field, const struct config_key *key, const char *text, struct err *err);
 int place_set_registry(void *field, const struct config_key *key, const char *text, struct err *err);
 int place_set_second(void *field, const struct config_key *key, const char *text, struct err *err);
 int place_set_image(void *field, const struct config_key *key, const char *text, struct err *err);

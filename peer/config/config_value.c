@@ -392,6 +392,7 @@ static int (*const set_as[])(void *field, const struct config_key *key, const ch
     [CONFIG_MIRROR] = place_set_mirror,
     [CONFIG_REGISTRY] = place_set_registry,
     [CONFIG_SOURCE] = place_set_source,
+    [CONFIG_REPOSITORY] = place_set_repository,
     [CONFIG_HEX] = set_hex,
     [CONFIG_SEED_LIST] = set_seed,
     [CONFIG_LOOPBACK] = set_loopback,
@@ -416,7 +417,8 @@ static bool is_placeholder(const char *text)
 static int make_plain(const struct config_key *key, char *text, struct err *err)
 {
     char sign[TYPED_SIGN_BYTES];
-    bool path = (key->type == CONFIG_PATH || key->type == CONFIG_SOURCE || key->type == CONFIG_SECOND);
+    bool path = (key->type == CONFIG_PATH || key->type == CONFIG_SOURCE || key->type == CONFIG_SECOND ||
+                 key->type == CONFIG_REPOSITORY);
 
     typed_trim(text);
     if (strstr(text, "kpeer-group-key-")) /* which no error may show */

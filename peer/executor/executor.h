@@ -155,6 +155,9 @@ struct executor_config {
     uint64_t share_bytes; /* of files that are kept for other members; 0: nothing is shared */
     int failover;         /* enum failover_setting */
     uint32_t failover_delay_ms;
+    char backup_repository[EXECUTOR_PATH_BYTES]; /* empty: none */
+    char backup_credentials[EXECUTOR_PATH_BYTES];
+    uint32_t backup_ms, backup_pause_ms;
     char virtual_ip[ADDRESS_TEXT_BYTES];          /* empty: none */
     char pool[IPSET_PARTS_MAX][IPSET_PART_BYTES]; /* load_balancer_ips */
     size_t pool_count;

@@ -1,5 +1,5 @@
 /*
- * The child of spawn.c: from the fork to the program that runs in its place. Used by spawn.c alone.
+ * The child of spawn.c: from the fork to the program that runs in its place. Used by spawn.c and freeze.c.
  */
 #ifndef KPEER_SPAWN_CHILD_H
 #define KPEER_SPAWN_CHILD_H

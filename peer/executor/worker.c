@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
 #include "peer/executor/controlplane/plane.h"
@@ -25,6 +26,7 @@
 #include "peer/executor/power/power.h"
 #include "peer/executor/rekey.h"
 #include "peer/executor/rollback/rollback.h"
+#include "peer/executor/repository/repository.h"
 #include "peer/executor/shared.h"
 #include "peer/executor/turn.h"
 #include "peer/executor/upgrade/upgrade.h"
@@ -180,6 +182,7 @@ static int run_undo(struct exec_ctx *ctx, const struct step *step, struct step_r
         return err_hint(err, "reset it first: `sudo kpeer leave --force`");
     }
     shared_prune(ctx, true);
+    (void)file_remove_tree(FILES_STATE(ctx, "repository"), true, NULL);
     bool had_registries = host_has_registries(ctx);
     int code = journal_undo(ctx->journal, host_undoers, say_back, say_left, ctx, err);
     return code == 0 && had_registries ? host_remove_credentials(ctx, err) : code;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/report/backups.h"
 #include "peer/report/operation.h"
 #include "peer/report/writer.h"
 #include "protocol/base/mem.h"
@@ -246,6 +247,8 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
     if (!status)
         return NULL;
     add_facts(status, &s);
+    const struct repository_status repository = node_repository(node);
+    json_object_set_new(status, "repository", report_backups(&repository));
     json_object_set_new(status, "operation", report_operation(node));
     json_object_set_new(
         status, "certificates",

@@ -276,6 +276,7 @@ static void end_backup(struct node *n, const struct step_result *r)
     if (r->code)
         return;
     b->last = r->backup;
+    b->unsent = !b->request;
     b->holder_count = b->taking_count;
     memcpy(b->holder, b->taking, sizeof b->holder);
     b->tell_ms = n->now_ms;

@@ -31,6 +31,7 @@ struct backup {
     uint64_t queued;            /* a user's request that waits for an automatic backup to end */
     bool queued_with_key;       /* its with_key */
     uint64_t copied_ms;         /* when a copy was there last, or nobody who could have one */
+    bool unsent;                /* the last one was automatic, and has not gone to the repository */
     char error[160];            /* why the last one was not taken; empty: it was */
 };
 

@@ -54,6 +54,7 @@ static const struct part *const parts[] = {
     &part_further,         /* statements that older agents do not know */
     &part_operation_order, /* the user's order for an upgrade, a reboot and the like */
     &part_operation_run,   /* its steps, on the driver */
+    &part_repository,      /* scheduled backups of volumes */
     &part_operation_sync,  /* its plan, on all members */
     &part_task,            /* this host's part in it */
     &part_released_task,   /* whether a member is too old for a setting */
@@ -124,6 +125,7 @@ static int node_init(struct node *n, const struct node_config *cfg, const struct
         rc = masters_load(n, &stored[STORE_MASTERS], err);
     if (!rc)
         rc = operation_load(n, &stored[STORE_OPERATION], err);
+    repository_load(n, &stored[STORE_REPOSITORY]);
     return rc ? rc : home_load(n, &stored[STORE_HOME], err);
 }
 

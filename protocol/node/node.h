@@ -108,6 +108,7 @@ struct node_config {
     bool apps;               /* give Services addresses, claims volumes, kubelets certificates */
     bool floating;           /* virtual_ip or load_balancer_ips is set here */
     uint32_t health_ms;      /* from one look at this host's Node to the next; 0: nobody looks */
+    bool repository;         /* backup.repository is set */
     uint32_t backup_ms;      /* from one backup to the next; 0: none is taken without being asked for */
     uint8_t masters;         /* so many are to be masters; 0: not told */
     uint32_t master_away_ms; /* a master that is gone so long is replaced; default 600000 */
@@ -125,6 +126,7 @@ enum store_key {
     STORE_MASTER = 5,  /* protocol/formation/succession.h */
     STORE_MASTERS = 6, /* protocol/node/masters.c; none where there never was more than one */
     STORE_OPERATION = 7,
+    STORE_REPOSITORY = 8,
     STORE_KEY_COUNT
 };
 

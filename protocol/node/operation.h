@@ -26,6 +26,7 @@ struct running_task {
     enum task_kind kind;
     uint64_t term; /* of the plan when it began, like `state`; 0: it is not canceled */
     enum operation_state state;
+    uint32_t plan;
     bool busy;
     uint32_t step;
     struct rpc_reply reply;

@@ -1,6 +1,6 @@
 /*
- * kpeer volumes move. The steps end with a verified copy on the target. The cleanup, which cannot be
- * canceled, then rebinds the volumes to the target, or after a failure to the source.
+ * kpeer volumes move, and volumes restore. The steps end with a verified copy on the target. The cleanup,
+ * which cannot be canceled, then rebinds the volumes to the target, or after a failure to the source.
  */
 #include <stdio.h>
 
@@ -10,7 +10,7 @@
 #define TIMEOUT_MS 300000
 #define STOPPED_MS 20000 /* how long stopped pods wait for a host */
 
-enum { ORDERED = 1 << 0, UNBOUND = 1 << 1, MARKED = 1 << 2 };
+enum { ORDERED = 1 << 0, UNBOUND = 1 << 1, MARKED = 1 << 2, FETCHED = 1 << 3 };
 
 static struct migration migration_of(const struct operation_plan *p)
 {
@@ -66,8 +66,8 @@ static int admit_host(const struct step_context *c, struct err *err)
 {
     if (!peer_id_equal(&c->plan->origin, &c->n->me->id) &&
         !serve_may_be_console(c->n, node_member(c->n, &c->plan->origin))) {
-        err_set(err, KPEER_EREFUSED, "roles.console does not allow this host to move volumes");
-        return err_hint(err, "run `sudo kpeer volumes move` on the master");
+        err_set(err, KPEER_EREFUSED, "roles.console does not allow this host to move or restore volumes");
+        return err_hint(err, "repeat this command on the master");
     }
     return c->host->master ? need_version(c, err) : 0;
 }
@@ -153,3 +153,46 @@ static const struct operation_step cleanup[] = {
 
 const struct operation_type operation_move = {OPERATION_TABLES(steps, cleanup), .timeout_ms = TIMEOUT_MS,
                                               .admit = admit_host, .ended = explain_failure};
+
+/* ---- volumes restore ---- */
+
+static int choose_restoring_hosts(const struct step_context *c, const struct rpc_reply *reply,
+                                  struct err *err)
+{
+    if (keep_findings(c, reply, err))
+        return err->code;
+    struct migration m = migration_of(c->plan);
+    for (size_t i = 0; i < c->plan->host_count; i++)
+        c->plan->host[i].skipped = true;
+    int code = m.source[0] ? include_host(c, m.source, err) : 0;
+    if (code == KPEER_EVERSION)
+        return code;
+    m.source_down |= code != 0;
+    c->plan->data_bytes = schema_encode_into(&migration_schema, &m, c->plan->data, sizeof c->plan->data);
+    return include_host(c, m.target, err);
+}
+
+static const struct operation_step restore_steps[] = {
+    {FOR_CLUSTER, TASK_RESTIC_ON_MASTER, .doing = "finding the backup"},
+    {FOR_CLUSTER, TASK_RESTORE_CHECK, .judge = choose_restoring_hosts},
+    {FOR_ALL, TASK_RESTORE_CHECK_HOST, .applies = is_target},
+    {FOR_CLUSTER, TASK_RESTORE_BEGIN, .confirms = true, .makes = ORDERED | UNBOUND},
+    {FOR_ALL, TASK_RESTIC_ON_HOST, .applies = is_target},
+    {FOR_ALL, TASK_MOVE_PREPARE, .makes = MARKED},
+    {FOR_ALL, TASK_RESTORE_FETCH, "fetching the data", .makes = FETCHED, .applies = is_target},
+    {FOR_CLUSTER, TASK_RESTORE_STOP, .doing = "stopping the pods"},
+};
+
+static const struct operation_step restore_cleanup[] = {
+    {FOR_ALL, TASK_RESTORE_INSTALL, "exchanging the data", "has the data", .clears = FETCHED,
+     .applies = is_copied},
+    {FOR_CLUSTER, TASK_RESTORE_COMMIT, "binding the claims", .clears = UNBOUND, .after = FETCHED,
+     .applies = is_copied},
+    {FOR_CLUSTER, TASK_MOVE_ABORT, "undoing the restore", .clears = UNBOUND | FETCHED, .applies = has_failed},
+    {FOR_ALL, TASK_MOVE_CLEAN, .clears = MARKED, .after = UNBOUND, .judge = recheck_volumes},
+    {FOR_CLUSTER, TASK_MOVE_END, "waiting for the pods", .clears = ORDERED, .after = UNBOUND | MARKED,
+     .judge = keep_findings},
+};
+
+const struct operation_type operation_restore_volumes = {OPERATION_TABLES(restore_steps, restore_cleanup),
+                                                         .timeout_ms = TIMEOUT_MS, .admit = admit_host};

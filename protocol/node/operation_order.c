@@ -113,8 +113,8 @@ struct rpc_reply operation_take_order(struct node *n, const struct member *from,
         return rpc_done(KPEER_ESTATE, "the operation has already ended", "");
     else if (!type)
         return rpc_done(KPEER_EVERSION, "the master has an older kpeer", "`sudo kpeer upgrade --kpeer`");
-    else if (p && p->state != OPERATION_ENDED && !(p->stuck && p->kind == order->kind && type->resumes) &&
-             !FAULT(SECOND_OPERATION))
+    else if (p && p->state != OPERATION_ENDED && !operation_yields(p) &&
+             !(p->stuck && p->kind == order->kind && type->resumes) && !FAULT(SECOND_OPERATION))
         return operation_refusal(p);
     else if (start_plan(n, from, order, &err))
         return rpc_done(err.code, err.text, err.hint);

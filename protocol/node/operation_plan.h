@@ -24,13 +24,14 @@ enum operation_kind {
 };
 
 enum operation_option {
-    OPTION_ASK = 1 << 0,     /* after the checks, wait for ORDER_CONFIRM */
-    OPTION_DRY_RUN = 1 << 1, /* after the checks, finish */
-    OPTION_FORCE = 1 << 2,   /* with ORDER_CANCEL: skip the cleanup */
-    OPTION_NEEDED = 1 << 3,  /* reboot --needed */
-    OPTION_KUBELET = 1 << 4, /* config apply changes the kubelets … */
-    OPTION_PROXY = 1 << 5,   /* … or kube-proxy */
-    OPTION_EXPORT = 1 << 6,  /* config export, which needs only the master, and never confirms */
+    OPTION_ASK = 1 << 0,       /* after the checks, wait for ORDER_CONFIRM */
+    OPTION_DRY_RUN = 1 << 1,   /* after the checks, finish */
+    OPTION_FORCE = 1 << 2,     /* with ORDER_CANCEL: skip the cleanup */
+    OPTION_NEEDED = 1 << 3,    /* reboot --needed */
+    OPTION_KUBELET = 1 << 4,   /* config apply changes the kubelets … */
+    OPTION_PROXY = 1 << 5,     /* … or kube-proxy */
+    OPTION_EXPORT = 1 << 6,    /* config export, which needs only the master, and never confirms */
+    OPTION_SCHEDULED = 1 << 7, /* a backup that no user has asked for */
 };
 
 struct operation_order {
@@ -122,6 +123,12 @@ extern const struct schema operation_order_schema, operation_plan_schema, task_o
 
 /* The command, such as "config apply". */
 const char *operation_name(enum operation_kind kind);
+
+/* It makes no change, so it refuses nothing, and any other operation replaces it. */
+static inline bool operation_yields(const struct operation_plan *p)
+{
+    return p->kind == OPERATION_BACKUP && p->options & OPTION_SCHEDULED;
+}
 
 int plan_version_compare(struct plan_version a, struct plan_version b);
 

@@ -216,7 +216,7 @@ void operation_on_progress(struct node *n, struct member *m, enum message type, 
 const struct operation_plan *operation_active(const struct node *n)
 {
     const struct operation_plan *p = n->operation.plan;
-    return p && p->state != OPERATION_ENDED && !p->stuck &&
+    return p && p->state != OPERATION_ENDED && !p->stuck && !operation_yields(p) &&
                    node_operation_idle_ms(n, n->now_ms) <= operation_idle_limit_ms(p)
                ? p
                : NULL;

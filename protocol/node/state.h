@@ -32,6 +32,7 @@
 #include "protocol/node/part.h"
 #include "protocol/node/pulse.h"
 #include "protocol/node/rename.h"
+#include "protocol/node/repository.h"
 #include "protocol/node/send.h"
 #include "protocol/node/serve.h"
 #include "protocol/node/status.h"
@@ -153,6 +154,7 @@ struct node {
     struct unseal unseal;
     struct master master;
     struct operation operation;
+    struct repository repository;
     struct survey_part survey_part;
     struct asking *asking; /* a survey that our user asked for; NULL: none (survey.c) */
     uint64_t surveyed_ms;  /* when we asked for one last; 0: never */

@@ -133,8 +133,12 @@ void task_serve(struct node *n, struct member *from, const struct rpc *rpc)
     }
     if (!repeated || (!t->busy && !t->reply.done)) {
         free(t->blob);
-        *t = (struct running_task){from->id, rpc->number, order->kind, order->at.term,
-                                   .state = p ? p->state : OPERATION_ENDED};
+        *t = (struct running_task){from->id,
+                                   rpc->number,
+                                   order->kind,
+                                   order->at.term,
+                                   .state = p ? p->state : OPERATION_ENDED,
+                                   .plan = p ? p->id : 0};
         start_task(n, order);
     }
     send_reply(n);
@@ -146,7 +150,7 @@ static void task_tick(struct node *n)
     const struct operation_plan *p = n->operation.plan;
     if (!t->step || !t->term || !task_has(t->kind, TASK_CANCELABLE))
         return;
-    if (p->at.term != t->term || p->state != t->state ||
+    if (p->at.term != t->term || p->state != t->state || p->id != t->plan ||
         (task_has(t->kind, TASK_ON_MASTER) && !node_is_acting(n))) {
         out_cancel(n, t->step);
         t->term = 0;

@@ -23,11 +23,16 @@ static const struct schema_field fields[] = {
     SCHEMA_VERSION(1),
     SCHEMA_FIELD(migration, id),
     SCHEMA_FIELD(migration, claim, .valid = migration_is_claim),
-    SCHEMA_FIELD(migration, target, .valid = field_name),
+    SCHEMA_FIELD(migration, target, .valid = field_name, .optional = true),
     SCHEMA_FIELD(migration, source, .valid = field_name, .optional = true),
     SCHEMA_LIST(migration, volume, volume_count, .valid = apps_is_volume),
     SCHEMA_FIELD(migration, used_bytes),
     SCHEMA_FIELD(migration, pods_unready),
     SCHEMA_BLOB(migration, notes, notes_bytes, MIGRATION_BYTES, .optional = true),
+    SCHEMA_FIELD(migration, from),
+    SCHEMA_FIELD(migration, only),
+    SCHEMA_FIELD(migration, missing),
+    SCHEMA_FIELD(migration, source_down),
 };
-const struct schema migration_schema = SCHEMA(migration, fields, .depth = 2, .fields_max = 16);
+const struct schema migration_schema =
+    SCHEMA(migration, fields, .depth = 2, .fields_min = 9, .fields_max = 16);

@@ -1,7 +1,7 @@
 /*
- * The data of the operation `volumes move`. The command sets the first three fields, and the checks add the
- * others. Agents can forge it, so a host copies or deletes data only by the order that it reads from the
- * Kubernetes API (peer/executor/migrate/order.h). Pure.
+ * The data of the operations `volumes move` and `volumes restore`. The command sets the first three fields,
+ * and the checks add the others. Agents can forge it, so a host copies or deletes data only by the order that
+ * it reads from the Kubernetes API (peer/executor/migrate/order.h). Pure.
  */
 #ifndef KPEER_WIRE_MIGRATION_H
 #define KPEER_WIRE_MIGRATION_H
@@ -23,6 +23,12 @@ struct migration {
     bool pods_unready;    /* after the move */
     const uint8_t *notes; /* lines for the user, from the last check; borrowed */
     size_t notes_bytes;
+
+    /* For a restore, whose check also chooses the target if there is none. */
+    char from[32]; /* the start of the backup's time, or "latest" */
+    bool only;     /* the claim and the listed volumes, without the other claims of their pods */
+    bool missing;  /* no host has their data */
+    bool source_down;
 };
 
 extern const struct schema migration_schema;

@@ -16,11 +16,12 @@ enum task_kind {
 };
 
 enum task_flag {
-    TASK_ON_MASTER = 1 << 0,    /* the acting master runs it, in place of the host that it is about */
-    TASK_ON_DRIVER = 1 << 1,    /* likewise, the member that drives the operation */
-    TASK_CANCELABLE = 1 << 2,   /* it is stopped when the operation stops or gets another driver */
-    TASK_NEEDS_API = 1 << 3,    /* after a start of the agent it waits a while for the host to be ready */
-    TASK_NEEDS_HEALTH = 1 << 4, /* likewise, and fails if the host has a fault */
+    TASK_ON_MASTER = 1 << 0,       /* the acting master runs it, in place of the host that it is about */
+    TASK_ON_DRIVER = 1 << 1,       /* likewise, the member that drives the operation */
+    TASK_CANCELABLE = 1 << 2,      /* it is stopped when the operation stops or gets another driver */
+    TASK_NEEDS_API = 1 << 3,       /* after a start of the agent it waits a while for the host to be ready */
+    TASK_NEEDS_HEALTH = 1 << 4,    /* likewise, and fails if the host has a fault */
+    TASK_USES_REPOSITORY = 1 << 5, /* meanwhile, the driver serves the backup repository */
     TASK_OF_MASTER = TASK_ON_MASTER | TASK_CANCELABLE | TASK_NEEDS_API,
 };
 

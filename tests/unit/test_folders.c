@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "peer/command/command.h"
 #include "peer/command/folders.h"
 #include "peer/config/config_load.h"
 
@@ -23,7 +24,7 @@ static void name_folders(void)
     for (size_t i = 0; i < config_schema_count; i++)
         if (strstr(config_schema[i].key, "e_dir") || strcmp(config_schema[i].key, "run_dir") == 0)
             cfg.origin[i] = CONFIG_FROM_FLAG;
-    folders_set(&cfg);
+    folders_set(&cfg, command_table, command_count);
 }
 
 static void expect(const char *text, const char *wanted)
@@ -57,7 +58,7 @@ static void test_a_short_buffer_ends_in_order(void **state)
 static void test_the_hosts_own_agent_needs_none(void **state)
 {
     config_default(&cfg);
-    folders_set(&cfg);
+    folders_set(&cfg, command_table, command_count);
     expect("sudo kpeer up", "sudo kpeer up");
 }
 
@@ -69,10 +70,10 @@ static void test_folders_of_a_file(void **state)
         if (cfg.origin[i] == CONFIG_FROM_FLAG)
             cfg.origin[i] = CONFIG_FROM_FILE;
     snprintf(cfg.file, sizeof cfg.file, "/tmp/mine.yaml");
-    folders_set(&cfg);
+    folders_set(&cfg, command_table, command_count);
     expect("kpeer leave --force", "kpeer leave" FLAGS " --force");
     snprintf(cfg.file, sizeof cfg.file, CONFIG_DEFAULT_FILE);
-    folders_set(&cfg);
+    folders_set(&cfg, command_table, command_count);
     expect("kpeer leave --force", "kpeer leave --force");
 }
 

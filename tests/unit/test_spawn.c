@@ -278,7 +278,8 @@ static void test_secret_output_is_not_told(void **state)
 static void test_environment_and_descriptors(void **state)
 {
     static const char *const further[] = {"FRONTEND=none", NULL};
-    static const char *const many[] = {"A=", "B=", "C=", "D=", "E=", "F=", "G=", "H=", "I=", NULL};
+    static const char *const many[] = {"A=", "B=", "C=", "D=", "E=", "F=", "G=", "H=", "I=",
+                                       "J=", "K=", "L=", "M=", "N=", "O=", "P=", "Q=", NULL};
     struct spawn_result res;
     int extra = dup(0);
 

@@ -130,6 +130,11 @@ int api_apply_manifest(struct exec_ctx *ctx, const char *yaml, bool validate, st
 /* One attempt to run `/pause -v` in the container "pause" of one of kpeer's pods. *out as with API_TEXT. */
 int api_exec_pause(struct exec_ctx *ctx, const char *pod, uint32_t timeout_ms, json_t **out, struct err *err);
 
+/* One attempt to run the array `words` in a pod. An empty `container` is its default one. Its output may hold
+ * secrets, so an error has only the exit status. */
+int api_exec(struct exec_ctx *ctx, const char *space, const char *pod, const char *container,
+             const json_t *words, uint32_t timeout_ms, struct err *err);
+
 /* One attempt outside of a step, for `kpeer report`, which records failures too. As spawn_run. */
 int api_capture(const struct spawn_request *request, struct spawn_result *res, struct err *err);
 

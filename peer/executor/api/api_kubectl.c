@@ -39,6 +39,25 @@ int api_exec_pause(struct exec_ctx *ctx, const char *pod, uint32_t timeout_ms, j
     return rc && api_classify(res.errout, cause) != API_NO_FAILURE ? err_set(err, rc, "%s", cause) : rc;
 }
 
+int api_exec(struct exec_ctx *ctx, const char *space, const char *pod, const char *container,
+             const json_t *words, uint32_t timeout_ms, struct err *err)
+{
+    const char *argv[EXEC_ARGV_MAX + 1] = {"",
+                                           "exec",
+                                           pod,
+                                           "-n",
+                                           space,
+                                           TEXTF("--container=%s", container),
+                                           "--cache-dir",
+                                           exec_at(ctx, API_CACHE),
+                                           "--"};
+    const struct exec_run run = {TOOL_KUBECTL, argv, .timeout_ms = timeout_ms, .secret_output = true};
+
+    for (size_t at = 0, i = 0; at < EXEC_ARGV_MAX; at++)
+        argv[at] = argv[at] ? argv[at] : json_string_value(json_array_get(words, i++));
+    return run_kubectl(ctx, &run, NULL, err);
+}
+
 int api_capture(const struct spawn_request *request, struct spawn_result *res, struct err *err)
 {
     struct spawn_request as_admin = *request;

@@ -517,6 +517,7 @@ void host_tidy_volumes(struct exec_ctx *ctx)
     if (ctx->dry_run)
         return;
     (void)unlink(DISK_MARKER(ctx));
+    (void)file_remove_tree(exec_at(ctx, VOLUMES_BACKUP), true, NULL);
     if (volumes_open(&store, exec_at(ctx, VOLUMES_DIR), NULL) != 0)
         return;
     drop_stale_records(&store, &(struct volume_list){0});

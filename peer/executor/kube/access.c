@@ -1,8 +1,10 @@
 #include "peer/executor/kube/access.h"
 
+#include <sodium.h>
 #include <string.h>
 
 #include "peer/executor/api/api.h"
+#include "peer/executor/kube/files.h"
 #include "peer/executor/kube/manifest.h"
 
 #define RBAC_PATH "/apis/" API_RBAC "/v1/namespaces/" PROBE_NAMESPACE
@@ -32,4 +34,40 @@ int access_allow_kubelets(struct exec_ctx *ctx, unsigned how, const char *resour
                                          API_RBAC, "kind", "Role", "name", name, "subjects", "apiGroup",
                                          API_RBAC, "kind", "Group", "name", "system:nodes"),
                                err);
+}
+
+int access_read_secret(struct exec_ctx *ctx, unsigned how, const char *path, const char *key, json_t **out,
+                       struct err *err)
+{
+    json_auto_t *secret = NULL;
+    size_t n = 0;
+    int code = api_get(ctx, how, path, &secret, err);
+
+    if (code)
+        return code;
+    const char *encoded = json_string_value(json_object_get(json_object_get(secret, "data"), key));
+    size_t room = encoded ? strlen(encoded) : 0;
+    cleanup_text char *text = room ? calloc(1, room + 1) : NULL;
+    if (text && sodium_base642bin((uint8_t *)text, room, encoded, room, NULL, &n, NULL,
+                                  sodium_base64_VARIANT_ORIGINAL))
+        n = 0;
+    json_auto_t *value = json_loadb(text, n, 0, NULL);
+    if (!json_is_object(value))
+        return err_set(err, KPEER_EINVAL, "the Secret %s is invalid", strrchr(path, '/') + 1);
+    *out = json_incref(value);
+    return 0;
+}
+
+int access_write_secret(struct exec_ctx *ctx, unsigned how, const char *path, const char *key,
+                        const json_t *value, struct err *err)
+{
+    cleanup_text char *text = json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS);
+    size_t n = text ? strlen(text) : 0;
+    size_t room = sodium_base64_encoded_len(n, sodium_base64_VARIANT_ORIGINAL);
+    cleanup_text char *encoded = calloc(1, room);
+
+    if (!text || !encoded)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    sodium_bin2base64(encoded, room, (const unsigned char *)text, n, sodium_base64_VARIANT_ORIGINAL);
+    return access_apply(ctx, how, path, "Secret", json_pack("{s:{s:s}}", "data", key, encoded), err);
 }

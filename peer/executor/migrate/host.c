@@ -20,7 +20,7 @@
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/patience.h"
 
-#define SCRATCH      "moving"
+#define SCRATCH      MIGRATE_SCRATCH
 #define MARK(t, id)  exec_at((t)->ctx, TEXTF(VOLUMES_DIR "/%s" VOLUMES_MOVING, id))
 #define TOKEN_MAX    64
 #define MEASURE_MS   120000
@@ -45,6 +45,24 @@ static bool is_marked(const struct migrate_task *t, const char *id)
     cleanup_free char *token = file_text(MARK(t, id), TOKEN_MAX);
 
     return token && strcmp(token, t->order.token) == 0;
+}
+
+bool migrate_is_marked_target(const struct migrate_task *t)
+{
+    return is_this_host(t, t->order.target) && id_at(t, 0) && is_marked(t, id_at(t, 0));
+}
+
+/* Data that a restore replaces gets a name that no claim is bound to. */
+static int retire_volume(const struct migrate_task *t, struct volume_store *store, size_t index,
+                         struct err *err)
+{
+    struct volume record = {.flags = VOLUME_RELEASED | VOLUME_RETAIN};
+
+    mem_clip_text(record.claim, sizeof record.claim,
+                  yamljson_text(json_array_get(t->order.volumes, index), "claim"));
+    return volume_find(&store->directories, id_at(t, index))
+               ? volumes_move(store, id_at(t, index), &record, err)
+               : 0;
 }
 
 static int remove_scratch(const struct migrate_task *t, struct err *err)
@@ -84,7 +102,7 @@ static int measure_volumes(struct migrate_task *t, struct err *err)
     return 0;
 }
 
-static int check_space(const struct migrate_task *t, struct volume_store *store, struct err *err)
+int migrate_check_space(const struct migrate_task *t, struct volume_store *store, struct err *err)
 {
     struct statvfs disk, kubelet;
     struct volume added = {0};
@@ -122,7 +140,7 @@ int migrate_check_host(struct migrate_task *t, struct err *err)
         text_append(t->notes, sizeof t->notes, "\n", "rsync will be installed");
     }
     if (code || !is_source)
-        return code ? code : check_space(t, &store, err);
+        return code ? code : migrate_check_space(t, &store, err);
     volumes_close(&store);
     return measure_volumes(t, err);
 }
@@ -135,7 +153,7 @@ static int mark_volume(const struct migrate_task *t, const struct volume_store *
 {
     const char *id = id_at(t, index);
     const struct volume *record = volume_find(&store->records, id);
-    int code = check_directory(store, id, is_this_host(t, t->order.source), err);
+    int code = t->order.restores ? 0 : check_directory(store, id, is_this_host(t, t->order.source), err);
 
     if (!code && record && record->uid[0] &&
         !yamljson_is(json_array_get(t->order.volumes, index), "uid", record->uid))
@@ -153,7 +171,8 @@ int migrate_prepare(struct migrate_task *t, struct err *err)
     if (!order_is(&t->order, ORDER_COPYING) ||
         !(is_this_host(t, t->order.source) || is_this_host(t, t->order.target)))
         return order_refuse(&t->order, err);
-    int code = exec_has_program("rsync") ? 0 : packages_install_program(t->ctx, "rsync", err);
+    int code =
+        t->order.restores || exec_has_program("rsync") ? 0 : packages_install_program(t->ctx, "rsync", err);
     if (!code)
         code = remove_scratch(t, err);
     if (!code)
@@ -164,17 +183,22 @@ int migrate_prepare(struct migrate_task *t, struct err *err)
 }
 
 /* The copies get no record yet, so those of an abandoned move are never given to a claim. */
-static int install_copies(const struct migrate_task *t, struct err *err)
+int migrate_install(const struct migrate_task *t, struct err *err)
 {
     cleanup_volume_store struct volume_store store = {.fd = -1};
     json_auto_t *receipt =
         json_pack("{s:{s:{s:s}}}", "metadata", "annotations", ORDER_RECEIPT, t->order.token);
     int code = host_volumes_open(t->ctx, &store, err);
 
-    for (size_t i = 0; !code && id_at(t, i); i++)
-        if (renameat2(store.fd, TEXTF(SCRATCH "/%s", id_at(t, i)), store.fd, id_at(t, i), RENAME_NOREPLACE) ||
-            fsync(store.fd))
+    for (size_t i = 0; !code && id_at(t, i); i++) {
+        const char *copy = TEXTF(SCRATCH "/%s", id_at(t, i));
+        if (t->order.restores && faccessat(store.fd, copy, F_OK, 0) &&
+            volume_find(&store.directories, id_at(t, i)))
+            continue; /* the task is repeated */
+        code = t->order.restores ? retire_volume(t, &store, i, err) : 0;
+        if (!code && (renameat2(store.fd, copy, store.fd, id_at(t, i), RENAME_NOREPLACE) || fsync(store.fd)))
             code = err_errno(err, errno, "cannot create " VOLUMES_DIR "/%s", id_at(t, i));
+    }
     volumes_close(&store);
     return code ? code : api_patch(t->ctx, API_KUBELET, API_NODE(t->order.target), receipt, err);
 }
@@ -195,7 +219,7 @@ int migrate_copy(struct migrate_task *t, struct err *err)
         .final = order_is(o, ORDER_STOPPED),
         .total_bytes = t->request.used_bytes};
 
-    if (!transfer.final && !order_is(o, ORDER_COPYING))
+    if (o->restores || (!transfer.final && !order_is(o, ORDER_COPYING)))
         return order_refuse(o, err);
     for (size_t i = 0; id_at(t, i); i++)
         if (!is_marked(t, id_at(t, i)) ||
@@ -207,7 +231,7 @@ int migrate_copy(struct migrate_task *t, struct err *err)
     if (!code)
         code = transfer_fetch(&transfer, err);
     patience_begin(t->ctx, 0); /* the copy has no time limit */
-    return code || !transfer.final ? code : install_copies(t, err);
+    return code || !transfer.final ? code : migrate_install(t, err);
 }
 
 /* ---- cleaning up ---- */
@@ -259,6 +283,8 @@ static int clean_volume(const struct migrate_task *t, size_t index, bool moved, 
         return code;
     if (is_this_host(t, moved ? t->order.target : t->order.source)) {
         code = moved ? record_owner(t, &store, index, err) : 0;
+    } else if (t->order.restores) {
+        code = moved ? retire_volume(t, &store, index, err) : 0;
     } else if (is_this_host(t, moved ? t->order.source : t->order.target)) {
         volumes_close(&store);
         code = discard_volume(t, id, err);

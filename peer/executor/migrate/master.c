@@ -1,6 +1,4 @@
 /* The master's tasks in a move. */
-#include <sodium.h>
-
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/rebind.h"
 #include "peer/executor/apps/volume_objects.h"
@@ -9,20 +7,24 @@
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/migrate/migrate.h"
 #include "peer/executor/migrate/selection.h"
+#include "peer/executor/migrate/tunnel.h"
 
-#define NODE_PORT_FIRST 30000
-#define NODE_PORTS      2768
-#define POLL_MS         1000
-#define STOP_S          600
-#define START_MS        120000
+#define POLL_MS  1000
+#define STOP_S   600
+#define START_MS 120000
+
+void migrate_add_notes(struct migrate_task *t, const json_t *notes)
+{
+    for (size_t i = 0; i < json_array_size(notes); i++)
+        text_append(t->notes, sizeof t->notes, "\n", "%s", json_string_value(json_array_get(notes, i)));
+}
 
 int migrate_check(struct migrate_task *t, struct err *err)
 {
     cleanup_selection struct selection s = {0};
     int code = selection_make(t->ctx, &t->request, t->force, &s, err);
 
-    for (size_t i = 0; i < json_array_size(s.notes); i++)
-        text_append(t->notes, sizeof t->notes, "\n", "%s", json_string_value(json_array_get(s.notes, i)));
+    migrate_add_notes(t, s.notes);
     return code;
 }
 
@@ -41,30 +43,7 @@ static int select_again(struct migrate_task *t, struct selection *s, struct err 
     return err_hint(err, "repeat this command");
 }
 
-/* Every host's firewall already allows the range of NodePorts. */
-static int choose_port(struct exec_ctx *ctx, int *port, struct err *err)
-{
-    json_auto_t *services = json_array();
-    int code = api_list(ctx, API_RETRY, "/api/v1/services", services, err);
-    cleanup_free char *text = json_dumps(services, JSON_COMPACT);
-    uint32_t first = randombytes_uniform(NODE_PORTS);
-
-    for (uint32_t i = 0; !code && text && i < NODE_PORTS; i++) {
-        *port = NODE_PORT_FIRST + (int)((first + i) % NODE_PORTS);
-        if (!strstr(text, TEXTF(":%d", *port)))
-            return 0;
-    }
-    return code ? code : err_set(err, KPEER_ELIMIT, "Services use all NodePorts, and the copy needs one");
-}
-
-static const char *address_of(const json_t *nodes, const char *name)
-{
-    const json_t *addresses = yamljson_at(yamljson_find(nodes, "metadata.name", name), "status.addresses");
-
-    return yamljson_text(yamljson_find(addresses, "type", "InternalIP"), "address");
-}
-
-static int count_ready(const json_t *pods)
+int migrate_count_ready(const json_t *pods)
 {
     int count = 0;
 
@@ -82,14 +61,15 @@ int migrate_begin(struct migrate_task *t, struct err *err)
     if (code != KPEER_ENOTFOUND)
         return code;
     code = select_again(t, &s, err);
-    struct order o = {.source = t->request.source,
-                      .source_address = address_of(s.nodes, t->request.source),
-                      .target = t->request.target,
-                      .target_address = address_of(s.nodes, t->request.target),
-                      .ready_pods = count_ready(s.users),
-                      .volumes = s.volumes};
+    struct order o = {
+        .source = t->request.source,
+        .source_address = tunnel_address_of(yamljson_find(s.nodes, "metadata.name", t->request.source)),
+        .target = t->request.target,
+        .target_address = tunnel_address_of(yamljson_find(s.nodes, "metadata.name", t->request.target)),
+        .ready_pods = migrate_count_ready(s.users),
+        .volumes = s.volumes};
     if (!code)
-        code = choose_port(t->ctx, &o.port, err);
+        code = tunnel_choose_port(t->ctx, &o.port, err);
     return code ? code : order_create(t->ctx, t->request.id, &o, err);
 }
 
@@ -99,7 +79,7 @@ static int rebind_all(const struct migrate_task *t, const char *host, bool held,
     for (size_t i = 0; i < json_array_size(t->order.ids); i++) {
         const char *name = TEXTF(VOLUME_PREFIX "%s", json_string_value(json_array_get(t->order.ids, i)));
         int code = rebind_volume(t->ctx, name, host, held, err);
-        if (code && (held || code != KPEER_ENOTFOUND))
+        if (code && ((held && !t->order.restores) || code != KPEER_ENOTFOUND))
             return code;
     }
     return 0;
@@ -109,10 +89,8 @@ static int rebind_all(const struct migrate_task *t, const char *host, bool held,
 static int list_users(const struct migrate_task *t, json_t *pods, struct err *err)
 {
     const char *claim = yamljson_text(json_array_get(t->order.volumes, 0), "claim");
-    int code =
-        api_list(t->ctx, API_RETRY,
-                 TEXTF("/api/v1/namespaces/%.*s/%s", (int)strcspn(claim, "/"), claim, SELECTION_UNFINISHED),
-                 pods, err);
+    const char *space = t->order.restores ? "" : TEXTF("namespaces/%.*s/", (int)strcspn(claim, "/"), claim);
+    int code = api_list(t->ctx, API_RETRY, TEXTF("/api/v1/%s%s", space, SELECTION_UNFINISHED), pods, err);
 
     for (size_t i = json_array_size(pods); i-- > 0;)
         if (yamljson_is(json_array_get(pods, i), "spec.nodeName", "") ||
@@ -122,12 +100,20 @@ static int list_users(const struct migrate_task *t, json_t *pods, struct err *er
 }
 
 /* Lists the pods after the hold: a later one cannot mount the volumes, even if it has a Node. */
-static int stop_users(const struct migrate_task *t, json_t *budgets, struct err *err)
+int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err)
 {
     json_auto_t *pods = json_array();
     const struct drain_view view = {.node = t->order.source, .pods = pods, .budgets = budgets};
-    int code = list_users(t, pods, err);
+    const json_t *pod;
+    int code = rebind_all(t, t->order.source, true, err) ? err->code : list_users(t, pods, err);
 
+    /* No kubelet confirms their end, and they cannot reach the restored data. */
+    for (size_t i = 0;
+         !code && t->request.source_down && t->order.restores && (pod = json_array_get(pods, i)); i++)
+        code = api_delete(t->ctx, API_RETRY,
+                          TEXTF("/api/v1/namespaces/%s/pods/%s?gracePeriodSeconds=0",
+                                yamljson_text(pod, "metadata.namespace"), apps_name(pod)),
+                          err);
     return code ? code : evict_all(t->ctx, &view, t->force, STOP_S, err);
 }
 
@@ -139,9 +125,7 @@ int migrate_stop(struct migrate_task *t, struct err *err)
         return order_is(&t->order, ORDER_STOPPED) ? 0 : order_refuse(&t->order, err);
     int code = select_again(t, &s, err);
     if (!code)
-        code = rebind_all(t, t->order.source, true, err);
-    if (!code)
-        code = stop_users(t, s.budgets, err);
+        code = migrate_hold(t, s.budgets, err);
     return code ? code : order_advance(t->ctx, &t->order, ORDER_STOPPED, err);
 }
 
@@ -151,7 +135,7 @@ static int commit_order(struct exec_ctx *ctx, struct order *o, struct err *err)
     int code = order_is(o, ORDER_STOPPED) ? api_get(ctx, API_RETRY, API_NODE(o->target), &node, err)
                                           : order_refuse(o, err);
 
-    if (!code && strcmp(o->source, o->target) != 0 &&
+    if (!code && (o->restores || strcmp(o->source, o->target) != 0) &&
         strcmp(apps_annotation(node, ORDER_RECEIPT), o->token) != 0)
         code = err_set(err, KPEER_ESTATE, "%s has not verified its copy", o->target);
     return code ? code : order_advance(ctx, o, ORDER_COMMITTED, err);
@@ -186,7 +170,7 @@ static int await_users(struct migrate_task *t, struct err *err)
             if (!yamljson_is(json_array_get(pods, i), "spec.nodeName", t->order.target))
                 (void)evict_pod(t->ctx, &(struct drain_view){0}, json_array_get(pods, i), BUDGET_VERDICTS,
                                 &(struct err){0});
-        if (code || count_ready(pods) >= t->order.ready_pods)
+        if (code || migrate_count_ready(pods) >= t->order.ready_pods)
             return code;
         code = exec_pause(t->ctx, POLL_MS, err);
         if (code)

@@ -31,4 +31,21 @@ migrate_function migrate_end;        /* master: waits for the pods, and deletes 
 
 step_function migrate_step;
 
+/* ---- shared with restore.h ---- */
+
+#define MIGRATE_SCRATCH "moving" /* in the directory of volumes */
+
+struct volume_store;
+
+void migrate_add_notes(struct migrate_task *t, const json_t *notes);
+/* Of the pods that a controller recreates. */
+int migrate_count_ready(const json_t *pods);
+/* Holds the volumes, and waits until their pods are gone. */
+int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err);
+
+bool migrate_is_marked_target(const struct migrate_task *t);
+int migrate_check_space(const struct migrate_task *t, struct volume_store *store, struct err *err);
+/* Moves the copies out of the scratch directory, and confirms that to the master. */
+int migrate_install(const struct migrate_task *t, struct err *err);
+
 #endif

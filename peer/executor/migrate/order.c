@@ -39,6 +39,7 @@ int order_read(struct exec_ctx *ctx, uint32_t id, struct order *o, struct err *e
         const char *volume = yamljson_text(json_array_get(o->volumes, i), "id");
         valid = apps_is_volume(volume) && json_array_append_new(o->ids, json_string(volume)) == 0;
     }
+    o->restores = json_object_get(json_array_get(o->volumes, 0), "snapshot") != NULL;
     return valid ? 0 : err_set(err, KPEER_EINVAL, "the ConfigMap " PROBE_NAMESPACE "/" NAME " is invalid");
 }
 

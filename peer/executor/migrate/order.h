@@ -31,6 +31,7 @@ struct order {
     /* Set by order_read. */
     const char *token; /* unique, unlike the move's id, which an agent could repeat */
     json_t *ids;       /* of the volumes */
+    bool restores;     /* see restore.h */
     json_t *object, *details;
 };
 

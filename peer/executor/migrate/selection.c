@@ -27,8 +27,7 @@ void selection_fini(struct selection *s)
     json_decref(s->notes);
 }
 
-/* "" for another kind of volume; NULL after the pod's last volume. */
-static const char *claim_at(const json_t *pod, size_t index)
+const char *selection_claim_at(const json_t *pod, size_t index)
 {
     const json_t *volume = json_array_get(yamljson_at(pod, "spec.volumes"), index);
 
@@ -39,7 +38,7 @@ bool selection_is_used_by(const json_t *volumes, const json_t *pod)
 {
     const char *name;
 
-    for (size_t i = 0; (name = claim_at(pod, i)) != NULL; i++)
+    for (size_t i = 0; (name = selection_claim_at(pod, i)) != NULL; i++)
         if (name[0] &&
             yamljson_find(volumes, "claim", TEXTF("%s/%s", yamljson_text(pod, "metadata.namespace"), name)))
             return true;
@@ -140,7 +139,7 @@ static int add_users(const struct search *x, struct err *err)
 
     for (json_t *pod; !code && (pod = find_new_user(x->s)) != NULL;) {
         code = json_array_append(x->s->users, pod) ? err_set(err, KPEER_ENOMEM, "out of memory") : 0;
-        for (size_t i = 0; !code && (name = claim_at(pod, i)) != NULL; i++)
+        for (size_t i = 0; !code && (name = selection_claim_at(pod, i)) != NULL; i++)
             code = add_claim(x, name, err);
     }
     return code;

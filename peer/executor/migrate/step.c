@@ -3,13 +3,13 @@
 #include <sys/file.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/migrate/migrate.h"
+#include "peer/executor/migrate/restore.h"
 
 #define LOCK "/run/kpeer-move.lock"
 
 static const struct task {
     migrate_function *run;
-    enum { READS_NO_ORDER, NEEDS_ORDER, DONE_WITHOUT_ORDER } order;
+    enum { READS_NO_ORDER, NEEDS_ORDER, NEEDS_RESTORE_ORDER, DONE_WITHOUT_ORDER } order;
 } tasks[TASK_KIND_COUNT] = {
     [TASK_MOVE_CHECK] = {migrate_check, READS_NO_ORDER},
     [TASK_MOVE_CHECK_HOST] = {migrate_check_host, READS_NO_ORDER},
@@ -21,6 +21,13 @@ static const struct task {
     [TASK_MOVE_ABORT] = {migrate_abort, DONE_WITHOUT_ORDER},
     [TASK_MOVE_CLEAN] = {migrate_clean, NEEDS_ORDER},
     [TASK_MOVE_END] = {migrate_end, DONE_WITHOUT_ORDER},
+    [TASK_RESTORE_CHECK] = {restore_check, READS_NO_ORDER},
+    [TASK_RESTORE_CHECK_HOST] = {restore_check_host, READS_NO_ORDER},
+    [TASK_RESTORE_BEGIN] = {restore_begin, READS_NO_ORDER},
+    [TASK_RESTORE_FETCH] = {restore_fetch, NEEDS_RESTORE_ORDER},
+    [TASK_RESTORE_STOP] = {restore_stop, NEEDS_RESTORE_ORDER},
+    [TASK_RESTORE_INSTALL] = {restore_install, NEEDS_RESTORE_ORDER},
+    [TASK_RESTORE_COMMIT] = {restore_commit, NEEDS_RESTORE_ORDER},
 };
 
 /* One at a time, so that no task of an earlier phase changes a verified copy. */
@@ -34,6 +41,8 @@ static int run_task(const struct task *task, struct migrate_task *t, struct err 
 
     if (code == KPEER_ENOTFOUND && task->order == DONE_WITHOUT_ORDER)
         return 0;
+    if (!code && task->order == NEEDS_RESTORE_ORDER && !t->order.restores)
+        return order_refuse(&t->order, err);
     return code ? code : task->run(t, err);
 }
 

@@ -8,18 +8,46 @@
 #include <openssl/x509v3.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sodium.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/custom/yamljson.h"
 #include "protocol/base/mem.h"
 
-#define CA_CERT     "/etc/kubernetes/pki/ca.crt"
-#define RETRY_MS    100
-#define REPLY_S     15
-#define KEEPALIVE_S 5
-#define CHUNK_BYTES 65536
+#define CA_CERT         "/etc/kubernetes/pki/ca.crt"
+#define SERVING         "/etc/kubernetes/pki/apiserver"
+#define RETRY_MS        100
+#define REPLY_S         15
+#define KEEPALIVE_S     5
+#define CHUNK_BYTES     65536
+#define NODE_PORT_FIRST 30000
+#define NODE_PORTS      2768
+
+/* Every host's firewall already allows the range of NodePorts. */
+int tunnel_choose_port(struct exec_ctx *ctx, int *port, struct err *err)
+{
+    json_auto_t *services = json_array();
+    int code = api_list(ctx, API_RETRY, "/api/v1/services", services, err);
+    cleanup_free char *text = json_dumps(services, JSON_COMPACT);
+    uint32_t first = randombytes_uniform(NODE_PORTS);
+
+    for (uint32_t i = 0; !code && text && i < NODE_PORTS; i++) {
+        *port = NODE_PORT_FIRST + (int)((first + i) % NODE_PORTS);
+        if (!strstr(text, TEXTF(":%d", *port)))
+            return 0;
+    }
+    return code ? code : err_set(err, KPEER_ELIMIT, "Services use all NodePorts, and the copy needs one");
+}
+
+const char *tunnel_address_of(const json_t *node)
+{
+    const json_t *addresses = yamljson_at(node, "status.addresses");
+
+    return yamljson_text(yamljson_find(addresses, "type", "InternalIP"), "address");
+}
 
 static struct sockaddr_in socket_address(const char *address, uint16_t port)
 {
@@ -81,7 +109,7 @@ static int accept_peer(const struct tunnel_route *route, int listener)
     return -1;
 }
 
-static SSL *new_session(const struct exec_ctx *ctx)
+static SSL *new_session(const struct exec_ctx *ctx, bool serves)
 {
     SSL_CTX *tls = SSL_CTX_new(TLS_method());
     SSL *ssl = NULL;
@@ -89,8 +117,10 @@ static SSL *new_session(const struct exec_ctx *ctx)
     if (tls && SSL_CTX_set_min_proto_version(tls, TLS1_3_VERSION) && SSL_CTX_set_num_tickets(tls, 0) &&
         SSL_CTX_set_purpose(tls, X509_PURPOSE_SSL_CLIENT) &&
         SSL_CTX_load_verify_file(tls, exec_at(ctx, CA_CERT)) &&
-        SSL_CTX_use_certificate_chain_file(tls, exec_at(ctx, API_CERTIFICATE)) == 1 &&
-        SSL_CTX_use_PrivateKey_file(tls, exec_at(ctx, API_CERTIFICATE), SSL_FILETYPE_PEM) == 1) {
+        SSL_CTX_use_certificate_chain_file(tls, exec_at(ctx, serves ? SERVING ".crt" : API_CERTIFICATE)) ==
+            1 &&
+        SSL_CTX_use_PrivateKey_file(tls, exec_at(ctx, serves ? SERVING ".key" : API_CERTIFICATE),
+                                    SSL_FILETYPE_PEM) == 1) {
         SSL_CTX_set_verify(tls, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
         ssl = SSL_new(tls);
     }
@@ -98,14 +128,14 @@ static SSL *new_session(const struct exec_ctx *ctx)
     return ssl;
 }
 
-/* Takes over `fd`. */
+/* Takes over `fd`. `peer` NULL: any Node. */
 static int shake_hands(struct tunnel *t, const struct exec_ctx *ctx, int fd, bool accepts, const char *peer,
                        struct err *err)
 {
     char name[2 * STEP_NAME_BYTES] = "";
 
     ERR_clear_error();
-    t->ssl = new_session(ctx);
+    t->ssl = new_session(ctx, !peer);
     if (!t->ssl || !SSL_set_fd(t->ssl, fd)) {
         close(fd);
         return err_set(err, KPEER_EIO, "cannot load " API_CERTIFICATE);
@@ -117,7 +147,7 @@ static int shake_hands(struct tunnel *t, const struct exec_ctx *ctx, int fd, boo
     }
     X509_NAME_get_text_by_NID(X509_get_subject_name(SSL_get0_peer_certificate(t->ssl)), NID_commonName, name,
                               sizeof name);
-    return strcmp(name, TEXTF("system:node:%s", peer)) == 0
+    return text_after(name, "system:node:") && (!peer || strcmp(name, TEXTF("system:node:%s", peer)) == 0)
                ? 0
                : err_set(err, KPEER_EAUTH, "the certificate belongs to %s", name);
 }
@@ -129,7 +159,8 @@ int tunnel_open(struct tunnel *t, const struct exec_ctx *ctx, const struct tunne
 
     for (uint64_t end_ms = clock_ms() + route->wait_ms; clock_ms() < end_ms;) {
         int fd = listener < 0 ? connect_peer(route, &why) : accept_peer(route, listener);
-        if (fd >= 0 && shake_hands(t, ctx, fd, listener >= 0, route->peer_name, &why) == 0)
+        if (fd >= 0 &&
+            (ctx ? shake_hands(t, ctx, fd, listener >= 0, route->peer_name, &why) : close(fd)) == 0)
             return 0;
         tunnel_close(t);
         int code = spawn_pause(listener < 0 ? RETRY_MS : 0, err);
@@ -140,6 +171,16 @@ int tunnel_open(struct tunnel *t, const struct exec_ctx *ctx, const struct tunne
             why.text);
     err_hint(err, "allow TCP ports 30000-32767 between the two hosts; to check: `sudo kpeer preflight`");
     return KPEER_ETIMEOUT;
+}
+
+int tunnel_await_listener(const struct tunnel_route *route, struct err *err)
+{
+    return tunnel_open(&(struct tunnel){0}, NULL, route, -1, err);
+}
+
+bool tunnel_accept_node(struct tunnel *t, const struct exec_ctx *ctx, int fd)
+{
+    return shake_hands(t, ctx, fd, true, NULL, NULL) == 0;
 }
 
 void tunnel_close(struct tunnel *t)

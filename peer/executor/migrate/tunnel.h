@@ -1,10 +1,11 @@
 /*
  * A TLS connection between the executors of two Nodes. Each side proves its name with its kubelet's client
- * certificate, whose key the agent cannot read. Used by transfer.c.
+ * certificate, whose key the agent cannot read.
  */
 #ifndef KPEER_MIGRATE_TUNNEL_H
 #define KPEER_MIGRATE_TUNNEL_H
 
+#include <jansson.h>
 #include <openssl/ssl.h>
 
 #include "peer/executor/context.h"
@@ -25,6 +26,11 @@ struct tunnel {
 #define cleanup_tunnel __attribute__((cleanup(tunnel_close)))
 void tunnel_close(struct tunnel *t);
 
+/* On a master: a TCP port that is open between the hosts and that no Service has. */
+int tunnel_choose_port(struct exec_ctx *ctx, int *port, struct err *err);
+
+const char *tunnel_address_of(const json_t *node);
+
 /* Returns a socket, which the caller closes, or an error code. */
 int tunnel_listen(const struct tunnel_route *route, struct err *err);
 
@@ -32,6 +38,13 @@ int tunnel_listen(const struct tunnel_route *route, struct err *err);
  * peer. KPEER_ETIMEOUT has the cause of the last failure. */
 int tunnel_open(struct tunnel *t, const struct exec_ctx *ctx, const struct tunnel_route *route, int listener,
                 struct err *err);
+
+/* For an HTTPS client on any Node, which can verify only a serving certificate: a master uses its API
+ * server's. Takes over `fd`. */
+bool tunnel_accept_node(struct tunnel *t, const struct exec_ctx *ctx, int fd);
+
+/* Waits until the peer's port accepts connections. Errors as of tunnel_open. */
+int tunnel_await_listener(const struct tunnel_route *route, struct err *err);
 
 /* Exchanges one short text with the peer. False: it sent none in time. */
 bool tunnel_send(struct tunnel *t, const char *text);

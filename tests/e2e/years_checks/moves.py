@@ -3,10 +3,10 @@
 import functools
 import random
 import struct
-import subprocess
 import time
 from typing import Any
 
+from harness import debian
 from harness.agree import all_ready, master_of
 from harness.lab import Host, Job, wait_until
 from harness.released import LATEST, give_newer, install_release
@@ -89,11 +89,7 @@ class Databases(Workload):
 
 
 def offer_rsync(host: Host) -> None:
-    """The lab's hosts have neither rsync nor a mirror with it."""
-    host.put("/etc/apt/sources.list", "deb [trusted=yes] copy:/srv/debs ./\n")
-    host.path("/srv/debs").mkdir(parents=True)
-    subprocess.run("apt-get -qq -o APT::Sandbox::User=root download rsync libpopt0 && apt-ftparchive packages . > "
-                   "Packages", shell=True, check=True, cwd=on_disk(host, "/srv/debs"), capture_output=True)
+    debian.offer(host, "rsync", "libpopt0")
 
 
 def form(lab: Any) -> tuple[Host, Host, Host]:

@@ -1,0 +1,247 @@
+#include "peer/command/backup_repository.h"
+
+#include "peer/base/text.h"
+#include "peer/command/kubeconfig.h"
+#include "peer/command/local.h"
+#include "peer/command/operate.h"
+#include "peer/config/keysource.h"
+#include "protocol/base/mem.h"
+
+#define ANSWER_MS 10000
+
+json_t *backup_repository_status(const struct call *call)
+{
+    json_auto_t *status = NULL;
+
+    (void)command_ask(call, "status", NULL, ANSWER_MS, &status, &(struct err){0});
+    json_t *repository = json_object_get(status, "repository");
+    return json_is_object(repository) ? json_incref(repository) : NULL;
+}
+
+const char *backup_repository_age(char out[static 64], const json_t *claim)
+{
+    long long age_s = writer_number(claim, "age_s");
+    long long unit = age_s < 120 ? 1 : age_s < 7200 ? 60 : age_s < 172800 ? 3600 : 86400;
+
+    snprintf(out, 64, "%lld %s ago%s", age_s / unit,
+             unit == 1      ? "s"
+             : unit == 60   ? "min"
+             : unit == 3600 ? "h"
+                            : "days",
+             *writer_text(claim, "warning") ? ", inconsistent" : "");
+    return *writer_text(claim, "made") ? out : "never";
+}
+
+/* ---- queries ---- */
+
+/* A dry run of `restore` reads the real repository. */
+static int run_step(const struct call *call, struct step *step, const struct executor_staging *staging,
+                    struct step_result *res, struct err *err)
+{
+    struct config cfg = call->cfg;
+
+    cfg.dry_run = false;
+    return local_step(&cfg, step, staging, res, err);
+}
+
+static int run_query(const struct call *call, const struct executor_staging *staging, const json_t *request,
+                     json_t **out, struct err *err)
+{
+    cleanup_step struct step_result res = {0};
+    char *text = json_dumps(request, JSON_COMPACT);
+    struct step step = {
+        .kind = STEP_REPOSITORY_QUERY, .blob = (uint8_t *)text, .blob_bytes = text ? strlen(text) : 0};
+    int code = run_step(call, &step, staging, &res, err);
+
+    mem_free_secret(text, step.blob_bytes);
+    if (!code)
+        *out = json_loadb((const char *)res.blob, res.blob_bytes, 0, NULL);
+    return code;
+}
+
+static int ask_password(json_t *request, struct err *err)
+{
+    char *password = secret_alloc(KEYSOURCE_LINE_BYTES);
+    int code = password ? keysource_line("the repository's password", password, err)
+                        : err_set(err, KPEER_ENOMEM, "out of guarded memory");
+
+    if (!code)
+        json_object_set_new(request, "password", json_string(password));
+    secret_release(password);
+    return code;
+}
+
+int backup_repository_ask(const struct call *call, json_t *request, json_t **out, struct err *err)
+{
+    json_auto_t *owned = request, *admin = NULL;
+    cleanup_step struct step_result installed = {0};
+    int code = command_ask(call, "kubeconfig", NULL, ANSWER_MS, &admin, err);
+    const struct executor_staging staging = {.kubeconfig = code ? NULL : writer_text(admin, "kubeconfig"),
+                                             .dry_run = call->cfg.dry_run};
+
+    if (code ? code != KPEER_ENOAGENT : kubeconfig_check(staging.kubeconfig, err) != 0)
+        return err->code;
+    if (!writer_is(owned, "query", "password") &&
+        run_step(call, &(struct step){.kind = STEP_REPOSITORY_INSTALL}, &staging, &installed, err))
+        return err->code;
+    code = run_query(call, &staging, owned, out, err);
+    if (code == KPEER_EAUTH && !admin && (code = ask_password(owned, err)) == 0)
+        code = run_query(call, &staging, owned, out, err);
+    return code;
+}
+
+bool backup_repository_is_needed(const struct call *call, const char *made)
+{
+    json_auto_t *request = json_pack("{s:s}", "query", "local"), *status = backup_repository_status(call),
+                *local = NULL;
+    const json_t *backup;
+
+    if (!status || run_query(call, &(struct executor_staging){0}, request, &local, &(struct err){0}))
+        return false;
+    for (size_t i = 0; (backup = json_array_get(json_object_get(local, "backups"), i)) != NULL; i++)
+        if (strcmp(made, "latest") == 0 || text_after(writer_text(backup, "made"), made))
+            return false;
+    return true;
+}
+
+/* ---- kpeer backup ---- */
+
+/* A host that gets no admin kubeconfig shows nothing, and `status` keeps asking for it. */
+static int show_password(struct operating *op, struct err *err)
+{
+    json_auto_t *answer = NULL, *noted = NULL;
+    struct err ignored = {0};
+
+    (void)err;
+    (void)backup_repository_ask(op->call, json_pack("{s:s}", "query", "password"), &answer, &ignored);
+    if (!*writer_text(answer, "password"))
+        return 0;
+    json_object_update(op->ctx, answer);
+    FILE *to = writer_is_data(&op->call->out) ? stderr : op->call->out.to;
+    fprintf(
+        to,
+        "\nThis is the repository's password. Without it, nothing can be restored when the hosts are lost.\n"
+        "Store it away from them. It is shown only once:\n\n  %s\n\n",
+        writer_text(answer, "password"));
+    if (fflush(to) == 0)
+        (void)backup_repository_ask(op->call, json_pack("{s:s,s:b}", "query", "password", "shown", true),
+                                    &noted, &ignored);
+    return 0;
+}
+
+/* A scheduled backup may lack the user's latest changes. */
+static bool is_manual(const struct operating *op)
+{
+    return !(writer_number(op->plan, "options") & OPTION_SCHEDULED);
+}
+
+static void show_claims(const struct operating *op, const json_t *claims)
+{
+    const json_t *c;
+
+    for (size_t i = 0; (c = json_array_get(claims, i)) != NULL; i++) {
+        const char *name = writer_text(c, "claim");
+        double pause_s = (double)writer_number(c, "pause_ms") / 1000;
+        if (*writer_text(c, "error"))
+            operate_say(op, TEXTF("%s: failed: %s", name, writer_text(c, "error")));
+        else if (*writer_text(c, "warning"))
+            operate_say(
+                op, TEXTF("%s: warning: the copy may be inconsistent: %s", name, writer_text(c, "warning")));
+        else
+            operate_say(op, TEXTF("%s: %s, %s", name, TEXT_SIZE(writer_number(c, "bytes")),
+                                  pause_s > 0 ? TEXTF("paused for %.2f s", pause_s) : "not paused"));
+    }
+}
+
+int backup_repository_save(struct call *call, json_t **out, struct err *err)
+{
+    cleanup_operating struct operating op = {
+        call,
+        {.kind = OPERATION_BACKUP, .options = command_flag(call, "init") ? OPTION_FORCE : 0},
+        show_password,
+        is_manual,
+        .only_detaches = true,
+        .ctx = *out = json_object()};
+    int code = operate_run(&op, err);
+
+    json_object_update_new(*out, backup_repository_status(call));
+    if (writer_number(op.plan, "id") == op.order.id &&
+        text_after(writer_text(op.plan, "data"), "7b")) /* a report */
+        show_claims(&op, json_object_get(*out, "claims"));
+    if (!code && *writer_text(*out, "made")) {
+        operate_say(
+            &op, TEXTF("stored backup %s in %s", writer_text(*out, "made"), writer_text(*out, "location")));
+    } else if (!code &&
+               (json_object_size(*out) || call->cfg.executor.backup_repository[0] || op.order.options)) {
+        err_set(err, KPEER_ESTATE, "the master's agent has no backup.repository, so no volume was backed up");
+        return err_hint(err, "set it in kpeer.yaml on the master, then there: `sudo kpeer up`");
+    }
+    return code;
+}
+
+/* ---- kpeer backup --list ---- */
+
+/* The rows stay sorted, newest first. */
+static json_t *row_for(json_t *rows, const char *made)
+{
+    size_t at = 0;
+
+    while (at < json_array_size(rows) && strcmp(writer_text(json_array_get(rows, at), "made"), made) > 0)
+        at++;
+    if (!writer_is(json_array_get(rows, at), "made", made))
+        json_array_insert_new(rows, at,
+                              json_pack("{s:s,s:b,s:b,s:n,s:n,s:n}", "made", made, "local", false,
+                                        "repository", false, "claims", "failed", "inconsistent"));
+    return json_array_get(rows, at);
+}
+
+static void add_rows(json_t *rows, const json_t *answer, const char *place)
+{
+    for (size_t i = json_array_size(json_object_get(answer, "backups")); i-- > 0;) {
+        json_t *backup = json_array_get(json_object_get(answer, "backups"), i);
+        json_t *row = row_for(rows, writer_text(backup, "made"));
+        json_object_update_existing(row, backup);
+        json_object_set_new(row, place, json_true());
+    }
+}
+
+static int print_rows(const struct call *call, const json_t *rows, struct err *err)
+{
+    static const struct writer_column columns[] = {{"BACKUP", false},        {"ON THIS HOST", false},
+                                                   {"IN REPOSITORY", false}, {"CLAIMS", false},
+                                                   {"FAILED", false},        {"INCONSISTENT", false}};
+    static const char *const fields[] = {"made", "local", "repository", "claims", "failed", "inconsistent"};
+    size_t count = json_array_size(rows) * COUNT_OF(fields);
+    cleanup_free struct writer_cell *cells = calloc(count + 1, sizeof *cells);
+
+    for (size_t i = 0; cells && i < count; i++) {
+        const json_t *value =
+            json_object_get(json_array_get(rows, i / COUNT_OF(fields)), fields[i % COUNT_OF(fields)]);
+        writer_safe(cells[i].text, sizeof cells[i].text,
+                    json_is_string(value)    ? json_string_value(value)
+                    : json_is_integer(value) ? TEXTF("%lld", json_integer_value(value))
+                    : json_is_true(value)    ? "yes"
+                                             : "-");
+    }
+    return cells ? writer_table(&call->out, columns, COUNT_OF(columns), cells, json_array_size(rows), err)
+                 : err_set(err, KPEER_ENOMEM, "out of memory");
+}
+
+/* This host's backups are listed even if the repository cannot be read. */
+int backup_repository_list(struct call *call, struct err *err)
+{
+    json_auto_t *request = json_pack("{s:s}", "query", "local"), *status = backup_repository_status(call);
+    json_auto_t *local = NULL, *remote = NULL, *rows = json_array();
+
+    if (operate_need_root(call, err) || run_query(call, &(struct executor_staging){0}, request, &local, err))
+        return err->code;
+    int code = status || call->cfg.executor.backup_repository[0]
+                   ? backup_repository_ask(call, json_pack("{s:s}", "query", "backups"), &remote, err)
+                   : 0;
+    add_rows(rows, local, "local");
+    add_rows(rows, remote, "repository");
+    int written = writer_is_data(&call->out)
+                      ? writer_value_new(&call->out, json_pack("{s:O}", "backups", rows), err)
+                      : print_rows(call, rows, err);
+    return code ? code : written;
+}

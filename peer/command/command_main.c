@@ -1,0 +1,159 @@
+/* From the arguments to a command and its exit status. */
+#include "peer/command/command.h"
+#include "peer/command/folders.h"
+#include "peer/config/config_value.h"
+#include "peer/control/last_error.h"
+#include "peer/report/advice.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/log.h"
+#include "peer/config/config_load.h"
+#include "protocol/base/hint.h"
+#include "protocol/base/mem.h"
+
+static void note_typed(struct call *call, int argc, char *const *argv)
+{
+    size_t used = (size_t)snprintf(call->typed, sizeof call->typed, "kpeer");
+
+    for (int i = 1; i < argc; i++) {
+        bool plain = *argv[i] && strspn(argv[i], "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                                                 "0123456789-_./:=,@%+") == strlen(argv[i]);
+
+        if (!plain || used + strlen(argv[i]) + 2 > sizeof call->typed) {
+            call->typed[0] = '\0';
+            return;
+        }
+        used += (size_t)snprintf(call->typed + used, sizeof call->typed - used, " %s", argv[i]);
+    }
+}
+
+/* What to do where only the system's own reason is known; and who lacks rights sees the line to type. */
+static void complete_hint(const struct call *call, const char *text, char *hint, size_t room)
+{
+    char rest[ERR_HINT_BYTES];
+
+    if (!*hint && geteuid() != 0 && strstr(text, strerror(EACCES)))
+        snprintf(hint, room, HINT_AS_ROOT);
+    else if (!*hint && strstr(text, strerror(ENOSPC)))
+        snprintf(hint, room, "free up space on that disk, then repeat this command");
+    else if (!*hint && strstr(text, strerror(EROFS)))
+        snprintf(hint, room, "mount that disk for writing, then repeat this command");
+    if (*call->typed && strncmp(hint, HINT_AS_ROOT, strlen(HINT_AS_ROOT)) == 0) {
+        mem_clip_text(rest, sizeof rest, hint + strlen(HINT_AS_ROOT));
+        snprintf(hint, room, "`sudo %s`%s", call->typed, rest);
+    }
+}
+
+int command_error(const struct call *call, const struct err *e)
+{
+    struct writer w = {
+        .to = stderr, .format = call->format, .color = writer_wants_color(stderr, call->no_color)};
+    char text[ERR_TEXT_BYTES], hint[4 * ERR_HINT_BYTES], raw[sizeof hint];
+
+    /* A text may end within a character where it was cut: that is no JSON either. */
+    writer_safe(text, sizeof text, e->text);
+    folders_text(raw, sizeof raw, e->hint);
+    writer_safe(hint, sizeof hint, raw);
+    complete_hint(call, text, hint, sizeof hint);
+    if (writer_is_data(&w)) {
+        json_t *tree = json_pack("{s:{s:s, s:s, s:s}}", "error", "code", err_word(e->code), "message", text,
+                                 "hint", hint);
+
+        if (tree)
+            writer_line(&w, tree, NULL);
+        json_decref(tree);
+        return err_exit_status(e->code);
+    }
+    fprintf(stderr, "%skpeer: ", writer_tint_on(&w, TINT_BAD));
+    advice_put_text(stderr, writer_columns(&w), 7, text);
+    fprintf(stderr, "%s\n", writer_tint_off(&w, TINT_BAD));
+    if (*hint) {
+        fprintf(stderr, "  try: ");
+        advice_put(stderr, writer_columns(&w), 7, hint);
+        fprintf(stderr, "\n");
+    }
+    return err_exit_status(e->code);
+}
+
+/* Reads the configuration and runs the command. */
+static int run_command(struct call *call, char *const *env, struct err *err)
+{
+    const struct config_source src = {.file = call->config_file,
+                                      .env = env,
+                                      .flags = call->setting,
+                                      .flag_count = call->setting_count,
+                                      .lenient = call->command->run == cmd_agent};
+    int code = 0;
+
+    if (call->command->no_config)
+        config_default(&call->cfg);
+    else
+        code = config_load(&call->cfg, &src, err);
+    if (code)
+        return code;
+    folders_set(&call->cfg, command_table, command_count);
+    for (size_t at = 0; !call->command->no_config && config_unknown_variable(env, &at, err);)
+        fprintf(stderr, "kpeer: warning: %s\n", err->text);
+    log_init((enum log_level)call->cfg.log_level);
+    setlinebuf(stdout); /* a pipe or a file gets each line when it is printed, as a terminal does */
+    call->out = (struct writer){
+        .to = stdout, .format = call->format, .color = writer_wants_color(stdout, call->no_color)};
+    return call->command->run(call, err);
+}
+
+static bool is_help(const char *word)
+{
+    return strcmp(word, "help") == 0 || strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
+}
+
+/* After a wrong usage: the format asked for may stand behind what was wrong. */
+static void find_format(struct call *call, int argc, char *const *argv)
+{
+    for (int i = 1; i < argc; i++) {
+        const char *value = NULL;
+
+        if (strncmp(argv[i], "--output=", 9) == 0)
+            value = argv[i] + 9;
+        else if (strcmp(argv[i], "--output") == 0 || strcmp(argv[i], "-o") == 0)
+            value = argv[i + 1];
+        else if (strncmp(argv[i], "-o", 2) == 0)
+            value = argv[i] + 2 + (argv[i][2] == '=');
+        if (value && writer_format_parse(value, &call->format, NULL) == 0)
+            return;
+    }
+}
+
+int command_main(int argc, char **argv, char *const *env)
+{
+    cleanup_free struct call *call = calloc(1, sizeof *call);
+    struct err err = {0};
+    int code;
+
+    if (!call)
+        return 1;
+    if (argc > 2 && is_help(argv[1]) && !command_find(argv[2])) { /* as if it had been typed itself */
+        argv++;
+        argc--;
+    }
+    if (argc >= 2 && is_help(argv[1])) {
+        command_help(stdout, argc > 2 ? command_find(argv[2]) : NULL);
+        return 0;
+    }
+    if (argc >= 2 && strcmp(argv[1], "--version") == 0)
+        argv[1] = argv[1] + 2;
+    note_typed(call, argc, argv);
+    code = command_parse(call, argc, argv, &err);
+    if (code)
+        find_format(call, argc, argv);
+    if (!code && call->help) {
+        command_help(stdout, call->command);
+        return 0;
+    }
+    if (!code)
+        code = run_command(call, env, &err);
+    return code < 0 ? command_error(call, &err) : code;
+}

@@ -1,0 +1,206 @@
+#include "peer/executor/migrate/restore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/apps/volume_objects.h"
+#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/host/volumes.h"
+#include "peer/executor/repository/settings.h"
+
+#define SPARSE_MINOR 15
+
+/* ---- the master ---- */
+
+int restore_check(struct migrate_task *t, struct err *err)
+{
+    cleanup_selection struct selection s = {0};
+    json_auto_t *settings = NULL;
+
+    if (settings_load(t->ctx, &settings, err) || restore_select(t, settings, &s, err))
+        return err->code;
+    migrate_add_notes(t, s.notes);
+    return 0;
+}
+
+int restore_begin(struct migrate_task *t, struct err *err)
+{
+    cleanup_selection struct selection s = {0};
+    json_auto_t *settings = NULL;
+    const struct migration confirmed = t->request, *m = &t->request;
+    int code = order_read(t->ctx, m->id, &t->order, err);
+
+    if (code != KPEER_ENOTFOUND)
+        return code;
+    if (settings_load(t->ctx, &settings, err) || restore_select(t, settings, &s, err))
+        return err->code;
+    if (m->volume_count != confirmed.volume_count ||
+        memcmp(m->volume, confirmed.volume, sizeof m->volume) != 0 ||
+        strcmp(m->source, confirmed.source) != 0)
+        return err_set(err, KPEER_ESTATE, "claim %s has changed: repeat this command", m->claim);
+    const struct order o = {m->source[0] ? m->source : m->target,
+                            "",
+                            m->target,
+                            "",
+                            .ready_pods = m->missing ? 0 : migrate_count_ready(s.users),
+                            .volumes = s.volumes};
+    if (settings_open(t->ctx, settings, false, err) || settings_write_order(t->ctx, settings, NULL, err))
+        return err->code;
+    return order_create(t->ctx, m->id, &o, err);
+}
+
+/* A controller may have created a deleted claim again, with an empty volume. */
+static int check_claims(const struct migrate_task *t, struct err *err)
+{
+    const json_t *v;
+
+    for (size_t i = 0; (v = json_array_get(t->order.volumes, i)) != NULL; i++) {
+        json_auto_t *claim = NULL;
+        if (restore_read_claim(t->ctx, yamljson_text(v, "claim"), &claim, err))
+            return err->code;
+        const char *bound = yamljson_text(claim, "spec.volumeName");
+        if (!yamljson_is(claim, "metadata.uid", yamljson_text(v, "uid")) ||
+            (bound[0] && !strstr(bound, yamljson_text(v, "id"))))
+            return err_set(err, KPEER_ESTATE, "claim %s has changed: repeat this command",
+                           yamljson_text(v, "claim"));
+    }
+    return 0;
+}
+
+/* Pods that only wait for a missing directory on their host start as soon as it exists. */
+int restore_stop(struct migrate_task *t, struct err *err)
+{
+    json_auto_t *budgets = json_array();
+    bool only_waiting = t->request.missing && strcmp(t->order.source, t->order.target) == 0;
+
+    if (!order_is(&t->order, ORDER_COPYING))
+        return order_is(&t->order, ORDER_STOPPED) ? 0 : order_refuse(&t->order, err);
+    (void)api_list(t->ctx, API_RETRY, SELECTION_BUDGETS, budgets, NULL);
+    if (check_claims(t, err) || (!only_waiting && migrate_hold(t, budgets, err)))
+        return err->code;
+    return order_advance(t->ctx, &t->order, ORDER_STOPPED, err);
+}
+
+static int create_volume(const struct migrate_task *t, const json_t *entry, const json_t *spec,
+                         struct err *err)
+{
+    static struct apps_node node;
+    struct volume v = {.flags = json_is_true(json_object_get(entry, "retain")) ? VOLUME_RETAIN : 0};
+    const char *uid = yamljson_text(entry, "uid");
+
+    mem_clip_text(node.host.name, sizeof node.host.name, t->order.target);
+    mem_clip_text(v.id, sizeof v.id, yamljson_text(entry, "id"));
+    mem_clip_text(v.claim, sizeof v.claim, yamljson_text(entry, "claim"));
+    json_auto_t *object = volume_object(&node, &v);
+    json_auto_t *fitting =
+        json_pack("{s:O,s:O,s:O*,s:{s:s*}}", "capacity", yamljson_at(spec, "resources.requests"),
+                  "accessModes", json_object_get(spec, "accessModes"), "storageClassName",
+                  json_object_get(spec, "storageClassName"), "claimRef", "uid", uid[0] ? uid : NULL);
+    json_object_update_recursive(json_object_get(object, "spec"), fitting);
+    return api_create(t->ctx, API_OPTIONAL, APPS_VOLUMES_PATH, object, err);
+}
+
+static int create_claim(const struct migrate_task *t, const json_t *entry, json_t *manifest, struct err *err)
+{
+    char *space = TEXTF("%s", yamljson_text(entry, "claim"));
+    const char *name = text_split(space, '/');
+    json_auto_t *namespace =
+        json_pack("{s:s,s:s,s:{s:s}}", "apiVersion", "v1", "kind", "Namespace", "metadata", "name", space);
+    json_auto_t *fields =
+        json_pack("{s:s,s:s,s:{s:s},s:{s:s+}}", "apiVersion", "v1", "kind", "PersistentVolumeClaim",
+                  "metadata", "name", name, "spec", "volumeName", VOLUME_PREFIX, yamljson_text(entry, "id"));
+
+    json_object_update_recursive(manifest, fields);
+    if (api_create(t->ctx, API_OPTIONAL, "/api/v1/namespaces", namespace, err))
+        return err->code;
+    return api_create(t->ctx, API_OPTIONAL, TEXTF("/api/v1/namespaces/%s/persistentvolumeclaims", space),
+                      manifest, err);
+}
+
+int restore_commit(struct migrate_task *t, struct err *err)
+{
+    const json_t *entry;
+    int code = migrate_commit(t, err);
+
+    for (size_t i = 0; !code && (entry = json_array_get(t->order.volumes, i)) != NULL; i++) {
+        json_t *manifest = json_object_get(entry, "manifest");
+        code = manifest ? create_volume(t, entry, json_object_get(manifest, "spec"), err) : 0;
+        if (!code && manifest && yamljson_is(entry, "uid", ""))
+            code = create_claim(t, entry, manifest, err);
+    }
+    return code;
+}
+
+/* ---- the target ---- */
+
+int restore_check_host(struct migrate_task *t, struct err *err)
+{
+    cleanup_volume_store struct volume_store store = {.fd = -1};
+
+    if (host_volumes_open(t->ctx, &store, err))
+        return err->code;
+    for (size_t i = 0; t->request.missing && i < t->request.volume_count; i++)
+        if (volume_find(&store.directories, t->request.volume[i]))
+            return err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s exists already", t->request.volume[i]);
+    return migrate_check_space(t, &store, err);
+}
+
+/* Another host may have written the snapshot, so no link in it is followed. */
+static int open_restored(const char *partial, char *path, const char **name)
+{
+    int fd = open(partial, O_DIRECTORY | O_CLOEXEC), parent = -1;
+
+    for (char *part; fd >= 0 && (part = strsep(&path, "/")) != NULL; *name = part) {
+        file_close(&parent);
+        parent = fd;
+        fd = openat(parent, part[0] ? part : ".", O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    }
+    file_close(fd < 0 ? &parent : &fd);
+    return fd < 0 ? -1 : parent;
+}
+
+/* The directory gets its name in the scratch directory only when it is complete and on disk. */
+static int fetch_volume(struct exec_ctx *ctx, const json_t *order, const json_t *entry, struct err *err)
+{
+    const char *scratch = TEXTF("%s", exec_at(ctx, VOLUMES_DIR "/" MIGRATE_SCRATCH)),
+               *claim = yamljson_text(entry, "claim");
+    const char *partial = TEXTF("%s/partial", scratch),
+               *complete = TEXTF("%s/%s", scratch, yamljson_text(entry, "id"));
+    const char *snapshot = yamljson_text(entry, "snapshot"), *name = "";
+    const struct restic_call call = {RESTIC_ARGS("restore", "--no-lock", "--target", partial,
+                                                 restic_is_from(ctx, SPARSE_MINOR) ? "--sparse" : "--quiet",
+                                                 "--", snapshot),
+                                     claim, .target = partial};
+
+    if (access(complete, F_OK) == 0)
+        return 0;
+    if (file_remove_tree(partial, true, err) || file_make_dirs(partial, S_IRWXU, err) ||
+        restic_run(ctx, order, &call, NULL, err))
+        return err->code;
+    cleanup_fd int parent = open_restored(partial, TEXTF(RESTIC_VOLUMES "/%s", claim), &name);
+    if (parent < 0 || syncfs(parent) || renameat(parent, name, AT_FDCWD, complete))
+        return err_errno(err, errno, "cannot store the data of %s", claim);
+    return file_sync_folder(complete, err);
+}
+
+int restore_fetch(struct migrate_task *t, struct err *err)
+{
+    json_auto_t *order = NULL;
+    int code = order_is(&t->order, ORDER_COPYING) && migrate_is_marked_target(t)
+                   ? settings_connect(t->ctx, &order, err)
+                   : order_refuse(&t->order, err);
+
+    for (size_t i = 0; !code && i < json_array_size(t->order.volumes); i++)
+        code = fetch_volume(t->ctx, order, json_array_get(t->order.volumes, i), err);
+    return code;
+}
+
+int restore_install(struct migrate_task *t, struct err *err)
+{
+    return order_is(&t->order, ORDER_STOPPED) && migrate_is_marked_target(t) ? migrate_install(t, err)
+                                                                             : order_refuse(&t->order, err);
+}

@@ -1,0 +1,28 @@
+/*
+ * The tasks of `kpeer volumes restore`. It is a move whose data comes from the repository, and shares the
+ * order and the other tasks of migrate.h. The source may be the target, or gone. Data that is replaced is
+ * never deleted: it gets another name.
+ *
+ * The order's volumes also have `snapshot`, and `manifest` if their PersistentVolume must be created.
+ */
+#ifndef KPEER_MIGRATE_RESTORE_H
+#define KPEER_MIGRATE_RESTORE_H
+
+#include "peer/executor/migrate/migrate.h"
+#include "peer/executor/migrate/selection.h"
+
+migrate_function restore_check;      /* master: finds the backup, the volumes and the target */
+migrate_function restore_check_host; /* target: checks its disk */
+migrate_function restore_begin;      /* master: writes the orders */
+migrate_function restore_fetch;      /* target: restores into a scratch directory, while the pods run */
+migrate_function restore_stop;       /* master: holds the volumes, and stops their pods */
+migrate_function restore_install;    /* target: exchanges the directories */
+migrate_function restore_commit;     /* master: creates what is missing in the API, and rebinds */
+
+/* Fills `s`, and completes the request. Changes nothing. */
+int restore_select(struct migrate_task *t, const json_t *settings, struct selection *s, struct err *err);
+
+/* The PersistentVolumeClaim "NAMESPACE/NAME"; *out stays NULL if there is none. */
+int restore_read_claim(struct exec_ctx *ctx, const char *claim, json_t **out, struct err *err);
+
+#endif

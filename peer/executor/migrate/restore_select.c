@@ -1,0 +1,213 @@
+/* Which claims are restored from which backup, and onto which host. */
+#include <time.h>
+
+#include "peer/executor/api/api.h"
+#include "peer/executor/apps/rebind.h"
+#include "peer/executor/apps/volume_objects.h"
+#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/drain/rules.h"
+#include "peer/executor/kube/parse.h"
+#include "peer/executor/migrate/placement.h"
+#include "peer/executor/migrate/restore.h"
+#include "peer/executor/repository/catalog.h"
+
+#define NOTE(s, ...) json_array_append_new((s)->notes, json_sprintf(__VA_ARGS__))
+
+int restore_read_claim(struct exec_ctx *ctx, const char *claim, json_t **out, struct err *err)
+{
+    if (!migration_is_claim(claim))
+        return err_set(err, KPEER_EINVAL, "the backup names an invalid claim");
+    return api_get(ctx, API_OPTIONAL,
+                   TEXTF("/api/v1/namespaces/%.*s/persistentvolumeclaims%s", (int)strcspn(claim, "/"), claim,
+                         strchr(claim, '/')),
+                   out, err);
+}
+
+static bool is_ready(const struct selection *s, const char *name)
+{
+    return parse_has_condition(yamljson_find(s->nodes, "metadata.name", name), "Ready", "True");
+}
+
+static void describe_snapshot(const struct selection *s, const json_t *saved, bool exists)
+{
+    const time_t made_s = json_integer_value(json_object_get(saved, "made_s"));
+    const char *name = yamljson_text(saved, "claim");
+    char made[32] = "";
+    struct tm tm;
+
+    if (gmtime_r(&made_s, &tm))
+        strftime(made, sizeof made, "%FT%TZ", &tm);
+    NOTE(s, "claim %s %s the data of %s (%s)", name, exists ? "gets" : "is created again with", made,
+         TEXT_SIZE(json_integer_value(json_object_get(saved, "bytes"))));
+    if (json_object_get(saved, "warning"))
+        NOTE(s, "the backup of %s may be inconsistent: %s", name, yamljson_text(saved, "warning"));
+}
+
+static int add_claim(struct migrate_task *t, const struct selection *s, const json_t *saved, struct err *err)
+{
+    struct migration *m = &t->request;
+    const char *name = yamljson_text(saved, "claim");
+    json_auto_t *claim = NULL, *volume = NULL;
+    struct volume v = {.flags = json_is_true(json_object_get(saved, "retain")) ? VOLUME_RETAIN : 0};
+    int code = restore_read_claim(t->ctx, name, &claim, err);
+    const char *bound = yamljson_text(claim, "spec.volumeName"), *id = text_after(bound, VOLUME_PREFIX);
+
+    if (!code && bound[0])
+        code = rebind_read(t->ctx, API_ESCAPE(bound), &volume, err);
+    if (code && code != KPEER_ENOTFOUND)
+        return code;
+    if (yamljson_at(claim, "metadata.deletionTimestamp"))
+        return err_set(err, KPEER_EREFUSED, "claim %s is being deleted: wait until it is gone", name);
+    if (bound[0] && (!id || !apps_is_volume(id) ||
+                     (volume && !(volume_read(volume, &v) && yamljson_is(claim, "metadata.uid", v.uid)))))
+        return err_set(err, KPEER_EREFUSED, "kpeer did not create the volume %s for claim %s", bound, name);
+    if (m->volume_count == MIGRATION_VOLUMES_MAX ||
+        (volume && m->source[0] && strcmp(m->source, volume_host_of(volume)) != 0)) {
+        err_set(err, KPEER_EREFUSED, "claim %s cannot be restored together with %s", name, m->claim);
+        return err_hint(err, "restore one claim at a time, with --only");
+    }
+    if (volume)
+        mem_clip_text(m->source, sizeof m->source, volume_host_of(volume));
+    volume_digest(TEXTF("%u %s", m->id, name), v.id);
+    mem_clip_text(m->volume[m->volume_count++], APPS_VOLUME_BYTES, id ? id : v.id);
+    m->used_bytes += (uint64_t)json_integer_value(json_object_get(saved, "bytes"));
+    describe_snapshot(s, saved, claim != NULL);
+    json_t *entry = json_pack("{s:s,s:s,s:s,s:b,s:O,s:O*}", "id", id ? id : v.id, "claim", name, "uid",
+                              yamljson_text(claim, "metadata.uid"), "retain", (v.flags & VOLUME_RETAIN) != 0,
+                              "snapshot", json_object_get(saved, "snapshot"), "manifest",
+                              volume  ? NULL
+                              : claim ? claim
+                                      : json_object_get(saved, "manifest"));
+    return json_array_append_new(s->volumes, entry)
+               ? err_set(err, KPEER_ENOTFOUND, "the backup lacks claim %s", name)
+               : 0;
+}
+
+/* The claim and those that were captured with it, or the claims of the listed volumes. */
+static int add_claims(struct migrate_task *t, const struct selection *s, const json_t *all,
+                      const json_t *volumes, struct err *err)
+{
+    struct migration *m = &t->request;
+    const json_t *first = yamljson_find(all, "claim", m->claim), *saved;
+    json_auto_t *listed = json_object();
+    struct volume v;
+    int code = 0;
+
+    for (size_t i = 0; m->only && i < m->volume_count; i++)
+        if (volume_read(yamljson_find(volumes, "metadata.name", TEXTF(VOLUME_PREFIX "%s", m->volume[i])), &v))
+            json_object_set_new(listed, v.claim, json_true());
+    m->volume_count = m->used_bytes = 0;
+    m->source[0] = '\0';
+    for (size_t i = 0; !code && (saved = json_array_get(all, i)) != NULL; i++)
+        if (saved == first ||
+            (m->only ? json_object_get(listed, yamljson_text(saved, "claim")) != NULL
+                     : json_equal(json_object_get(saved, "group"), json_object_get(first, "group"))))
+            code = add_claim(t, s, saved, err);
+    return code;
+}
+
+/* ---- the target ---- */
+
+static int check_target(const struct selection *s, const json_t *volumes, const char *host, struct err *why)
+{
+    const json_t *node = yamljson_find(s->nodes, "metadata.name", host), *volume;
+    json_t *pod;
+    struct volume v;
+
+    for (size_t i = 0; (pod = json_array_get(s->users, i)) != NULL; i++)
+        json_object_set_new(json_object_get(pod, "spec"), "nodeName", json_string(host));
+    for (size_t i = 0; (pod = json_array_get(s->users, i)) != NULL; i++) {
+        if (placement_check(pod, s->pods, s->nodes, why))
+            return err_wrap(why, "pod %s cannot run on %s", apps_name(pod), host);
+        for (size_t k = 0; (volume = json_array_get(volumes, k)) != NULL; k++) {
+            json_auto_t *other = volume_read(volume, &v) ? json_pack("[{s:s}]", "claim", v.claim) : NULL;
+            if (selection_is_used_by(other, pod) && !yamljson_find(s->volumes, "claim", v.claim) &&
+                strcmp(volume_host_of(volume), host) != 0 && is_ready(s, volume_host_of(volume)))
+                return err_set(why, KPEER_EREFUSED, "pod %s also uses claim %s, which is on %s",
+                               apps_name(pod), v.claim, volume_host_of(volume));
+        }
+    }
+    return !json_array_size(s->users) &&
+                   yamljson_find(yamljson_at(node, "spec.taints"), "effect", "NoSchedule")
+               ? err_set(why, KPEER_EREFUSED, "%s is tainted or cordoned", host)
+               : 0;
+}
+
+/* The host with the fewest volumes, if possible among those where the pods can run. */
+static const char *choose_target(const struct selection *s, const json_t *volumes)
+{
+    const char *best = "";
+    size_t least = SIZE_MAX;
+
+    for (size_t i = 0; i < json_array_size(s->nodes); i++) {
+        const char *host = apps_name(json_array_get(s->nodes, i));
+        size_t load = check_target(s, volumes, host, &(struct err){0}) ? SIZE_MAX / 2 : 0;
+        for (size_t k = 0; k < json_array_size(volumes); k++)
+            load += strcmp(volume_host_of(json_array_get(volumes, k)), host) == 0;
+        if (is_ready(s, host) && load < least) {
+            least = load;
+            best = host;
+        }
+    }
+    return best;
+}
+
+static int find_users(const struct migrate_task *t, const struct selection *s, json_t *objections,
+                      struct err *err)
+{
+    const struct migration *m = &t->request;
+    json_auto_t *jobs = json_array();
+    json_t *pod;
+
+    if (api_list(t->ctx, API_RETRY, "/api/v1/" SELECTION_UNFINISHED, s->pods, err) ||
+        api_list(t->ctx, API_RETRY, "/apis/batch/v1/jobs", jobs, err))
+        return err->code;
+    (void)api_list(t->ctx, API_RETRY, SELECTION_BUDGETS, s->budgets, NULL);
+    for (size_t i = 0; (pod = json_array_get(s->pods, i)) != NULL; i++)
+        if (selection_is_used_by(s->volumes, pod) && json_array_append(s->users, pod) == 0 && !m->missing &&
+            yamljson_text(pod, "spec.nodeName")[0])
+            NOTE(s, "pod %s/%s is stopped once the data is fetched", yamljson_text(pod, "metadata.namespace"),
+                 apps_name(pod));
+    if (!m->missing && !m->source_down && m->source[0])
+        rules_find(&(struct drain_view){m->source, s->users, s->budgets, .jobs = jobs}, objections, s->notes);
+    return 0;
+}
+
+int restore_select(struct migrate_task *t, const json_t *settings, struct selection *s, struct err *err)
+{
+    struct migration *m = &t->request;
+    json_auto_t *catalog = NULL, *volumes = json_array(), *objections = json_array();
+    struct err why = {0};
+
+    *s = (struct selection){json_array(), json_array(), json_array(),
+                            json_array(), json_array(), json_array()};
+    if (catalog_find(t->ctx, settings, &(struct catalog_query){m->from, .claim = m->claim}, &catalog, err) ||
+        api_list(t->ctx, API_RETRY, API_NODES, s->nodes, err) ||
+        api_list(t->ctx, API_RETRY, APPS_VOLUMES_PATH, volumes, err) ||
+        add_claims(t, s, json_object_get(catalog, "claims"), volumes, err))
+        return err->code;
+    mem_clip_text(m->from, sizeof m->from, yamljson_text(catalog, "made"));
+    m->source_down |= m->source[0] && !is_ready(s, m->source);
+    if (find_users(t, s, objections, err))
+        return err->code;
+    const char *home =
+        m->source[0]
+            ? m->source
+            : yamljson_text(yamljson_find(json_object_get(catalog, "claims"), "claim", m->claim), "host");
+    if (!m->target[0])
+        mem_clip_text(m->target, sizeof m->target, is_ready(s, home) ? home : choose_target(s, volumes));
+    if (!is_ready(s, m->target)) {
+        err_set(err, KPEER_EREFUSED, "there is no ready Node %s", m->target);
+        return err_hint(err, "to list the hosts: `sudo kpeer members`");
+    }
+    if (strcmp(home, m->target) != 0 && check_target(s, volumes, m->target, &why))
+        json_array_append_new(m->missing ? s->notes : objections, json_string(why.text));
+    NOTE(s, "the data is restored on %s", m->target);
+    if (m->source_down && !m->missing)
+        NOTE(s, "%s is not ready: make sure that its pods no longer run there", m->source);
+    json_array_extend(s->notes, objections);
+    if (t->force || json_array_size(objections) == 0)
+        return 0;
+    err_set(err, KPEER_EREFUSED, "%s", json_string_value(json_array_get(objections, 0)));
+    return err_hint(err, "to restore it anyway, add --force");
+}

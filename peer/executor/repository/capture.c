@@ -1,0 +1,328 @@
+/* A pod can replace any name with a symbolic link, so the source is reached only through descriptors. */
+#include "peer/executor/repository/capture.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/spawn.h"
+#include "protocol/base/clock.h"
+#include "protocol/base/mem.h"
+
+#define SECOND_NS   INT64_C(1000000000)
+#define TICK_NS     (SECOND_NS + SECOND_NS / 10) /* the coarsest timestamps have whole seconds */
+#define COLD_WEIGHT ((uint64_t)32 << 20)         /* above PostgreSQL's WAL segments, which it reuses */
+#define FILE_WEIGHT 65536
+#define INODE_BYTES 4096
+#define CHUNK_BYTES 65536
+#define CHECK_BYTES (1 << 24)
+#define DEPTH_MAX   128
+#define KEY_BYTES   48
+#define REFLINK     _IOW(0x94, 9, int) /* FICLONE: linux/fs.h conflicts with sys/mount.h */
+#define BY_FD(fd)   TEXTF("/proc/self/fd/%d", fd)
+
+struct capture_entry {
+    char *path; /* in the view */
+    char key[KEY_BYTES];
+    bool is_directory;
+    int cold_fd; /* -1: it is copied */
+    struct timespec modified;
+};
+
+struct subtree {
+    uint64_t digest, weight, copy_bytes;
+    int64_t newest_ns;
+};
+
+int64_t capture_clock(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    return now.tv_sec * SECOND_NS + now.tv_nsec;
+}
+
+static int64_t changed_at(const struct stat *st)
+{
+    return st->st_ctim.tv_sec * SECOND_NS + st->st_ctim.tv_nsec;
+}
+
+/* Copies are kept by inode, so a rename costs nothing and hard links stay. */
+static char *name_inode(char key[static KEY_BYTES], const struct stat *st)
+{
+    snprintf(key, KEY_BYTES, "%jx-%jx-%x", (uintmax_t)st->st_dev, (uintmax_t)st->st_ino,
+             st->st_mode & S_IFMT);
+    return key;
+}
+
+static DIR *open_directory(int parent, const char *name, unsigned depth)
+{
+    errno = ELOOP;
+    int fd =
+        depth < DEPTH_MAX ? openat(parent, *name ? name : ".", O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+    return fd < 0 ? NULL : fdopendir(fd);
+}
+
+/* NULL with errno 0 at the end. */
+static const char *next_name(DIR *directory)
+{
+    const struct dirent *entry;
+
+    errno = 0;
+    while ((entry = readdir(directory)) &&
+           (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0))
+        ;
+    return entry ? entry->d_name : NULL;
+}
+
+static int report_error(int error, struct err *err)
+{
+    if (error == ETIMEDOUT || error == ECANCELED)
+        return err_set(err, error == ETIMEDOUT ? KPEER_ETIMEOUT : KPEER_ECANCELED, "the copy was stopped");
+    return error ? err_errno(err, error, "cannot copy its files") : 0;
+}
+
+/* ---- what is cold; the functions from here on return an errno ---- */
+
+/* Adds to *total. `c` NULL: it records nothing. */
+static int survey_tree(struct capture *c, int parent, const char *name, unsigned depth, struct subtree *total)
+{
+    static const uint8_t no_key[crypto_shorthash_KEYBYTES];
+    struct stat st;
+
+    if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH))
+        return errno;
+    const int64_t stamp[] = {changed_at(&st), st.st_size};
+    const uint64_t bytes = (uint64_t)st.st_blocks * S_BLKSIZE;
+    struct subtree own = {0, bytes + FILE_WEIGHT, bytes + INODE_BYTES, changed_at(&st)};
+    crypto_shorthash((uint8_t *)&own.digest, (const uint8_t *)stamp, sizeof stamp, no_key);
+    if (S_ISDIR(st.st_mode)) {
+        cleanup_dir DIR *directory = open_directory(parent, name, depth);
+        for (const char *child; directory && (child = next_name(directory)) != NULL;) {
+            int error =
+                spawn_canceled() ? ECANCELED : survey_tree(c, dirfd(directory), child, depth + 1, &own);
+            if (error && error != ENOENT)
+                return error;
+        }
+        if (errno)
+            return errno;
+    }
+    if (c && own.newest_ns < c->since_ns && (own.weight >= COLD_WEIGHT || depth == 0) &&
+        !json_object_set_new(c->cold, name_inode((char[KEY_BYTES]){0}, &st),
+                             json_integer((json_int_t)own.digest)))
+        own.copy_bytes = 0;
+    *total = (struct subtree){total->digest + own.digest, total->weight + own.weight,
+                              total->copy_bytes + own.copy_bytes,
+                              own.newest_ns > total->newest_ns ? own.newest_ns : total->newest_ns};
+    return 0;
+}
+
+int capture_survey(struct capture *c, int64_t since_ns, struct err *err)
+{
+    struct subtree all = {0};
+
+    c->since_ns = since_ns < c->synced_ns - TICK_NS ? since_ns : c->synced_ns - TICK_NS;
+    c->cold = json_object();
+    c->copied = json_object();
+    int error = survey_tree(c, AT_FDCWD, c->source, 0, &all);
+    c->copy_bytes = all.copy_bytes;
+    return report_error(error, err);
+}
+
+bool capture_is_intact(const struct capture *c)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct capture_entry *e = &c->entry[i];
+        struct subtree now = {0};
+        if (e->cold_fd >= 0 &&
+            (survey_tree(NULL, e->cold_fd, "", 0, &now) ||
+             (json_int_t)now.digest != json_integer_value(json_object_get(c->cold, e->key))))
+            return false;
+    }
+    return true;
+}
+
+/* ---- copying ---- */
+
+static int check_limits(const struct capture *c, bool writes)
+{
+    if (writes && space_check(&c->space, 0, NULL))
+        return ENOSPC;
+    return spawn_canceled() ? ECANCELED : clock_ms() >= c->until_ms ? ETIMEDOUT : 0;
+}
+
+static off_t next_data(int fd, off_t at, off_t size)
+{
+    off_t found = lseek(fd, at, SEEK_DATA);
+
+    return found >= 0 ? found : errno == ENXIO ? size : at;
+}
+
+/* Writes only the chunks that differ, which also keeps holes. */
+static int copy_content(const struct capture *c, int from, int to, off_t size)
+{
+    static char wanted[CHUNK_BYTES], present[CHUNK_BYTES];
+    int error = ftruncate(to, size) ? errno : 0;
+
+    if (!error && ioctl(to, REFLINK, from) == 0)
+        return 0;
+    for (off_t at = 0, check_at = 0; !error && at < size; at += CHUNK_BYTES) {
+        if (at >= check_at) {
+            off_t in_source = next_data(from, at, size), in_copy = next_data(to, at, size);
+            at = in_source < in_copy ? in_source : in_copy;
+            check_at = at + CHECK_BYTES;
+            error = check_limits(c, true);
+        }
+        ssize_t n = pread(from, wanted, sizeof wanted, at);
+        if (n < 0)
+            return errno;
+        errno = ENOSPC; /* for a short write */
+        if ((pread(to, present, (size_t)n, at) != n || memcmp(wanted, present, (size_t)n) != 0) &&
+            pwrite(to, wanted, (size_t)n, at) != n)
+            return errno;
+    }
+    return error;
+}
+
+/* In this order, because chown clears set-ID bits and capabilities. */
+static int copy_attributes(const char *from, const char *to, const struct stat *st)
+{
+    static char names[XATTR_LIST_MAX], value[XATTR_SIZE_MAX];
+
+    for (ssize_t at = 0, n = llistxattr(to, names, sizeof names); at < n;
+         at += (ssize_t)strlen(names + at) + 1)
+        (void)lremovexattr(to, names + at);
+    if (lchown(to, st->st_uid, st->st_gid) || (!S_ISLNK(st->st_mode) && chmod(to, st->st_mode & ALLPERMS)))
+        return errno;
+    for (ssize_t at = 0, n = listxattr(from, names, sizeof names); at < n;
+         at += (ssize_t)strlen(names + at) + 1) {
+        ssize_t size = getxattr(from, names + at, value, sizeof value);
+        if (size >= 0 && lsetxattr(to, names + at, value, (size_t)size, 0))
+            return errno;
+    }
+    return utimensat(AT_FDCWD, to, (struct timespec[]){st->st_atim, st->st_mtim}, AT_SYMLINK_NOFOLLOW) ? errno
+                                                                                                       : 0;
+}
+
+static int copy_inode(struct capture *c, int fd, const struct stat *st, const char *key)
+{
+    const char *from = BY_FD(fd), *to = TEXTF("%s/inodes/%s", c->scratch, key);
+    bool trusted = c->until_ms == UINT64_MAX && changed_at(st) < capture_clock() - TICK_NS;
+    char target[PATH_MAX + 1] = "";
+    int error = 0;
+
+    if (S_ISREG(st->st_mode)) {
+        cleanup_fd int source = open(from, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+        cleanup_fd int copy = source < 0 ? -1 : open(to, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+        if (copy < 0)
+            return errno;
+        if (changed_at(st) >= c->synced_ns - TICK_NS) /* comparing a small file is cheaper than a sync */
+            trusted = trusted && st->st_size >= CHECK_BYTES && fdatasync(source) == 0;
+        error = copy_content(c, source, copy, st->st_size);
+    } else {
+        (void)remove(to);
+        if (S_ISDIR(st->st_mode)   ? mkdir(to, S_IRWXU)
+            : S_ISLNK(st->st_mode) ? readlinkat(fd, "", target, PATH_MAX) < 0 || symlink(target, to)
+                                   : mknod(to, st->st_mode, st->st_rdev))
+            error = errno;
+    }
+    error = error ? error : copy_attributes(from, to, st);
+    json_object_set_new(c->copied, key, json_integer(trusted && !error ? changed_at(st) : -1));
+    return error;
+}
+
+static int copy_tree(struct capture *c, int parent, const char *name, const char *path, unsigned depth)
+{
+    cleanup_fd int fd = openat(parent, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    struct stat st;
+
+    if (fd < 0 || fstat(fd, &st))
+        return errno == ENOENT && depth > 0 ? 0 : errno;
+    struct capture_entry *e = mem_grow(c->entry, c->count, &c->room, sizeof *e);
+    if (!e)
+        return ENOMEM;
+    c->entry = e;
+    e += c->count++;
+    *e = (struct capture_entry){strdup(path), "", S_ISDIR(st.st_mode), -1, st.st_mtim};
+    if (changed_at(&st) > c->newest_ns && changed_at(&st) <= capture_clock())
+        c->newest_ns = changed_at(&st);
+    int error = e->path ? check_limits(c, false) : ENOMEM;
+    if (json_object_get(c->cold, name_inode(e->key, &st)) && changed_at(&st) < c->since_ns) {
+        e->cold_fd = fd;
+        fd = -1;
+        return error;
+    }
+    const json_t *copied = json_object_get(c->copied, e->key);
+    if (!error && (!copied || json_integer_value(copied) != changed_at(&st)))
+        error = copy_inode(c, fd, &st, e->key);
+    if (error || !S_ISDIR(st.st_mode))
+        return error;
+    cleanup_dir DIR *directory = open_directory(fd, "", depth);
+    for (const char *child; directory && !error && (child = next_name(directory)) != NULL;)
+        error = copy_tree(c, fd, child, TEXTF("%s/%s", path, child), depth + 1);
+    return error ? error : errno == ENOENT ? 0 : errno;
+}
+
+static void drop_entries(struct capture *c)
+{
+    while (c->count) {
+        free(c->entry[--c->count].path);
+        file_close(&c->entry[c->count].cold_fd);
+    }
+}
+
+int capture_copy(struct capture *c, uint64_t until_ms, struct err *err)
+{
+    drop_entries(c);
+    c->until_ms = until_ms;
+    int code = file_make_dirs(TEXTF("%s/inodes", c->scratch), S_IRWXU, err);
+    return code ? code : report_error(copy_tree(c, AT_FDCWD, c->source, "", 0), err);
+}
+
+/* ---- the view ---- */
+
+static int place_entry(const struct capture *c, const struct capture_entry *e)
+{
+    const char *copy = TEXTF("%s/inodes/%s", c->scratch, e->key),
+               *place = TEXTF("%s/tree%s", c->scratch, e->path);
+
+    if (e->cold_fd >= 0)
+        return e->is_directory ? mkdir(place, S_IRWXU) : mknod(place, S_IFREG, 0);
+    return e->is_directory ? renameat2(AT_FDCWD, copy, AT_FDCWD, place, RENAME_NOREPLACE) : link(copy, place);
+}
+
+int capture_mount(struct capture *c, const char *view, struct err *err)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (place_entry(c, &c->entry[i]))
+            return report_error(errno, err);
+    if (mount(TEXTF("%s/tree", c->scratch), view, NULL, MS_BIND, NULL))
+        return err_errno(err, errno, "cannot mount %s", view);
+    for (size_t i = 0; i < c->count; i++) {
+        const struct capture_entry *e = &c->entry[i];
+        const char *place = TEXTF("%s%s", view, e->path);
+        if (e->is_directory)
+            (void)utimensat(AT_FDCWD, place, (struct timespec[]){e->modified, e->modified}, 0);
+        if (e->cold_fd >= 0 && mount(BY_FD(e->cold_fd), place, NULL, MS_BIND | MS_REC, NULL))
+            return errno == ENOENT ? err_set(err, KPEER_ESTATE, "files were deleted during the backup")
+                                   : err_errno(err, errno, "cannot mount its files");
+    }
+    return file_remove_tree(TEXTF("%s/inodes", c->scratch), true, err);
+}
+
+void capture_fini(struct capture *c)
+{
+    drop_entries(c);
+    free(c->entry);
+    json_decref(c->cold);
+    json_decref(c->copied);
+    c->entry = NULL;
+    c->cold = c->copied = NULL;
+    c->room = 0;
+}

@@ -1,0 +1,56 @@
+/*
+ * A view of a directory as of one moment, on any file system.
+ *
+ * Large files and subtrees that have not changed lately are *cold*: the view has bind mounts of them, and
+ * capture_is_intact checks afterwards that they stayed unchanged. Everything else is copied: first while the
+ * writers run, then the differences while they are paused.
+ *
+ * A write to a dirty mapped page changes no timestamp. So a ctime is trusted only if the file was synced
+ * after that time; other files are compared by content.
+ */
+#ifndef KPEER_CAPTURE_H
+#define KPEER_CAPTURE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "peer/base/space.h"
+#include "peer/base/text.h"
+
+struct capture {
+    /* Set by the caller. */
+    char source[PATH_MAX];
+    char scratch[PATH_MAX]; /* an empty directory for the copies */
+    int64_t synced_ns;      /* capture_clock before the file system was synced */
+    struct space_guard space;
+
+    uint64_t copy_bytes; /* from capture_survey; 0: all of it is cold */
+    int64_t newest_ns;   /* the latest change that capture_copy has seen */
+
+    int64_t since_ns;
+    uint64_t until_ms;
+    json_t *cold;   /* by inode: a digest of the subtree's timestamps */
+    json_t *copied; /* by inode: the trusted ctime of its copy */
+    struct capture_entry *entry;
+    size_t count, room;
+};
+
+/* Nanoseconds of the wall clock. */
+int64_t capture_clock(void);
+
+/* Finds what is cold, that is, last changed before `since_ns`. */
+int capture_survey(struct capture *c, int64_t since_ns, struct err *err);
+
+/* Brings the copies up to date. KPEER_ETIMEOUT: it took until `until_ms` of clock_ms. */
+int capture_copy(struct capture *c, uint64_t until_ms, struct err *err);
+
+/* Mounts what the last capture_copy saw on the directory `view`. The process needs a mount namespace of its
+ * own from before that call. KPEER_ESTATE: something cold was deleted. */
+int capture_mount(struct capture *c, const char *view, struct err *err);
+
+bool capture_is_intact(const struct capture *c);
+
+/* Releases all but the caller's fields. The caller unmounts the view, and empties the scratch directory. */
+void capture_fini(struct capture *c);
+
+#endif

@@ -1,0 +1,144 @@
+#include "peer/executor/repository/inventory.h"
+
+#include "peer/executor/api/api.h"
+#include "peer/executor/apps/volume_objects.h"
+#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/migrate/selection.h"
+#include "peer/executor/patience.h"
+#include "peer/executor/repository/repository.h"
+#include "peer/executor/repository/settings.h"
+
+#define EXCLUDE    "kpeer/backup" /* "false", on a claim */
+#define COMMAND    "kpeer/backup-command"
+#define CONTAINER  "kpeer/backup-container"
+#define COMMAND_MS 300000
+#define MARGIN_MS  500
+
+/* What creates the claim again: without what Kubernetes has added, but with Helm's labels and annotations. */
+static json_t *manifest_of(const json_t *claim)
+{
+    json_t *annotations = json_deep_copy(yamljson_at(claim, "metadata.annotations")), *value;
+    const char *key;
+    void *next;
+
+    json_object_foreach_safe(annotations, next, key, value)
+    {
+        if (strstr(key, ".kubernetes.io/"))
+            json_object_del(annotations, key);
+    }
+    return json_pack("{s:{s:s,s:O*,s:o*},s:{s:O*,s:O*,s:O*}}", "metadata", "name", apps_name(claim), "labels",
+                     yamljson_at(claim, "metadata.labels"), "annotations", annotations, "spec", "accessModes",
+                     yamljson_at(claim, "spec.accessModes"), "resources",
+                     yamljson_at(claim, "spec.resources"), "storageClassName",
+                     yamljson_at(claim, "spec.storageClassName"));
+}
+
+int inventory_list(struct exec_ctx *ctx, json_t *claims, struct err *err)
+{
+    json_auto_t *volumes = json_array(), *objects = json_array();
+    const json_t *object;
+
+    if (api_list(ctx, API_BRIEF, APPS_CLAIMS_PATH, objects, err) ||
+        api_list(ctx, API_BRIEF, APPS_VOLUMES_PATH, volumes, err))
+        return err->code;
+    for (size_t i = 0; (object = json_array_get(objects, i)) != NULL; i++) {
+        const json_t *volume =
+            yamljson_find(volumes, "metadata.name", yamljson_text(object, "spec.volumeName"));
+        struct volume v;
+        if (!volume_read(volume, &v) || !yamljson_is(object, "metadata.uid", v.uid) ||
+            strcmp(apps_annotation(object, EXCLUDE), "false") == 0 ||
+            yamljson_find(yamljson_at(object, "metadata.ownerReferences"), "kind", "Pod"))
+            continue;
+        if (json_array_append_new(claims,
+                                  json_pack("{s:s,s:s,s:s,s:s,s:b,s:o,s:I}", "claim", v.claim, "id", v.id,
+                                            "uid", v.uid, "host", volume_host_of(volume), "retain",
+                                            (v.flags & VOLUME_RETAIN) != 0, "manifest", manifest_of(object),
+                                            "limit_ms", (json_int_t)ctx->cfg->backup_pause_ms)))
+            return err_set(err, KPEER_ENOMEM, "out of memory");
+    }
+    return 0;
+}
+
+/* A request waits for the end of the pause, but runc refuses to run a command in a frozen container. */
+static void respect_probe(json_t *claim, const json_t *probe)
+{
+    json_int_t period, timeout, failures;
+
+    if (json_unpack((json_t *)(uintptr_t)probe, "{s:I,s:I,s:I}", "periodSeconds", &period, "timeoutSeconds",
+                    &timeout, "failureThreshold", &failures))
+        return;
+    json_int_t seconds = (failures - 1) * period + (json_object_get(probe, "exec") ? 0 : timeout);
+    if (seconds < UINT32_MAX &&
+        seconds * 1000 - MARGIN_MS < json_integer_value(json_object_get(claim, "limit_ms")))
+        json_object_set_new(claim, "limit_ms", json_integer(seconds ? seconds * 1000 - MARGIN_MS : 0));
+    json_int_t rest_ms = period * 1000 < COMMAND_MS ? period * 1000 + MARGIN_MS : COMMAND_MS;
+    if (rest_ms > json_integer_value(json_object_get(claim, "rest_ms")))
+        json_object_set_new(claim, "rest_ms", json_integer(rest_ms));
+}
+
+void inventory_limit_pause(json_t *claim, const json_t *pod)
+{
+    static const char *const lists[] = {"spec.containers", "spec.initContainers"};
+    const json_t *container;
+
+    for (size_t k = 0; k < COUNT_OF(lists); k++)
+        for (size_t i = 0; (container = json_array_get(yamljson_at(pod, lists[k]), i)) != NULL; i++)
+            respect_probe(claim, json_object_get(container, "livenessProbe"));
+}
+
+/* The annotation is a JSON array, or a line for the container's shell. */
+static int run_command(struct exec_ctx *ctx, const json_t *pod, struct err *err)
+{
+    const char *text = apps_annotation(pod, COMMAND), *space = yamljson_text(pod, "metadata.namespace");
+    json_auto_t *words = json_loads(text, 0, NULL), *shell = json_pack("[s,s,s]", "/bin/sh", "-c", text);
+
+    if (!text[0] || !yamljson_is(pod, "status.phase", "Running"))
+        return 0;
+    exec_say(ctx, NULL, -1, "running the backup command of pod %s/%s", space, apps_name(pod));
+    int code = api_exec(ctx, space, apps_name(pod), apps_annotation(pod, CONTAINER),
+                        json_is_array(words) ? words : shell, COMMAND_MS, err);
+    patience_begin(ctx, 0);
+    return code ? err_wrap(err, "the backup command of pod %s failed", apps_name(pod)) : 0;
+}
+
+static int prepare_pods(struct exec_ctx *ctx, json_t *claims, struct err *err)
+{
+    json_auto_t *pods = json_array();
+    const json_t *pod;
+    int code = api_list(ctx, API_BRIEF, "/api/v1/" SELECTION_UNFINISHED, pods, err);
+
+    for (size_t i = 0; (pod = json_array_get(pods, i)) != NULL; i++) {
+        struct err why = {0};
+        bool failed = selection_is_used_by(claims, pod) && run_command(ctx, pod, &why);
+        const char *name;
+        for (size_t k = 0; (name = selection_claim_at(pod, k)) != NULL; k++) {
+            json_t *claim = yamljson_find(claims, "claim",
+                                          TEXTF("%s/%s", yamljson_text(pod, "metadata.namespace"), name));
+            inventory_limit_pause(claim, pod);
+            if (failed)
+                json_object_set_new(claim, "error", json_string(why.text));
+        }
+    }
+    return code;
+}
+
+/* Answers the names of the hosts that have work, or an empty report if backups are off. */
+int repository_begin(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                     struct err *err)
+{
+    json_auto_t *settings = NULL, *claims = json_array(), *hosts = json_object();
+
+    if (settings_load(ctx, &settings, err))
+        return err->code;
+    bool on = yamljson_text(settings, "location")[0];
+    if (on ? settings_open(ctx, settings, step->force, err) || inventory_list(ctx, claims, err) ||
+                 prepare_pods(ctx, claims, err)
+           : json_object_size(settings) && settings_store(ctx, settings, err))
+        return err->code;
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        json_object_set_new(hosts, yamljson_text(json_array_get(claims, i), "host"), json_true());
+    json_auto_t *list = json_pack("[O]", hosts);
+    return settings_write_order(ctx, settings, claims, err)
+               ? err->code
+               : repository_answer(on ? list : hosts, result, err);
+}

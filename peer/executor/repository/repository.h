@@ -1,0 +1,35 @@
+/*
+ * Backups in a restic repository. docs/dev/backups.md has the design.
+ *
+ *   restic.c     runs restic
+ *   settings.c   the repository's location and passwords, and its creation
+ *   server.c     serves a directory on the master to the other hosts
+ *   inventory.c  the master lists the volumes, and runs the pods' commands
+ *   save.c       a host backs up its volumes, with capture.c and freeze.c
+ *   catalog.c    the master completes a backup, finds one, and deletes old ones
+ *   query.c      answers commands
+ *
+ * migrate/restore.h restores volumes.
+ */
+#ifndef KPEER_BACKUP_REPOSITORY_H
+#define KPEER_BACKUP_REPOSITORY_H
+
+#include <jansson.h>
+
+#include "peer/executor/context.h"
+
+#define REPOSITORY_ANSWER_BYTES (STEP_BLOB_MAX - 1024)
+
+/* The tasks of protocol/node/operation_backup.c, in their order. */
+step_function repository_install_restic, repository_begin, repository_save, repository_end, repository_prune;
+
+/* Runs until it is canceled, if the repository is a directory. */
+step_function repository_serve;
+
+/* Only for a command's own executor. The request and the answer are JSON. */
+step_function repository_query;
+
+/* Makes `value` the step's answer. */
+int repository_answer(const json_t *value, struct step_result *result, struct err *err);
+
+#endif

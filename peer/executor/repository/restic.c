@@ -1,0 +1,256 @@
+#include "peer/executor/repository/restic.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "peer/base/volumes.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/patience.h"
+
+#define QUERY_MS       60000
+#define STALL_MS       600000
+#define REPORT_MS      5000
+#define PROGRESS_BYTES 65536                /* retries and lock refreshes stay below this */
+#define PRUNE_BYTES    ((uint64_t)32 << 20) /* deleting old backups needs space too */
+#define PROC_BYTES     4096
+#define INCOMPLETE     3 /* exit status: some files could not be read */
+#define SSH                                                                                                  \
+    "ssh -o BatchMode=yes -o ConnectTimeout=20 -o ServerAliveInterval=20 -o LogLevel=ERROR "                 \
+    "-o StrictHostKeyChecking=accept-new"
+
+struct watch {
+    struct exec_ctx *ctx;
+    const struct restic_call *call;
+    struct space_guard disks[3];
+    uint64_t moved_bytes, moved_ms, reported_ms;
+    char cause[SPAWN_LINE_BYTES]; /* the first line of its errors */
+    bool full;
+};
+
+bool restic_is_from(struct exec_ctx *ctx, unsigned minor)
+{
+    cleanup_free char *text = exec_output(ctx, RESTIC_ARGS("restic", "version"), QUERY_MS, true);
+    unsigned found[2];
+
+    return text && sscanf(text, "restic %u.%u", &found[0], &found[1]) == 2 && (found[0] || found[1] >= minor);
+}
+
+const char *restic_host(const struct exec_ctx *ctx)
+{
+    static char name[sizeof "kpeer-" + 8] = "kpeer-";
+    uint8_t digest[32] = {0};
+    uint64_t bytes;
+
+    (void)file_measure(exec_at(ctx, KUBE_PKI "/ca.crt"), digest, &bytes, NULL);
+    mem_hex(name + strlen("kpeer-"), digest, 4);
+    return name;
+}
+
+bool restic_is_on_host_disk(const struct exec_ctx *ctx, const char *path)
+{
+    static const char *const used[] = {"/", "/var/lib/kubelet", "/var/lib/containerd", VOLUMES_DIR};
+    struct stat own, other;
+
+    for (size_t i = 0; i < COUNT_OF(used) && stat(path, &own) == 0; i++)
+        if (stat(exec_at(ctx, used[i]), &other) == 0 && other.st_dev == own.st_dev)
+            return true;
+    return false;
+}
+
+struct space_guard restic_guard(const struct exec_ctx *ctx, const char *location)
+{
+    if (location[0] != '/')
+        return (struct space_guard){0};
+    return restic_is_on_host_disk(ctx, location) ? space_guard_of(location)
+                                                 : (struct space_guard){location, PRUNE_BYTES};
+}
+
+/* ---- while it runs ---- */
+
+static uint64_t memory_limit(void)
+{
+    return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) / 2;
+}
+
+static uint64_t read_counter(pid_t pid, const char *file, const char *name)
+{
+    cleanup_free char *text = file_text(TEXTF("/proc/%d/%s", pid, file), PROC_BYTES);
+    const char *at = text ? strstr(text, name) : NULL;
+
+    return at ? strtoull(at + strlen(name), NULL, 10) : 0;
+}
+
+/* restic retries a write to a full disk for up to 15 minutes. */
+static void note_line(void *arg, bool is_stderr, const char *line)
+{
+    struct watch *w = arg;
+
+    if (!is_stderr || text_after(line, "unable to open tty"))
+        return;
+    json_auto_t *message = json_loads(line, 0, NULL); /* with --json, from 0.17 on */
+    if (json_is_string(json_object_get(message, "message")))
+        line = yamljson_text(message, "message");
+    if (!w->cause[0])
+        mem_clip_text(w->cause, sizeof w->cause,
+                      text_after(line, "Fatal: ") ? line + strlen("Fatal: ") : line);
+    w->full |=
+        text_after(line, "Save(") && (strstr(line, "no space left") || strstr(line, "507 Insufficient"));
+}
+
+static int check_process(void *arg, pid_t pid, uint64_t *end_ms, struct err *err)
+{
+    struct watch *w = arg;
+    uint64_t now_ms = clock_ms(), read = read_counter(pid, "io", "rchar:"),
+             written = read_counter(pid, "io", "wchar:");
+
+    (void)end_ms;
+    if (read + written > w->moved_bytes + PROGRESS_BYTES) {
+        w->moved_bytes = read + written;
+        w->moved_ms = now_ms;
+    }
+    if (w->call->doing && now_ms > w->reported_ms + REPORT_MS) {
+        w->reported_ms = now_ms;
+        exec_say(w->ctx, NULL, -1, "%s: %s read, %s written", w->call->doing, TEXT_SIZE(read),
+                 TEXT_SIZE(written));
+    }
+    if (w->full || now_ms > w->moved_ms + (w->call->doing ? STALL_MS : QUERY_MS))
+        return err_set(err, KPEER_EIO, "the repository does not respond%s%s", w->cause[0] ? ": " : "",
+                       w->cause);
+    if (read_counter(pid, "status", "RssAnon:") * 1024 > memory_limit())
+        return err_set(err, KPEER_ELIMIT, "restic needs more than %s, half of this host's memory",
+                       TEXT_SIZE(memory_limit()));
+    for (size_t i = 0; i < COUNT_OF(w->disks); i++)
+        if (space_check(&w->disks[i], 0, err))
+            return KPEER_ENOSPC;
+    return 0;
+}
+
+/* Before 0.17, restic has the same exit status for all of these. */
+static int explain_failure(const struct watch *w, const struct spawn_result *res, struct err *err)
+{
+    if (w->full) {
+        err_set(err, KPEER_ENOSPC, "the repository is full");
+        return err_hint(err, "free up space there, or lower backup.keep and backup.keep_daily");
+    }
+    if (strstr(res->errout, "wrong password"))
+        return err_set(err, KPEER_EAUTH, "wrong password for the repository");
+    if (strstr(res->errout, "already locked")) {
+        const char *lock = strstr(res->errout, "already locked") + strlen("already ");
+        err_set(err, KPEER_EIO, "the repository is %.*s", (int)strcspn(lock, "\n"), lock);
+        return err_hint(err, "kpeer removes the lock 30 minutes after its process has exited");
+    }
+    err_set(err,
+            res->exit_status == INCOMPLETE                 ? KPEER_ELIMIT
+            : strstr(res->errout, "Is there a repository") ? KPEER_ENOTFOUND
+                                                           : KPEER_EIO,
+            "restic %s failed: %s", w->call->args[0], w->cause);
+    if (strstr(res->errout, "Host key verification failed"))
+        return err_hint(err, "if the server has a new host key, on each host: `sudo rm %s`",
+                        RESTIC_STATE(w->ctx, "known_hosts"));
+    return err_hint(err,
+                    strstr(res->errout, "unsupported repository version")
+                        ? "install restic 0.14 or later on that host"
+                        : "check the repository's server, backup.repository and backup.credentials_file");
+}
+
+/* ---- starting it ---- */
+
+static size_t append_words(const char **list, size_t count, const char *const *words)
+{
+    while (*words && count + 1 < EXEC_ARGV_MAX)
+        list[count++] = *words++;
+    return count;
+}
+
+/* The location is sftp:USER@HOST:PATH or sftp://USER@HOST:PORT/PATH. */
+static const char *ssh_option(char out[static PATH_MAX + 1], const struct exec_ctx *ctx, const char *location,
+                              const char *key)
+{
+    const char *url = text_after(location, "sftp://"), *server = url ? url : location + strlen("sftp:");
+
+    return text_print(out, "sftp.command=" SSH " -o UserKnownHostsFile=%s %s%s -s -- %s%.*s sftp",
+                      RESTIC_STATE(ctx, "known_hosts"), key[0] ? "-o IdentitiesOnly=yes -i " : "", key,
+                      url ? "ssh://" : "", (int)strcspn(server, url ? "/" : ":"), server);
+}
+
+static int spawn_restic(struct watch *w, const json_t *access, const char *ssh_key, struct spawn_result *res,
+                        struct err *err)
+{
+    const char *location = yamljson_text(access, "location"), *password = yamljson_text(access, "password");
+    const char *env[SPAWN_ENV_MAX + 1] = {
+        "GOGC=20",
+        "GOMAXPROCS=2",
+        "RESTIC_PROGRESS_FPS=0.01",
+        TEXTF("GOMEMLIMIT=%llu", (unsigned long long)memory_limit() * 3 / 4),
+        TEXTF("RESTIC_CACHE_DIR=%s", RESTIC_STATE(w->ctx, "cache")),
+        TEXTF("RESTIC_KEY_HINT=%s", yamljson_text(access, "key_id"))};
+    const char *argv[EXEC_ARGV_MAX] = {0};
+    char ssh[PATH_MAX + 1];
+    size_t count = 0;
+
+    while (env[count])
+        count++;
+    for (size_t i = 0; i < RESTIC_ENV_MAX; i++)
+        env[count++] = json_string_value(json_array_get(json_object_get(access, "env"), i));
+    count = append_words(argv, 0,
+                         RESTIC_ARGS("nice", "-n10", "ionice", "-t", "-c2", "-n7", "choom", "-n1000", "--",
+                                     "restic", "--repo", location, "--password-file", "/dev/stdin"));
+    if (text_after(location, "sftp:"))
+        count = append_words(argv, count, RESTIC_ARGS("-o", ssh_option(ssh, w->ctx, location, ssh_key)));
+    if (text_after(location, "rest:"))
+        count = append_words(argv, count,
+                             RESTIC_ARGS("--cacert", exec_at(w->ctx, KUBE_PKI "/ca.crt"), "--tls-client-cert",
+                                         exec_at(w->ctx, API_CERTIFICATE)));
+    append_words(argv, count, w->call->args);
+    return spawn_run(&(struct spawn_request){argv[0], argv, password, strlen(password), .env = env,
+                                             .out_fd = w->call->out_fd, .on_line = note_line, .ctx = w,
+                                             .look = check_process, .look_ctx = w},
+                     res, err);
+}
+
+int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_call *call,
+               struct spawn_result *res, struct err *err)
+{
+    struct watch w = {ctx, call, .moved_ms = clock_ms(), .reported_ms = clock_ms()};
+    const char *ssh_key = yamljson_text(access, "ssh_key");
+    cleanup_private struct files_private key = {0};
+    cleanup_result struct spawn_result own = {0};
+    int code = file_make_dirs(FILES_STATE(ctx, "repository"), S_IRWXU, err);
+
+    res = res ? res : &own;
+    if (strcmp(call->args[0], "backup") == 0)
+        w.disks[0] = restic_guard(ctx, yamljson_text(access, "location"));
+    if (call->target)
+        w.disks[1] = space_guard_of(call->target);
+    w.disks[2] =
+        (struct space_guard){ctx->cfg->state_dir, space_reserve(ctx->cfg->state_dir)}; /* its cache */
+    if (!code)
+        code = space_check(&w.disks[0], 0, err);
+    if (!code && ssh_key[0])
+        code = files_private_write(ctx, "ssh", ssh_key, strlen(ssh_key), &key, err);
+    if (!code)
+        code = spawn_restic(&w, access, key.path, res, err);
+    if (code && text_after(err->text, "nice ")) /* which has become restic */
+        err_set(err, code, "%s", TEXTF("restic %s", text_after(err->text, "nice ")));
+    patience_begin(ctx, 0); /* its time does not count against the step's limit */
+    if (!code && call->lacks_files && res->exit_status == INCOMPLETE && strstr(res->errout, "no such file"))
+        return 0;
+    return (code ? w.full : res->exit_status != 0) ? explain_failure(&w, res, err) : code;
+}
+
+int restic_read(struct exec_ctx *ctx, const json_t *access, const struct restic_call *call, json_t **out,
+                struct err *err)
+{
+    cleanup_result struct spawn_result res = {0};
+    int code = restic_run(ctx, access, call, &res, err);
+
+    if (code)
+        return code;
+    const char *last = res.out_bytes ? memrchr(res.out, '\n', res.out_bytes - 1) : NULL;
+    *out = json_loads(last ? last : res.out, JSON_DECODE_ANY, NULL);
+    return *out ? 0 : err_set(err, KPEER_EIO, "the output of restic %s is invalid", call->args[0]);
+}

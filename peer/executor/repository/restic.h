@@ -1,0 +1,47 @@
+/* Runs restic 0.12.1 or later, at a low priority, and stops it before it exhausts the memory or a disk. */
+#ifndef KPEER_RESTIC_H
+#define KPEER_RESTIC_H
+
+#include <jansson.h>
+
+#include "peer/base/space.h"
+#include "peer/executor/kube/files.h"
+
+#define RESTIC_STATE(ctx, name) FILES_STATE(ctx, TEXTF("repository/%s", name))
+#define RESTIC_ARGS(...)        ((const char *const[]){__VA_ARGS__, NULL})
+#define RESTIC_VOLUMES          "/run/kpeer-backup" /* in a snapshot, a volume is below this, as NAMESPACE/CLAIM */
+#define RESTIC_VOLUME_TAG       "kpeer-volume"
+#define RESTIC_CLUSTER_TAG      "kpeer-cluster"
+#define RESTIC_ENV_MAX          8
+
+struct restic_call {
+    const char *const *args;
+    const char *doing;  /* for the progress of long work; NULL: a query, which gives up after a minute */
+    const char *target; /* a directory that it fills; may be NULL */
+    int out_fd;         /* as in struct spawn_request */
+    bool lacks_files;   /* a snapshot may omit files, because they are deleted while restic runs */
+};
+
+/* `access` has location, password, key_id, env and ssh_key (settings.h). `res` may be NULL. KPEER_ENOTFOUND:
+ * there may be no repository; KPEER_EAUTH: wrong password; KPEER_ELIMIT: this call's data is the cause, not
+ * the repository. */
+int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_call *call,
+               struct spawn_result *res, struct err *err);
+
+/* The same for a call whose last line of output is JSON. The caller releases *out. */
+int restic_read(struct exec_ctx *ctx, const json_t *access, const struct restic_call *call, json_t **out,
+                struct err *err);
+
+/* Whether this host's restic is 0.MINOR or later. */
+bool restic_is_from(struct exec_ctx *ctx, unsigned minor);
+
+/* The host name in this cluster's snapshots. It comes from the CA, which every restore keeps. */
+const char *restic_host(const struct exec_ctx *ctx);
+
+/* Whether the system, the pods or the volumes are on the disk of `path`. */
+bool restic_is_on_host_disk(const struct exec_ctx *ctx, const char *path);
+
+/* For writes to a repository at this location. */
+struct space_guard restic_guard(const struct exec_ctx *ctx, const char *location);
+
+#endif

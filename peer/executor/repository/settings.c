@@ -1,0 +1,326 @@
+#include "peer/executor/repository/settings.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <libgen.h>
+#include <sodium.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/backup_lock.h"
+#include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/kube/access.h"
+#include "peer/executor/kube/manifest.h"
+#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/migrate/tunnel.h"
+#include "peer/executor/node/node_name.h"
+#include "protocol/base/mem.h"
+
+#define SETTINGS          PROBE_PATH "/secrets/kpeer-backup"
+#define ORDER_NAME        "kpeer-backup-order"
+#define ORDER             PROBE_PATH "/secrets/" ORDER_NAME
+#define KEY               "backup.json"
+#define CREDENTIALS_BYTES 16384
+#define COMPRESSION_MINOR 14
+#define SERVER_MS         30000
+#define CREATE            "`sudo kpeer backup --init`"
+
+/* ---- this host's configuration ---- */
+
+static int read_variable(char *line, json_t *settings, struct err *err)
+{
+    char *name = line + (text_after(line, "export ") ? strlen("export ") : 0), *value = text_split(name, '=');
+    size_t length = value ? strlen(value) : 0;
+    json_t *env = json_object_get(settings, "env");
+
+    for (char *at = name; *at; at++) /* as in ~/.aws/credentials */
+        *at = (char)toupper((unsigned char)*at);
+    if (length > 1 && strchr("'\"", value[0]) && value[length - 1] == value[0])
+        value++ [length - 1] = '\0';
+    if (length && strcmp(name, "RESTIC_PASSWORD") == 0) {
+        if (!yamljson_is(settings, "password", value))
+            json_object_del(settings, "opened");
+        json_object_update_new(settings, json_pack("{s:s,s:b}", "password", value, "shown", true));
+        return 0;
+    }
+    if (!length || !(text_after(name, "AWS_") || strcmp(name, "HTTPS_PROXY") == 0) ||
+        json_array_size(env) == RESTIC_ENV_MAX ||
+        json_array_append_new(env, json_sprintf("%s=%s", name, value)))
+        return err_set(err, KPEER_EINVAL,
+                       "expected AWS_ACCESS_KEY_ID=VALUE, a similar variable, or an SSH private key");
+    return 0;
+}
+
+static int read_credentials(const char *path, json_t *settings, struct err *err)
+{
+    cleanup_text char *text = NULL, *key = calloc(1, CREDENTIALS_BYTES + 2);
+    struct stat st;
+    size_t size, number = 0;
+    bool in_key = false;
+
+    if (!key || file_read(path, CREDENTIALS_BYTES, &text, &size, err))
+        return key ? err_wrap(err, "backup.credentials_file") : err_set(err, KPEER_ENOMEM, "out of memory");
+    if (stat(path, &st) || st.st_uid != geteuid() || st.st_mode & (S_IRWXG | S_IRWXO)) {
+        err_set(err, KPEER_EINVAL, "users other than root have access to %s", path);
+        return err_hint(err, "`sudo chown root %s && sudo chmod 600 %s`", path, path);
+    }
+    const char *after_bom = text_after(text, "\xEF\xBB\xBF");
+    for (struct text_lines l = {.rest = after_bom ? after_bom : text}; text_next_line(&l); number++) {
+        in_key |= text_after(l.line, "-----BEGIN") != NULL;
+        if (in_key)
+            text_append(key, CREDENTIALS_BYTES + 2, "", "%s\n", l.line);
+        else if (l.line[0] && l.line[0] != '#' && strcmp(l.line, "[default]") != 0 &&
+                 read_variable(l.line, settings, err))
+            return err_wrap(err, "%s:%zu", path, number + 1);
+        in_key &= !text_after(l.line, "-----END");
+    }
+    json_object_set_new(settings, "ssh_key", json_string(key));
+    return 0;
+}
+
+int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err *err)
+{
+    const struct executor_config *cfg = ctx->cfg;
+    char name[STEP_NAME_BYTES];
+
+    node_name_read(ctx, name);
+    if (!cfg->backup_repository[0] && (cfg->staging || !yamljson_is(settings, "from", name)))
+        return 0; /* a command lacks the flags of its agent */
+    if (json_object_update_new(settings, json_pack("{s:s,s:s,s:[],s:s}", "location", cfg->backup_repository,
+                                                   "from", name, "env", "ssh_key", "")))
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    return cfg->backup_repository[0] && cfg->backup_credentials[0]
+               ? read_credentials(cfg->backup_credentials, settings, err)
+               : 0;
+}
+
+/* ---- the Secrets ---- */
+
+int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err)
+{
+    int code = access_read_secret(ctx, API_BRIEF, SETTINGS, KEY, out, err);
+
+    if (code == KPEER_ENOTFOUND) {
+        json_t *copy = json_load_file(RESTIC_STATE(ctx, KEY), 0, NULL);
+        *out = copy ? copy : json_object();
+    } else if (code) {
+        return code;
+    }
+    return settings_configure(ctx, *out, err);
+}
+
+int settings_store_copy(const struct exec_ctx *ctx, const json_t *settings, struct err *err)
+{
+    cleanup_text char *text = json_dumps(settings, JSON_COMPACT);
+
+    if (!text)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    int code = file_make_dirs(FILES_STATE(ctx, "repository"), S_IRWXU, err);
+    return code ? code
+                : file_put(RESTIC_STATE(ctx, KEY), text, strlen(text), S_IRUSR, (uid_t)-1, (gid_t)-1, err);
+}
+
+int settings_store(struct exec_ctx *ctx, const json_t *settings, struct err *err)
+{
+    int code = access_write_secret(ctx, API_BRIEF, SETTINGS, KEY, settings, err);
+
+    return code || !files_exists(ctx, KUBE_ADMIN) ? code : settings_store_copy(ctx, settings, err);
+}
+
+int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *claims, struct err *err)
+{
+    const char *location = yamljson_text(settings, "location");
+    json_auto_t *node = NULL;
+    char name[STEP_NAME_BYTES];
+    int port = 0;
+
+    if (!location[0])
+        return api_delete(ctx, API_BRIEF, ORDER, err);
+    node_name_read(ctx, name);
+    if (api_get(ctx, API_BRIEF, API_NODE(name), &node, err) || tunnel_choose_port(ctx, &port, err) ||
+        access_allow_kubelets(ctx, API_BRIEF, "secrets", ORDER_NAME, err))
+        return err->code;
+    json_auto_t *order =
+        json_pack("{s:s,s:O*,s:s,s:s,s:s,s:i,s:O*}", "location", location, "env",
+                  json_object_get(settings, "env"), "ssh_key", yamljson_text(settings, "ssh_key"), "server",
+                  name, "address", tunnel_address_of(node), "port", port, "claims", claims);
+    json_object_update(order, json_object_get(settings, "hosts"));
+    return access_write_secret(ctx, API_BRIEF, ORDER, KEY, order, err);
+}
+
+int settings_read_order(struct exec_ctx *ctx, json_t **out, struct err *err)
+{
+    return access_read_secret(ctx, API_RETRY, ORDER, KEY, out, err);
+}
+
+int settings_connect(struct exec_ctx *ctx, json_t **out, struct err *err)
+{
+    char name[STEP_NAME_BYTES];
+    int code = settings_read_order(ctx, out, err);
+
+    node_name_read(ctx, name);
+    if (code || yamljson_text(*out, "location")[0] != '/' || yamljson_is(*out, "server", name))
+        return code;
+    const struct tunnel_route route = {
+        "0.0.0.0", yamljson_text(*out, "address"), yamljson_text(*out, "server"),
+        (uint16_t)json_integer_value(json_object_get(*out, "port")), SERVER_MS};
+    json_object_set_new(*out, "location",
+                        json_sprintf("rest:https://%s:%u/", route.peer_address, route.port));
+    return tunnel_await_listener(&route, err);
+}
+
+/* ---- the repository ---- */
+
+int settings_check(const json_t *settings, struct err *err)
+{
+    const char *location = yamljson_text(settings, "location");
+
+    if (!location[0]) {
+        err_set(err, KPEER_ESTATE, "this cluster has no backup repository");
+        return err_hint(err, "set backup.repository in kpeer.yaml on the master, then: `sudo kpeer up`");
+    }
+    if (location[0] != '/' || access(TEXTF("%s/config", location), R_OK) == 0)
+        return 0;
+    err_set(err, KPEER_EIO, "%s holds no repository (%s): is its drive mounted on this host?", location,
+            strerror(errno));
+    return err_hint(err, "mount the drive; or to create a new repository there: " CREATE);
+}
+
+/* An empty mount point cannot be told from a directory that is meant to be on the host's disk. */
+static int check_new_directory(const struct exec_ctx *ctx, const char *location, struct err *err)
+{
+    char *existing = TEXTF("%s", location);
+
+    while (access(existing, F_OK) != 0 && existing[1])
+        existing = dirname(existing);
+    if (!restic_is_on_host_disk(ctx, existing))
+        return 0;
+    err_set(err, KPEER_EREFUSED, "%s is on this host's own disk: is its drive mounted?", location);
+    return err_hint(err, "mount the drive; or to keep the backups on this disk: " CREATE);
+}
+
+/* The restic of these distributions cannot open a repository that has compression. */
+static int create_repository(struct exec_ctx *ctx, const json_t *settings, struct err *err)
+{
+    json_auto_t *nodes = json_array();
+    const char *version = NULL;
+    int code = api_list(ctx, API_BRIEF, API_NODES, nodes, err);
+
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const char *system = yamljson_text(json_array_get(nodes, i), "status.nodeInfo.osImage");
+        if ((strstr(system, "Ubuntu 22.04") || strstr(system, "bullseye")) &&
+            restic_is_from(ctx, COMPRESSION_MINOR))
+            version = "--repository-version=1";
+    }
+    exec_say(ctx, NULL, -1, "creating the repository");
+    return code ? code
+                : restic_run(ctx, settings, &(struct restic_call){.args = RESTIC_ARGS("init", version)}, NULL,
+                             err);
+}
+
+/* Without its key's ID, restic tries each key, for half a second. */
+static int find_key(struct exec_ctx *ctx, json_t *access, struct err *err)
+{
+    json_auto_t *keys = NULL;
+    int code = restic_read(ctx, access,
+                           &(struct restic_call){.args = RESTIC_ARGS("key", "list", "--json", "--no-lock")},
+                           &keys, err);
+
+    for (size_t i = 0; i < json_array_size(keys); i++)
+        if (json_is_true(json_object_get(json_array_get(keys, i), "current")))
+            json_object_set(access, "key_id", json_object_get(json_array_get(keys, i), "id"));
+    return code;
+}
+
+/* Derived, so that drives that take turns, and a restored cluster, have the same one. */
+static int add_hosts_key(struct exec_ctx *ctx, json_t *settings, struct err *err)
+{
+    static const uint8_t salt[crypto_pwhash_SALTBYTES] = "kpeer hosts key";
+    const char *password = yamljson_text(settings, "password");
+    cleanup_private struct files_private file = {0};
+    json_auto_t *access = json_copy(settings);
+    uint8_t derived[16];
+    char text[2 * sizeof derived + 1];
+
+    if (crypto_pwhash(derived, sizeof derived, password, strlen(password), salt,
+                      crypto_pwhash_OPSLIMIT_INTERACTIVE, crypto_pwhash_MEMLIMIT_INTERACTIVE,
+                      crypto_pwhash_ALG_ARGON2ID13))
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    mem_hex(text, derived, sizeof derived);
+    json_object_update_new(access, json_pack("{s:s,s:s}", "password", text, "key_id", ""));
+    int code = find_key(ctx, access, err);
+    if (code == KPEER_EAUTH) {
+        const struct restic_call add = {.args = RESTIC_ARGS("key", "add", "--new-password-file", file.path)};
+        code = files_private_write(ctx, "password", text, strlen(text), &file, err);
+        code = code ? code : restic_run(ctx, settings, &add, NULL, err);
+        code = code ? code : find_key(ctx, access, err);
+    }
+    json_object_set_new(settings, "hosts",
+                        json_pack("{s:s,s:s}", "password", text, "key_id", yamljson_text(access, "key_id")));
+    return code;
+}
+
+/* The password is stored before anything is encrypted with it. */
+static int set_up(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)
+{
+    const char *location = yamljson_text(settings, "location");
+    char password[BACKUP_CODE_BYTES];
+
+    backup_lock_code(password);
+    json_object_update_missing_new(settings, json_pack("{s:s}", "password", password));
+    if (settings_store(ctx, settings, err) ||
+        (!create && settings_check(settings, err) && check_new_directory(ctx, location, err)))
+        return err->code;
+    int code = find_key(ctx, settings, err);
+    if (code == KPEER_ENOTFOUND && (code = create_repository(ctx, settings, err)) == 0)
+        code = find_key(ctx, settings, err);
+    if (!code)
+        code = add_hosts_key(ctx, settings, err);
+    json_object_set_new(settings, "opened", json_string(location));
+    return code;
+}
+
+static int count_locks(struct exec_ctx *ctx, const json_t *settings, size_t *count, struct err *err)
+{
+    const char *location = yamljson_text(settings, "location");
+    const struct restic_call list = {.args = RESTIC_ARGS("list", "locks", "--no-lock")};
+    cleanup_result struct spawn_result res = {0};
+    cleanup_list struct file_list locks = {0};
+    int code =
+        location[0] == '/' ? settings_check(settings, err) : restic_run(ctx, settings, &list, &res, err);
+
+    if (location[0] == '/')
+        locks = file_list(TEXTF("%s/locks", location), "*");
+    *count = locks.count + res.out_bytes / (2 * crypto_hash_sha256_BYTES + 1);
+    return code;
+}
+
+/* For restic, a lock is stale after 30 minutes, or when its process on this host has exited. */
+static int remove_stale_locks(struct exec_ctx *ctx, const json_t *settings, struct err *err)
+{
+    size_t before = 0, after = 0;
+    int code = count_locks(ctx, settings, &before, err);
+
+    if (code || !before)
+        return code;
+    code = restic_run(ctx, settings, &(struct restic_call){.args = RESTIC_ARGS("unlock")}, NULL, err);
+    if (!code && (code = count_locks(ctx, settings, &after, err)) == 0 && after < before)
+        exec_say(ctx, NULL, -1, "removed stale locks from the repository: %zu", before - after);
+    return code;
+}
+
+int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)
+{
+    bool known = yamljson_is(settings, "opened", yamljson_text(settings, "location"));
+    int code = known && !create ? 0 : set_up(ctx, settings, create, err);
+
+    if (!code)
+        code = remove_stale_locks(ctx, settings, err);
+    if (code == KPEER_EAUTH)
+        err_hint(err, "add RESTIC_PASSWORD=PASSWORD to backup.credentials_file, or choose an empty location");
+    if (code == KPEER_ENOTFOUND)
+        err_hint(err, "check the server and the credentials; if the repository is lost: " CREATE);
+    return code ? code : settings_store(ctx, settings, err);
+}

@@ -1,0 +1,46 @@
+/*
+ * How hosts reach the repository. Two Secrets in kpeer's namespace each hold one JSON object.
+ *
+ * The settings are for masters, which also keep a copy, because a restore rolls the Secret back:
+ *
+ *   location, env, ssh_key   from backup.repository and backup.credentials_file of the master `from`
+ *   password, key_id         the user's key of the repository; the password also locks the cluster's backup
+ *   hosts                    {password, key_id}: a second key, for the other hosts
+ *   opened                   the location that has both keys
+ *   shown                    the user has the password
+ *   pruned                   when and by which policy old backups were last deleted
+ *
+ * Kubelets may read the order: location, env, ssh_key, the second key, `server` (the master), its `address`
+ * and `port`, and `claims` (catalog.h).
+ */
+#ifndef KPEER_REPOSITORY_SETTINGS_H
+#define KPEER_REPOSITORY_SETTINGS_H
+
+#include "peer/executor/repository/restic.h"
+
+/* Adds this host's own settings, if it has any. */
+int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err *err);
+
+/* With the admin kubeconfig. The location is empty if backups to a repository are off. The caller releases
+ * *out, also after a failure. */
+int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err);
+
+/* Fails if backups are off, or if the location is a directory that holds no repository. */
+int settings_check(const json_t *settings, struct err *err);
+
+int settings_store(struct exec_ctx *ctx, const json_t *settings, struct err *err);
+int settings_store_copy(const struct exec_ctx *ctx, const json_t *settings, struct err *err);
+
+/* Creates the repository at a new location, or with `create` at any, and removes stale locks. */
+int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err);
+
+/* On the master. If backups are off, it deletes the order. `claims` may be NULL. */
+int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *claims, struct err *err);
+
+/* On any host. *out as above. */
+int settings_read_order(struct exec_ctx *ctx, json_t **out, struct err *err);
+
+/* The same for restic_run. For a directory on another host, it waits for the server, and names that. */
+int settings_connect(struct exec_ctx *ctx, json_t **out, struct err *err);
+
+#endif

@@ -1,0 +1,121 @@
+#include "protocol/node/state.h"
+
+#define RETRY_MS   5000
+#define RESULT_MS  30000 /* for a command to read the result of the previous operation */
+#define STORED_MAX ((size_t)STEP_BLOB_MAX + 1024)
+
+static const struct schema_field status_fields[] = {
+    SCHEMA_VERSION(1),
+    SCHEMA_BLOB(repository_status, report, report_bytes, STEP_BLOB_MAX, .optional = true),
+    SCHEMA_FIELD(repository_status, error),
+    SCHEMA_FIELD(repository_status, hint),
+};
+static const struct schema status_schema = SCHEMA(repository_status, status_fields, .fields_max = 16);
+
+void repository_load(struct node *n, const struct stored *s)
+{
+    struct repository *r = &n->repository;
+    free(r->stored);
+    r->stored = s->bytes ? node_copy(n, s->bytes, s->n) : NULL;
+    r->stored_bytes = r->stored ? s->n : 0;
+    r->status = (struct repository_status){0};
+    if (r->stored)
+        (void)schema_decode(&status_schema, r->stored, r->stored_bytes, &r->status, NULL);
+}
+
+struct repository_status node_repository(const struct node *n)
+{
+    struct repository_status status = n->repository.status;
+    status.configured = n->cfg.repository;
+    return status;
+}
+
+/* An empty report says that backups are off. */
+static void keep_status(struct node *n, const struct operation_plan *p)
+{
+    struct repository *r = &n->repository;
+    struct repository_status next = r->status;
+    cleanup_free uint8_t *bytes = NULL;
+    size_t size = 0;
+    if (p->kind != OPERATION_BACKUP || !mem_put(&r->seen, &p->at, sizeof r->seen))
+        return;
+    if (p->checked && p->data[0] == '{') {
+        next.report = p->data_bytes > 2 ? p->data : NULL;
+        next.report_bytes = next.report ? p->data_bytes : 0;
+    } else if (p->state != OPERATION_ENDED) {
+        return;
+    }
+    memcpy(next.error, p->error, sizeof next.error);
+    memcpy(next.hint, p->hint, sizeof next.hint);
+    if (schema_encode(&status_schema, &next, STORED_MAX, &bytes, &size, NULL) ||
+        (size == r->stored_bytes && memcmp(bytes, r->stored, size) == 0))
+        return;
+    repository_load(n, &(struct stored){bytes, size});
+    struct action *a = out_action(n, ACT_PERSIST);
+    a->store = STORE_REPOSITORY;
+    a->bytes = out_copy(n, bytes, size);
+    a->n = size;
+}
+
+static void run_server(struct node *n, const struct operation_plan *p)
+{
+    struct repository *r = &n->repository;
+    const struct operation_type *type = operation_type_of(p->kind);
+    bool wanted = n->operation.term && type && p->state == OPERATION_RUNNING && p->step < type->step_count &&
+                  task_has(type->steps[p->step].task, TASK_USES_REPOSITORY);
+    if (r->served_plan && (!wanted || r->served_plan != p->id)) {
+        if (r->server)
+            out_cancel(n, r->server);
+        r->served_plan = 0;
+    }
+    if (wanted && !r->server && !r->served_plan) {
+        struct step s = work_step(n, STEP_REPOSITORY_SERVE);
+        r->server = out_run(n, &part_repository, &s, &n->me->id, 0);
+        r->served_plan = r->server ? p->id : 0;
+    }
+}
+
+/* A master without the setting continues with the cluster's Secret. */
+static bool is_due(const struct node *n)
+{
+    const struct repository_status *s = &n->repository.status;
+    return n->backup.unsent && (n->cfg.repository || s->report || s->error[0]) && !n->stopped &&
+           node_is_acting(n);
+}
+
+static void repository_tick(struct node *n)
+{
+    const struct operation_plan *p = n->operation.plan;
+    if (p && !n->stopped) {
+        keep_status(n, p);
+        run_server(n, p);
+    }
+    if (!is_due(n) || n->now_ms < n->repository.start_ms)
+        return;
+    n->repository.start_ms = n->now_ms + RETRY_MS;
+    if (p && (p->state != OPERATION_ENDED || node_operation_idle_ms(n, n->now_ms) < RESULT_MS))
+        return;
+    const struct operation_order order = {ORDER_START, (uint32_t)node_random(n) | 1, OPERATION_BACKUP,
+                                          .options = OPTION_SCHEDULED};
+    (void)operation_take_order(n, n->self, &order);
+    n->backup.unsent = !n->operation.plan || n->operation.plan->id != order.id;
+}
+
+static uint64_t repository_wake(struct node *n)
+{
+    return is_due(n) ? n->repository.start_ms : UINT64_MAX;
+}
+
+static void end_server(struct node *n, const struct running *run, const struct step_result *r)
+{
+    (void)run, (void)r;
+    n->repository.server = 0;
+}
+
+static void repository_free(struct node *n)
+{
+    free(n->repository.stored);
+}
+
+const struct part part_repository = {
+    .tick = repository_tick, .wake = repository_wake, .free = repository_free, .result = end_server};

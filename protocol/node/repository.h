@@ -1,0 +1,34 @@
+/*
+ * The backup repository. The acting master starts a backup to it after each automatic backup of the cluster,
+ * and serves it while hosts need it. Every member keeps the last report, for its status and metrics.
+ */
+#ifndef KPEER_NODE_REPOSITORY_H
+#define KPEER_NODE_REPOSITORY_H
+
+#include "protocol/node/operation_plan.h"
+#include "protocol/node/part.h"
+
+struct repository_status {
+    const uint8_t *report; /* JSON, of the last backup that was completed; NULL: none */
+    size_t report_bytes;
+    char error[OPERATION_TEXT_BYTES], hint[ERR_HINT_BYTES]; /* of the last attempt */
+    bool configured;                                        /* on this host */
+};
+
+struct repository {
+    struct repository_status status;
+    uint8_t *stored; /* its encoding, which holds the report */
+    size_t stored_bytes;
+    struct plan_version seen;
+    uint64_t start_ms;            /* no scheduled backup starts before this */
+    uint32_t server, served_plan; /* the step, and the plan that it was started for */
+};
+
+extern const struct part part_repository;
+
+/* A status that cannot be read is dropped: the next backup replaces it. */
+void repository_load(struct node *n, const struct stored *s);
+
+struct repository_status node_repository(const struct node *n);
+
+#endif

@@ -1,0 +1,31 @@
+"""Debian's packages for tests, from this machine's apt sources. The lab's hosts reach no mirror that has them."""
+
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import threading
+
+from .lab import Host, kubernetes
+
+LOCK = threading.Lock()
+
+
+def download(*names: str) -> pathlib.Path:
+    """A cached directory: `debs` is an apt repository of exactly these packages, and `root` has their files."""
+    directory = kubernetes.cache() / "debian" / "+".join(names)
+    with LOCK:
+        if not directory.exists():
+            directory.parent.mkdir(exist_ok=True)
+            partial = pathlib.Path(tempfile.mkdtemp(dir=directory.parent))
+            subprocess.run(["sh", "-ec", 'mkdir debs; cd debs; apt-get -qq -o APT::Sandbox::User=root download "$@"; '
+                            'apt-ftparchive packages . > Packages; for each in *.deb; do dpkg -x "$each" ../root; done',
+                            "sh", *names], check=True, cwd=partial, capture_output=True)
+            partial.rename(directory)
+    return directory
+
+
+def offer(host: Host, *names: str) -> None:
+    """Makes these packages the only ones that apt can install on a full host."""
+    host.put("/etc/apt/sources.list", "deb [trusted=yes] copy:/srv/debs ./\n")
+    shutil.copytree(download(*names) / "debs", host.path("/srv/debs"))

@@ -1,0 +1,23 @@
+"""A backup brings the applications' data back."""
+
+from typing import Any
+
+from harness.lab import wait_until
+from harness.workload import NAMESPACE, Workload
+from years_checks.masters import BACK_SECONDS
+from years_checks.moves import VOLUMES
+from years_checks.repository import SECONDS, acknowledged, assert_holds, back_up, form
+
+
+def test_a_deleted_namespace_is_restored(trial: Any) -> None:
+    master, servers, clients = form(trial.full(3))
+    with Workload(master, servers, clients) as workload:
+        commits = acknowledged(workload)
+        made = back_up(master)["made"]
+        workload.kubectl("delete", "namespace", NAMESPACE)
+        wait_until("the data is deleted", lambda: not [*servers.path(VOLUMES).glob("*/postgres")], BACK_SECONDS)
+        master.kpeer("backup", "--list").expect(0, f"{made} +yes +yes +2")
+        done = master.kpeer("restore", "--to", made, "--yes", seconds=SECONDS).expect(0, "restored 2 claims")
+        workload.wait_until_recovered(BACK_SECONDS)
+        assert_holds(workload, commits)
+        trial.note(f"the restore took {done.seconds:.0f} s")
