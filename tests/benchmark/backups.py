@@ -75,7 +75,7 @@ def measure(figures: Figures, tell: Callable[[str], None]) -> None:
         host.run(*RESTIC, "init").expect(0)
         for row in ROWS * ROUNDS:
             if row == ROWS[2]:
-                back_up(host)  # a file that was copied is read once more
+                back_up(host)
             else:
                 change_files(volume, row, chance)
             host.run("sync", "--file-system", VOLUMES, seconds=SECONDS).expect(0)
@@ -92,7 +92,8 @@ def section(figures: Figures) -> list[str]:
              f"One full host backs up a pod's volume of {FILES} random files to a directory. `kpeer backup` includes "
              "the cluster's backup and a consistent copy; `restic backup` only reads the live files. A changed file "
              f"has {PAGES} new pages of 8 KiB. Memory is the anonymous memory of all restic and kpeer processes. The "
-             "aim is at most twice restic's time.", "",
+             "last row follows an untimed backup, because a file that was copied is read once more. The aim is at most "
+             "twice restic's time.", "",
              report.line(["", "kpeer", "restic", "ratio", "pause", "kpeer's peak memory", "restic's"]),
              report.line(["---"] * 7)]
     for row in ROWS:

@@ -103,7 +103,7 @@ int keep_read_key(const struct exec_ctx *ctx, const struct step_backup *b,
                   uint8_t key[static STEP_BACKUP_KEY_BYTES], struct err *err)
 {
     cleanup_ca struct ca ca = {0};
-    struct sealed_head head;
+    struct sealed_head head = {0};
     int rc = read_kept_head(ctx, b, &head, err);
     if (rc == 0)
         rc = ca_read(exec_at(ctx, KUBE_PKI), &ca, err);
@@ -119,7 +119,7 @@ json_t *keep_list(const struct exec_ctx *ctx)
     json_t *list = json_array();
     for (size_t i = 0, n = list_backups(ctx, all); i < n; i++) {
         char made[32], digest[CONTENT_NAME_BYTES];
-        struct sealed_head head;
+        struct sealed_head head = {0};
         struct tm tm;
         if (read_kept_head(ctx, &all[i], &head, NULL) || !gmtime_r(&(time_t){(time_t)head.made_s}, &tm))
             continue;
@@ -178,7 +178,7 @@ int keep_pin(struct exec_ctx *ctx, const struct step_backup *b, struct err *err)
 uint32_t keep_days(struct exec_ctx *ctx)
 {
     struct step_backup all[LIST_MAX];
-    struct sealed_head head;
+    struct sealed_head head = {0};
     if (ctx->cfg->backup_keep_daily != EXECUTOR_AUTO)
         return ctx->cfg->backup_keep_daily;
     return list_backups(ctx, all) && read_kept_head(ctx, &all[0], &head, NULL) == 0 ? head.keep_days : 0;
@@ -192,7 +192,7 @@ static size_t count_recent(const struct exec_ctx *ctx)
 /* 0: it cannot be a daily backup. */
 static uint64_t day_of(const struct exec_ctx *ctx, const struct step_backup *b)
 {
-    struct sealed_head head;
+    struct sealed_head head = {0};
     return b->made_s != KEEP_IMPORTED && read_kept_head(ctx, b, &head, NULL) == 0 ? head.made_s / DAY_S : 0;
 }
 

@@ -254,9 +254,8 @@ static int copy_tree(struct capture *c, int parent, const char *name, const char
         c->newest_ns = changed_at(&st);
     int error = e->path ? check_limits(c, false) : ENOMEM;
     if (json_object_get(c->cold, name_inode(e->key, &st)) && changed_at(&st) < c->since_ns) {
-        e->cold_fd = fd;
-        fd = -1;
-        return error;
+        e->cold_fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+        return e->cold_fd < 0 ? errno : error;
     }
     const json_t *copied = json_object_get(c->copied, e->key);
     if (!error && (!copied || json_integer_value(copied) != changed_at(&st)))

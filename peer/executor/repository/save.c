@@ -229,7 +229,7 @@ static int store_live(struct group *g, const char *warning, struct err *err)
 /* What has changed lately is likely to change again, and restic has to read it anyway. */
 static int store_group(struct group *g, struct err *err)
 {
-    cleanup_free struct capture *captures = g->capture = calloc(g->count, sizeof *captures);
+    cleanup_free struct capture *captures = g->capture = calloc(g->count + 1, sizeof *captures);
     int64_t now_ns = capture_clock(), since_ns = now_ns - HOT_S * SECOND_NS;
     struct err why = {.code = KPEER_ESTATE};
     int code = captures ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");

@@ -37,7 +37,8 @@ def sftp(lab: Lab) -> Iterator[tuple[str, str]]:
     root = debian.download("openssh-server", "openssh-client", "libwrap0") / "root"
     with tempfile.TemporaryDirectory() as home:
         for name in ("host", "user"):
-            subprocess.run([root / "usr/bin/ssh-keygen", "-qt", "ed25519", "-N", "", "-f", f"{home}/{name}"], check=True)
+            subprocess.run([root / "usr/bin/ssh-keygen", "-qt", "ed25519", "-N", "", "-f", f"{home}/{name}"],
+                           check=True)
         pathlib.Path(home, "passwd").write_text("root:*:0:0::/:/bin/sh\nsshd:*:65534:65534::/:/bin/false\n")
         with serving(lab, 2222, "unshare", "--mount", "sh", "-ec",
                      f"mount --bind {home}/passwd /etc/passwd; mount -t tmpfs run /run; mkdir /run/sshd; "

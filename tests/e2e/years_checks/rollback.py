@@ -146,7 +146,7 @@ def test_a_file_of_the_last_release_after_hosts_have_changed(trial: Trial) -> No
     lab.form("--expect", "2", hosts=[late], seconds=FORM_SECONDS)
     cluster = Cluster(lab, SECONDS)
     newer_kpeer(cluster, b"").run()
-    gone.kpeer("leave", "--yes", seconds=SECONDS).expect(0)
+    gone.kpeer("leave", seconds=SECONDS).expect(0)
     before = nodes(cluster)
     gone.path(FILE).write_bytes(master.path(FILE).read_bytes())
     for host, words in ((gone, [FILE]), (master, ["--to", FILE])):
