@@ -65,7 +65,7 @@ def test_the_masters_address_changes_while_the_group_stands(trial):
     decided, master = one_cluster(lab.hosts)
     old, new, worker = master.address, "192.168.56.76", worker_of(lab.hosts)
     told = (f"error +the master {master.name} is at {new} now, but the cluster's endpoint is {old}:6443",
-            "try +give .*its address")
+            "try +restore the master's old address")
 
     def says_so():
         done = master.kpeer("status")
