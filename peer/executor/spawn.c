@@ -294,7 +294,7 @@ static void end_group(struct run *run, int why)
     run->why = why;
     run->kill_ms = clock_ms() + (run->req->grace_ms ? run->req->grace_ms : SPAWN_GRACE_MS);
     if (!run->reaped)
-        kill(-run->pid, SIGTERM);
+        kill(run->req->interrupt ? run->pid : -run->pid, run->req->interrupt ? SIGINT : SIGTERM);
 }
 
 static void reap_program(struct run *run)

@@ -65,7 +65,7 @@ def change_files(volume: pathlib.Path, row: str, chance: random.Random) -> None:
 def measure(figures: Figures, tell: Callable[[str], None]) -> None:
     lab, chance = FullLab(1), random.Random(1)
     try:
-        host, = form(lab, "/srv/kpeer")
+        host, = form(lab, "/srv/kpeer", more="interface: eth1\n")
         host.put("/tmp/list.json", json.dumps({"apiVersion": "v1", "kind": "List",
                                                "items": claims_and_pod("data", 1, host)}))
         wait_until("the pod is created", lambda: host.kubectl("apply", "-f", "/tmp/list.json").status == 0, SECONDS)

@@ -202,6 +202,17 @@ static void test_deaf_child_is_killed(void **state)
     spawn_result_fini(&res);
 }
 
+static void test_interrupted_program_can_use_its_children(void **state)
+{
+    struct spawn_result res;
+
+    assert_int_equal(sh("sleep 30 & trap 'kill -USR1 $!; wait $!; exit $?' INT; wait",
+                        (struct spawn_request){.timeout_ms = 1000, .interrupt = true}, &res, NULL),
+                     KPEER_ETIMEOUT);
+    assert_int_equal(res.exit_status, 128 + SIGUSR1);
+    spawn_result_fini(&res);
+}
+
 static void test_grandchild_does_not_hang_it(void **state)
 {
     struct spawn_result res;
@@ -473,6 +484,7 @@ int main(void)
         cmocka_unit_test(test_exec_failure_is_told),
         cmocka_unit_test(test_time_limit_ends_the_group),
         cmocka_unit_test(test_deaf_child_is_killed),
+        cmocka_unit_test(test_interrupted_program_can_use_its_children),
         cmocka_unit_test(test_grandchild_does_not_hang_it),
         cmocka_unit_test(test_a_stalled_reader_gets_all_output),
         cmocka_unit_test(test_signal_is_told),

@@ -206,9 +206,10 @@ static int spawn_restic(struct watch *w, const json_t *access, const char *ssh_k
                              RESTIC_ARGS("--cacert", exec_at(w->ctx, KUBE_PKI "/ca.crt"), "--tls-client-cert",
                                          exec_at(w->ctx, API_CERTIFICATE)));
     append_words(argv, count, w->call->args);
+    /* restic 0.14 removes its lock on SIGINT, but not on SIGTERM. It needs its ssh for that. */
     return spawn_run(&(struct spawn_request){argv[0], argv, password, strlen(password), .env = env,
                                              .out_fd = w->call->out_fd, .on_line = note_line, .ctx = w,
-                                             .look = check_process, .look_ctx = w},
+                                             .look = check_process, .look_ctx = w, .interrupt = true},
                      res, err);
 }
 

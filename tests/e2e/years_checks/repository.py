@@ -208,7 +208,9 @@ def assert_faults_are_reported(db: Databases, password: str) -> None:
     assert not master.has(DIRECTORY)
     master.sh(f"mount --bind /mnt/away {DRIVE} && "
               f"mount -o remount,size=$(($(du -sk {DRIVE} | cut -f1) + 32 * 1024 + 20))k {DRIVE}").expect(0)
+    master.sh(f"rm -f {DIRECTORY}/locks/*").expect(0)  # of the killed worker
     fails("full")
+    assert not [*master.path(DIRECTORY).glob("locks/*")], "a backup that kpeer stopped left its lock"
     master.sh(f"mount -o remount,size=2g {DRIVE}").expect(0)
 
     db.kubectl("annotate", "pod", f"{DATABASE}-0", "kpeer/backup-command=exit 3")
