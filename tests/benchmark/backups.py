@@ -1,7 +1,6 @@
 """`kpeer backup` of 1 GB, beside plain restic."""
 
 import contextlib
-import json
 import pathlib
 import random
 import re
@@ -9,11 +8,10 @@ import time
 from collections.abc import Callable
 
 from harness.full import FullLab
-from harness.lab import Host, wait_until
+from harness.lab import Host
 from kpeerlab import state
 from years_checks.moves import VOLUMES
-from years_checks.repository import SECONDS, back_up, form
-from years_checks.volumes import claims_and_pod
+from years_checks.repository import SECONDS, back_up, create_volume, form
 
 from . import report
 from .figures import Figures, Summary
@@ -66,11 +64,7 @@ def measure(figures: Figures, tell: Callable[[str], None]) -> None:
     lab, chance = FullLab(1), random.Random(1)
     try:
         host, = form(lab, "/srv/kpeer", more="interface: eth1\n")
-        host.put("/tmp/list.json", json.dumps({"apiVersion": "v1", "kind": "List",
-                                               "items": claims_and_pod("data", 1, host)}))
-        wait_until("the pod is created", lambda: host.kubectl("apply", "-f", "/tmp/list.json").status == 0, SECONDS)
-        host.kubectl("wait", "--for=condition=Ready", "pod", "--all", "--timeout=5m", seconds=SECONDS).expect(0)
-        volume, = host.path(VOLUMES).glob("?" * 12)
+        volume = create_volume(host, host)
         back_up(host, "--init")
         host.run(*RESTIC, "init").expect(0)
         for row in ROWS * ROUNDS:

@@ -18,6 +18,17 @@ from .outside import Outside
 ADDRESS = "192.168.56.1"
 
 
+def from_conda(package: str) -> pathlib.Path:
+    """The cached prefix of a package from conda-forge."""
+    prefix = kubernetes.cache() / package
+    if not (prefix / "bin").exists():
+        if not shutil.which("micromamba"):
+            raise Skip(f"{package} needs micromamba")
+        subprocess.run(["micromamba", "create", "-qy", "-p", prefix, "--override-channels", "-c", "conda-forge",
+                        package], check=True, capture_output=True)
+    return prefix
+
+
 @contextlib.contextmanager
 def serving(lab: Lab, port: int, *words: str) -> Iterator[None]:
     outside = Outside(lab)
@@ -51,12 +62,7 @@ def sftp(lab: Lab) -> Iterator[tuple[str, str]]:
 
 @contextlib.contextmanager
 def s3(lab: Lab) -> Iterator[tuple[str, str]]:
-    prefix = kubernetes.cache() / "seaweedfs"
-    if not (prefix / "bin/weed").exists():
-        if not shutil.which("micromamba"):
-            raise Skip("the S3 server needs micromamba")
-        subprocess.run(["micromamba", "create", "-qy", "-p", prefix, "--override-channels", "-c", "conda-forge",
-                        "seaweedfs"], check=True, capture_output=True)
+    prefix = from_conda("seaweedfs")
     key = secrets.token_hex()
     with tempfile.TemporaryDirectory() as home:
         pathlib.Path(home, "s3.json").write_text(json.dumps({"identities": [

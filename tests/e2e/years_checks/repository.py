@@ -1,7 +1,9 @@
 """Backups of volumes with the real restic and Kubernetes, by the commands of docs/backup.md and docs/restore.md."""
 
 import functools
+import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -18,6 +20,7 @@ from harness.workload import DATABASES, NAMESPACE, PROGRAM, BUILT, Object, Workl
 
 from .masters import BACK_SECONDS, FORM_SECONDS
 from .moves import CLAIM, DATABASE, VOLUMES, Databases
+from .volumes import claims_and_pod
 
 DRIVE = "/mnt/usb"
 DIRECTORY = f"{DRIVE}/kpeer"
@@ -141,6 +144,19 @@ def test_ten_backups_under_pgbench(trial: Any) -> None:
                              "(SELECT sum(delta) FROM pgbench_history)") == "t"
 
 
+def restore_everything(hosts: list[Host], location: str, credentials: str, password: str) -> Done:
+    master, *others = hosts
+    master.put(CREDENTIALS, credentials, 0o600)
+    command = ("kpeer", "restore", "--backup-repository", location, "--backup-credentials", CREDENTIALS)
+    master.run(*command, text="wrong\n", seconds=SECONDS).expect(1, "wrong password")
+    master.run(*command, "--dry-run", text=password, seconds=SECONDS).expect(0)
+    job = master.start("sh", "-c", 'echo "$0" | "$@" --yes', password, *command)
+    wait_until("a code is shown", lambda: "--code" in job.text() or not job.running(), SECONDS)
+    assert job.running(), job.text()
+    master.lab.form("--code", re.findall(r"--code (\S+)", job.text())[0], hosts=others, seconds=SECONDS)
+    return job.wait(SECONDS).expect(0)
+
+
 def test_a_wiped_host_and_then_all(trial: Any) -> None:
     lab = trial.full(3)
     with storage.s3(lab) as (location, credentials):
@@ -161,18 +177,64 @@ def test_a_wiped_host_and_then_all(trial: Any) -> None:
             commits = {name: rows(workload, name) for name in DATABASES}
             assert "password" not in back_up(clients)
             wipe(*lab.hosts, key=False)
-            master.put(CREDENTIALS, credentials, 0o600)
-            command = ("kpeer", "restore", "--backup-repository", location, "--backup-credentials", CREDENTIALS)
-            master.run(*command, text="wrong\n", seconds=SECONDS).expect(1, "wrong password")
-            master.run(*command, "--dry-run", text=first["password"], seconds=SECONDS).expect(0)
-            job = master.start("sh", "-c", 'echo "$0" | "$@" --yes', first["password"], *command)
-            wait_until("a code is shown", lambda: "--code" in job.text() or not job.running(), SECONDS)
-            assert job.running(), job.text()
-            lab.form("--code", re.findall(r"--code (\S+)", job.text())[0], hosts=[servers, clients], seconds=SECONDS)
-            trial.note(f"everything was restored in {job.wait(SECONDS).expect(0).seconds:.0f} s")
+            done = restore_everything([master, servers, clients], location, credentials, first["password"])
+            trial.note(f"everything was restored in {done.seconds:.0f} s")
             assert_holds(workload, commits)
             workload.wait_until_recovered(BACK_SECONDS)
             assert len(back_up(master)["claims"]) == 2
+
+
+def install_newest_restic(*hosts: Host) -> None:
+    for host in hosts:
+        shutil.copy(storage.from_conda("restic") / "bin/restic", host.path("/usr/local/bin"))
+
+
+def create_volume(master: Host, host: Host) -> pathlib.Path:
+    """The directory of a new claim, which a pod on `host` uses."""
+    master.put("/tmp/list.json", json.dumps({"apiVersion": "v1", "kind": "List",
+                                             "items": claims_and_pod("data", 1, host)}))
+    wait_until("the pod is created", lambda: master.kubectl("apply", "-f", "/tmp/list.json").status == 0, SECONDS)
+    master.kubectl("wait", "--for=condition=Ready", "pod", "--all", "--timeout=5m", seconds=SECONDS).expect(0)
+    volume, = host.path(VOLUMES).glob("?" * 12)
+    return volume
+
+
+def test_the_newest_restic_and_hosts_with_other_names(trial: Any) -> None:
+    lab = trial.full(2)
+    install_newest_restic(*lab.hosts)
+    master, worker = form(lab)
+    (create_volume(master, worker) / "file").write_text("kept")
+    master.kubectl("delete", "pod", "--all", "--now").expect(0)
+    first = back_up(master)
+    master.kubectl("delete", "pvc", "--all").expect(0)
+    wait_until("the data is deleted", lambda: not [*worker.path(VOLUMES).glob("*/file")], BACK_SECONDS)
+    master.sh("rm /var/lib/kpeer/backups/*").expect(0)
+    master.kpeer("restore", "--to", first["made"], "--yes", seconds=SECONDS).expect(0, "restored 1 claim")
+    master.put("/etc/kpeer/kpeer.yaml", master.get("/etc/kpeer/kpeer.yaml") + "  keep: 1\n  keep_daily: 0\n")
+    master.kpeer("up", seconds=SECONDS).expect(0)
+    master.kpeer("backup", seconds=SECONDS).expect(0, "deleting old backups")
+
+    new = [lab.add(key=False), lab.add(key=False)]
+    install_newest_restic(*new)
+    shutil.copytree(master.path(DIRECTORY), new[0].path(DIRECTORY))
+    lab.tool("stop", master.name, worker.name)
+    restore_everything(new, DIRECTORY, "", first["password"])
+    assert [each.read_text() for each in new[1].path(VOLUMES).glob("*/file")] == ["kept"]
+    assert len(back_up(new[1])["claims"]) == 1
+
+
+def test_another_master_takes_over(trial: Any) -> None:
+    lab = trial.full(3)
+    with storage.sftp(lab) as (location, credentials):
+        first, second, third = form(lab, location, credentials)
+        (create_volume(first, second) / "file").write_text("kept")
+        first.kubectl("delete", "pod", "--all", "--now").expect(0)
+        back_up(first)
+        first.kpeer("masters", "3", seconds=SECONDS).expect(0)
+        lab.tool("stop", first.name)
+        wait_until("a backup succeeds", lambda: third.kpeer("backup", seconds=SECONDS).status == 0, BACK_SECONDS)
+        restore(second, back_up(second)["claims"][0]["claim"], third.name).expect(0)
+        assert [each.read_text() for each in third.path(VOLUMES).glob("*/file")] == ["kept"]
 
 
 def frozen_pods(host: Host) -> list[Any]:

@@ -132,7 +132,7 @@ def test_a_restore_keeps_data_with_its_claim(trial):
     master = master_of(lab.hosts)
     heir, holder = (host for host in lab.hosts if host is not master)
     await_provisioner(master)
-    master.kpeer("backup", "/tmp/cluster.backup", seconds=200).expect(0, "volumes is not in this backup")
+    master.kpeer("backup", "/tmp/cluster.backup", seconds=200).expect(0, "volumes is not in this file")
     heir.path("/tmp/cluster.backup").write_bytes(master.path("/tmp/cluster.backup").read_bytes())
     apply(master, holder, "a", "data")
     (seen_by(master, holder, "a", "data") / "file").write_text("of a\n")
