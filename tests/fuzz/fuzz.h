@@ -39,6 +39,7 @@ extern const struct fuzz_target fuzz_masters[];
 extern const struct fuzz_target fuzz_node[];
 extern const struct fuzz_target fuzz_pair[];
 extern const struct fuzz_target fuzz_share[];
+extern const struct fuzz_target fuzz_repository[];
 
 /* Before anything else here. */
 void fuzz_start(void);
