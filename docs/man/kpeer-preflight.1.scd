@@ -98,6 +98,8 @@ Checks that *--fix* repairs:
 *packages*
 	The Kubernetes packages, a container runtime and their dependencies are installed in the requested version, pinned
 	and held.
+*extra-packages*
+	The packages in _packages.extra_ are installed. Listed only if the setting is used.
 *swap*, *swap-boot*
 	Swap is off, now and when the kubelet starts, unless this host is a Node whose kubelet allows swap.
 *modules*, *modules-boot*

@@ -206,6 +206,11 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	holder of the group key.
 	Example: _packages: {folder: /srv/debs}_.
 
+*packages.extra*
+	Up to 32 additional packages to install on this host, from its apt sources or *packages.folder*. They are not held.
+	Removing a name does not remove its package; *kpeer leave* purges those that kpeer installed.
+	Example: _packages: {extra: [nfs-common, open-iscsi]}_.
+
 *packages.runtime*
 	The runtime to install if there is none: _containerd_ (the distribution's), _docker_, _cri-o_, _containerd.io_
 	(Docker's newer package) or _none_. _containerd.io_ and _cri-o_ come from their own repositories, unless apt already

@@ -77,6 +77,7 @@ int local_run(const struct config *cfg, struct step *step, const struct local_op
     if (!own)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     config_for_executor(cfg, own);
+    own->by_command = true;
     own->staging = o->staging;
     executor_share_answers();
     int code = executor_start(own, &fd, &pid, err);

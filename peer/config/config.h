@@ -128,6 +128,7 @@ enum config_type {
     CONFIG_TAINT_LIST,  /* KEY[=VALUE]:EFFECT */
     CONFIG_HOST_IP,     /* an IPv4 address that a host can have */
     CONFIG_POOL_LIST,   /* parts of protocol/base/ipset.h */
+    CONFIG_DEB_LIST,    /* names of Debian packages */
     CONFIG_REPOSITORY,  /* an absolute path, sftp:… or s3:…, as restic takes them */
     CONFIG_REGISTRIES,  /* a map of maps (config_registries.h); outside a file in YAML's flow style */
 };
@@ -162,7 +163,7 @@ static inline bool config_is_list(const struct config_key *key)
 {
     return key->type == CONFIG_SEED_LIST || key->type == CONFIG_TEXT_LIST ||
            key->type == CONFIG_MEMBER_LIST || key->type == CONFIG_LABEL_LIST ||
-           key->type == CONFIG_TAINT_LIST || key->type == CONFIG_POOL_LIST;
+           key->type == CONFIG_TAINT_LIST || key->type == CONFIG_POOL_LIST || key->type == CONFIG_DEB_LIST;
 }
 
 /* A flag as given: an entry of the schema and its text. */

@@ -373,6 +373,17 @@ static int set_loopback(void *field, const struct config_key *key, const char *t
     return 0;
 }
 
+/* apt reads a final "-" as an order to remove the package. */
+static int set_package(void *field, const struct config_key *key, const char *text, struct err *err)
+{
+    size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789+-.");
+
+    if (text[n] || n < 2 || strchr("+-.", text[0]) || text[n - 1] == '-')
+        return err_set(err, KPEER_EINVAL,
+                       "\"%.60s\" is not a package name without a version (try nfs-common)", text);
+    return config_set_text(field, key, text, err);
+}
+
 /* ---- all of them ---- */
 
 static int (*const set_as[])(void *field, const struct config_key *key, const char *text, struct err *err) = {
@@ -404,6 +415,7 @@ static int (*const set_as[])(void *field, const struct config_key *key, const ch
     [CONFIG_TAINT_LIST] = set_label,
     [CONFIG_HOST_IP] = set_host_ip,
     [CONFIG_POOL_LIST] = set_pool_part,
+    [CONFIG_DEB_LIST] = set_package,
 };
 
 /* What was to be filled in by a template or a shell, or stands for a word in a manual: <NAME>. */

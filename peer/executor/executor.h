@@ -69,6 +69,9 @@ enum packages_runtime {
     RUNTIME_NONE
 };
 
+#define PACKAGES_EXTRA_MAX   32
+#define PACKAGES_EXTRA_BYTES 80
+
 /* Where packages come from. */
 struct packages_config {
     bool install;                       /* may packages be installed at all */
@@ -82,6 +85,8 @@ struct packages_config {
     enum packages_runtime runtime;
     char runtime_url[EXECUTOR_URL_BYTES]; /* repository of the runtime, where Debian has none; {minor} or
                                              {distribution} may be in it */
+    char extra[PACKAGES_EXTRA_MAX][PACKAGES_EXTRA_BYTES]; /* further packages that the user wants */
+    size_t extra_count;
 };
 
 /* Where images come from and what is asked of them. */
@@ -124,6 +129,7 @@ struct executor_staging {
 
 struct executor_config {
     const struct executor_staging *staging; /* may be NULL */
+    bool by_command;                        /* a command has started this executor, not the agent */
     char state_dir[EXECUTOR_PATH_BYTES];    /* holds the executor's own folder; absolute */
     char key_file[EXECUTOR_PATH_BYTES];     /* of the group key; absolute */
     char tools[TOOL_COUNT][EXECUTOR_PATH_BYTES];

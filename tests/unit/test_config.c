@@ -417,6 +417,14 @@ static void test_packages_of_their_own(void **state)
     assert_string_equal(x.packages.folder, "/srv/debs");
     assert_false(x.packages.install);
 
+    assert_int_equal(parse("packages: {extra: [nfs-common, g++]}\n", NULL), 0);
+    config_for_executor(&cfg, &x);
+    assert_int_equal(x.packages.extra_count, 2);
+    assert_string_equal(x.packages.extra[1], "g++");
+    assert_int_not_equal(parse("packages: {extra: [kubelet-]}\n", NULL), 0);
+    assert_int_not_equal(parse("packages: {extra: [--purge]}\n", NULL), 0);
+    assert_int_not_equal(parse("packages: {extra: [nfs-common=1]}\n", NULL), 0);
+
     assert_int_equal(parse("packages: {mirror: \"file:/srv/{minor}\"}\n", NULL), 0);
     config_for_executor(&cfg, &x);
     assert_string_equal(x.packages.minor_url, "file:/srv/{minor}/");

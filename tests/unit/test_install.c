@@ -1011,6 +1011,26 @@ static void test_a_socket_of_docker_alone(void **state)
     assert_true(installed("containerd", "1"));
 }
 
+static void test_extra_packages(void **state)
+{
+    struct packages_state found;
+    struct err err = {0};
+
+    strcpy(w.cfg.packages.extra[w.cfg.packages.extra_count++], "nfs-common");
+    assert_int_equal(packages_install_extra(&w.ctx, &err), KPEER_ENOTFOUND);
+    packages_look_extra(&w.ctx, &found);
+    assert_string_equal(found.missing, "nfs-common");
+    assert_non_null(strstr(found.failure, "no package nfs-common"));
+    world_write(&w, "/web/debian.test/packages", "nfs-common 1\n", 0644);
+    w.cfg.packages.install = false;
+    assert_int_equal(packages_install_extra(&w.ctx, &err), KPEER_EREFUSED);
+    w.cfg.packages.install = true;
+    assert_int_equal(packages_install_extra(&w.ctx, &err), 0);
+    packages_look_extra(&w.ctx, &found);
+    assert_string_equal(found.missing, "");
+    assert_string_equal(found.failure, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1049,6 +1069,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_key_is_renewed_when_the_warning_appears, begin, end),
         cmocka_unit_test_setup_teardown(test_a_renewed_key_beside_an_old_index, begin, end),
         cmocka_unit_test_setup_teardown(test_the_key_of_a_legacy_repository_is_renewed, begin, end),
+        cmocka_unit_test_setup_teardown(test_extra_packages, begin, end),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

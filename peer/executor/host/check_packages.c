@@ -7,6 +7,7 @@ static void look_packages(struct check_run *s)
 {
     struct packages_state p;
 
+    s->no_packages = NULL;
     if (packages_look(s->ctx, &p, NULL))
         return; /* stopped on request */
     if (p.broken[0])

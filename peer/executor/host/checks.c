@@ -10,17 +10,18 @@
 #define NAMES_BYTES 4096
 
 const struct check *const check_table[] = {
-    &check_root,          &check_cpu,         &check_memory,       &check_disk,
-    &check_clock,         &check_cgroups,     &check_kmsg,         &check_inotify,
-    &check_hostname,      &check_resolves,    &check_localhost,    &check_dns,
-    &check_machine_id,    &check_leftovers,   &check_packages,     &check_kubeadm,
-    &check_kubelet,       &check_kubectl,     &check_programs,     &check_swap_boot,
-    &check_swap,          &check_modules,     &check_modules_boot, &check_ip_forward,
-    &check_bridge,        &check_sysctl_boot, &check_docker,       &check_containerd,
-    &check_runtime,       &check_registries,  &check_custom,       &check_kubelet_enabled,
-    &check_kernel,        &check_iptables,    &check_filesystems,  &check_ports,
-    &check_cidr,          &check_proxy,       &check_firewall,     &check_cni,
-    &check_kubelet_flags, &check_node_name,   &check_address,      &check_floating,
+    &check_root,           &check_cpu,         &check_memory,       &check_disk,
+    &check_clock,          &check_cgroups,     &check_kmsg,         &check_inotify,
+    &check_hostname,       &check_resolves,    &check_localhost,    &check_dns,
+    &check_machine_id,     &check_leftovers,   &check_packages,     &check_kubeadm,
+    &check_kubelet,        &check_kubectl,     &check_programs,     &check_swap_boot,
+    &check_swap,           &check_modules,     &check_modules_boot, &check_ip_forward,
+    &check_bridge,         &check_sysctl_boot, &check_docker,       &check_containerd,
+    &check_runtime,        &check_registries,  &check_custom,       &check_kubelet_enabled,
+    &check_kernel,         &check_iptables,    &check_filesystems,  &check_ports,
+    &check_cidr,           &check_proxy,       &check_firewall,     &check_cni,
+    &check_kubelet_flags,  &check_node_name,   &check_address,      &check_floating,
+    &check_extra_packages,
 };
 const size_t check_count = COUNT_OF(check_table);
 

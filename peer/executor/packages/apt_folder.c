@@ -96,6 +96,7 @@ static int write_conf(const struct apt_folder *apt, const struct host_settings *
                      "APT::Install-Recommends \"false\";\n"
                      "APT::Install-Suggests \"false\";\n"
                      "APT::Color \"false\";\n"
+                     "APT::Cmd::Pattern-Only \"true\";\n" /* a name is never a regular expression */
                      "%s%s%s"
                      "Acquire::Languages \"none\";\n"
                      "Acquire::Retries \"1\";\n"

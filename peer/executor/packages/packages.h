@@ -42,6 +42,10 @@ int packages_look(struct exec_ctx *ctx, struct packages_state *out, struct err *
  * KPEER_ETIMEOUT somebody else's dpkg did not end, KPEER_EIO the rest. */
 int packages_install(struct exec_ctx *ctx, struct err *err);
 
+/* The same two for packages.extra. Of the state, only `missing`, `can_install` and the failure are set. */
+void packages_look_extra(struct exec_ctx *ctx, struct packages_state *out);
+int packages_install_extra(struct exec_ctx *ctx, struct err *err);
+
 /* A package of the distribution that only one command needs. The first only checks that kpeer may install
  * it. Errors as above. */
 int packages_check_program(const struct exec_ctx *ctx, const char *name, struct err *err);

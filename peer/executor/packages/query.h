@@ -12,7 +12,7 @@
 
 enum kube_package { PKG_KUBEADM, PKG_KUBELET, PKG_KUBECTL, PKG_CRI_TOOLS, PKG_CNI, KUBE_PACKAGES };
 
-#define NEEDED_MAX 12 /* those, a runtime, and programs that kubeadm asks for */
+#define NEEDED_MAX (12 + PACKAGES_EXTRA_MAX) /* those, a runtime, kubeadm's programs and packages.extra */
 
 /* How one of the packages stands. */
 enum package_need {
