@@ -272,7 +272,8 @@ bool apt_parse_status(const char *line, int32_t *percent, bool *is_download, cha
 }
 
 #define KEY_EXPIRED                                                                                          \
-    "the repository's key has expired: set packages.keyring to a renewed copy, or use another mirror"
+    "the repository's key has expired: set packages.keyring to a renewed copy or, if there is none yet, "    \
+    "packages.folder"
 
 /* What apt says, and what that means. The first that fits counts: the cause stands before what follows of it.
  */

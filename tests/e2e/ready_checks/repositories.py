@@ -2,9 +2,11 @@
 
 import shutil
 
-from harness.run import seldom
+from harness.document import furnish
+from harness.lab import TESTS
+from harness.run import Trial, seldom
 
-from .packages import assert_installed, configure, fix
+from .packages import SECONDS, assert_installed, configure, fix
 
 MINORS = "kubernetes/core:/stable:"
 
@@ -45,4 +47,22 @@ def test_an_expired_key_that_upstream_has_not_renewed(trial):
     done = fix(host)
     assert done.status and "EXPKEYSIG" in done.text and "key has expired" in done.text, done
     lab.mirrors.sign(f"{MINORS}/v1.31/deb")
+    assert_installed(host, fix(host), "1.31.5-1.1")
+
+
+@seldom
+def test_a_directory_until_the_key_is_renewed(trial: Trial) -> None:
+    """The hint, and the commands of troubleshooting.md."""
+    lab = trial.bare(1, mirrors=True)
+    host = lab.hosts[0]
+    for minor in (lab.mirrors.folder / MINORS).iterdir():
+        lab.mirrors.sign(f"{MINORS}/{minor.name}/deb", "expired")
+    configure(lab, "kubernetes: 1.31\npackages:\n  mirror: {url}\n")
+    fix(host).expect(5)
+    host.kpeer("preflight", "-o", "json").expect(5, "if there is none yet, packages.folder")
+    section = (TESTS.parent / "docs/troubleshooting.md").read_text().split("### The signing key is not renewed yet")[1]
+    commands = section.split("```")[1].removeprefix("sh").replace("https://pkgs.k8s.io", lab.mirrors.url)
+    furnish(host)
+    host.run("bash", "-ec", commands.replace("v1.36", "v1.31"), seconds=SECONDS).expect(0)
+    configure(lab, "kubernetes: 1.31\npackages:\n  folder: /srv/debs\n")
     assert_installed(host, fix(host), "1.31.5-1.1")
