@@ -58,6 +58,9 @@ Checks of this host that only report:
 *filesystems*
 	The directories of the kubelet, the runtime and CNI are writable, CNI plugins can run, and an overlay can be mounted
 	in containerd's directory.
+*apparmor*
+	A warning if _kernel.apparmor_restrict_unprivileged_unconfined_ is 1, as on Ubuntu 26.04. AppArmor may then deny
+	signals between the processes of a pod. Listed only in that case.
 *kmsg*
 	The kubelet can read _/dev/kmsg_, which many containers lack.
 *hostname*

@@ -1,0 +1,61 @@
+/* Checks that warn about known upstream problems, and are not listed otherwise. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "host_world.h"
+#include "peer/executor/host/check.h"
+
+static struct world w;
+
+static int begin(void **state)
+{
+    return world_open(&w);
+}
+
+static int end(void **state)
+{
+    world_close(&w);
+    return 0;
+}
+
+/* The hint of the check's warning; "" without one. */
+static const char *run_check(const struct check *check, struct facts facts)
+{
+    struct check_run run = check_begin(&w.ctx, STEP_ROLE_WORKER, &facts, w.result.findings);
+
+    run.check = check;
+    check->look(&run);
+    if (run.count == 0)
+        return "";
+    assert_int_equal(w.result.findings[0].level, FINDING_WARN);
+    return w.result.findings[0].next;
+}
+
+static void test_apparmor(void **state)
+{
+    const char *sysctl = "/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined";
+    const struct facts facts = {.hostname = "node1"};
+
+    world_write(&w, "/sys/module/apparmor/parameters/enabled", "Y\n", 0644);
+    assert_string_equal(run_check(&check_apparmor, facts), "");
+    world_write(&w, sysctl, "0\n", 0644);
+    assert_string_equal(run_check(&check_apparmor, facts), "");
+    world_write(&w, sysctl, "1\n", 0644);
+    assert_non_null(strstr(run_check(&check_apparmor, facts), "-p /etc/sysctl.d/99-pod-signals.conf`"));
+    world_write(&w, "/sys/module/apparmor/parameters/enabled", "N\n", 0644);
+    assert_string_equal(run_check(&check_apparmor, facts), "");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_apparmor, begin, end),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
