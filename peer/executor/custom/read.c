@@ -184,6 +184,16 @@ static bool is_patch_file(const char *name)
     return fnmatch("*.@(yaml|yml|json)", name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
+/* kubeadm walks subdirectories. kpeer stores patches by their names, so it does not. */
+static void warn_of_subdirectory(const struct reading *r, const struct file_entry *entry)
+{
+    cleanup_list struct file_list inside = file_list(entry->path, "*");
+    if (inside.count)
+        problems_add(r->fields.problems, PROBLEM_WARNING, TEXTF(CUSTOM_PATCHES "/%s", entry->name),
+                     "move its patches to " CUSTOM_PATCHES ", or move the subdirectory elsewhere",
+                     "kpeer does not apply patches in a subdirectory, unlike kubeadm");
+}
+
 static int read_patches(struct reading *r, struct err *err)
 {
     cleanup_list struct file_list patches = file_list(exec_at(r->ctx, CUSTOM_PATCHES), "*");
@@ -193,6 +203,8 @@ static int read_patches(struct reading *r, struct err *err)
     for (size_t i = 0; rc == 0 && i < patches.count; i++)
         if (is_patch_file(patches.of[i].name))
             rc = read_patch(r, patches.of[i].name, err);
+        else
+            warn_of_subdirectory(r, &patches.of[i]);
     return rc;
 }
 

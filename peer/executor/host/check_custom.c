@@ -41,7 +41,8 @@ static void look_custom(struct check_run *s)
     if (s->member && s->ctx->cfg->encrypt_secrets && stores_plain_secrets(s->ctx))
         check_tell(s, FINDING_WARN, "see \"Encrypting Secrets\" in kpeer's docs/customizing.md",
                    "Secrets are not encrypted: encrypt_secrets applies only to a new cluster");
-    else if (!s->member && (s->facts->config_digest > 1 || files_exists(s->ctx, CUSTOM_FILE)))
+    else if (!s->member && (s->facts->config_digest > 1 || files_exists(s->ctx, CUSTOM_FILE) ||
+                            files_exists(s->ctx, CUSTOM_PATCHES)))
         check_files(s);
 }
 

@@ -12,6 +12,10 @@ PODS = "10.50.0.0/16"
 
 def test_commands_read_it(trial: Trial) -> None:
     host, = trial.lab(1).hosts
+    host.put("/etc/kpeer/patches/more/etcd.yaml", "spec: {priority: 1}\n")
+    for command in (["config", "validate"], ["preflight", "-o", "json"]):
+        assert "patches/more: kpeer does not apply patches in a subdirectory" in host.kpeer(*command).text, command
+    host.sh("rm -r /etc/kpeer/patches").expect(0)
     host.put(FILE, "a: [\n")
     host.kpeer("config", "validate").expect(2, f"{FILE}:2: invalid YAML")
     host.kpeer("config", "validate", FILE).expect(2, f"{FILE}:2: invalid YAML")
