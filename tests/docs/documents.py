@@ -1,5 +1,6 @@
 """What is looked for in manual pages and Markdown alike: calls of kpeer with their flags, keys, variables."""
 
+import pathlib
 import re
 import shlex
 
@@ -87,13 +88,14 @@ def check_version(tables, where, text, faults):
         faults.tell(where, f"kpeer is of version {tables.version}, not {version}")
 
 
-def check_packages(tree, where, text, faults):
-    """What is to be installed before kpeer is built is what the tests install."""
-    listed = re.search(r"apt-get install (gcc .*?[^\\])\n", text, re.S)
-    wanted = set((tree / "tests/common.sh").read_text(encoding="utf-8").split())
-    for name in sorted(set(listed.group(1).replace("\\\n", " ").split() if listed else ["gcc"]) - wanted):
-        if not any(re.fullmatch(name.strip("'"), package) for package in wanted):  # apt takes patterns as well
-            faults.tell(where, f"the tests do without the package {name}")
+def check_packages(tree: pathlib.Path, faults: Faults) -> None:
+    """The tests install each build dependency of the README's build command."""
+    script = "peer/package/build-deb"
+    listed, = re.findall(r"^dependencies='(.*?)'", (tree / script).read_text(encoding="utf-8"), re.S | re.M)
+    installed = set((tree / "tests/common.sh").read_text(encoding="utf-8").split())
+    for dependency in listed.split(","):
+        if installed.isdisjoint(alternative.split()[0] for alternative in dependency.split("|")):
+            faults.tell(script, f"the tests do not install {dependency.strip()}")
 
 
 def exits_in(text, begins, between):

@@ -30,7 +30,7 @@ FILES = ("find / -xdev \\( %s \\) -prune -o -type f -print0 | xargs -0 sha256sum
 @functools.cache
 def package(release):
     """kpeer's package, made on the release by the README's own lines."""
-    return Release(release).package([*lines("build"), lines("package")[0]], lines("package")[1])
+    return Release(release).package(*lines("build"))
 
 
 def libraries(made):

@@ -56,15 +56,15 @@ class Release:
                 ' tar -x --no-same-owner -C "$2"')
         self._run(["sh", "-c", copy, "sh", TESTS.parent, place])
 
-    def package(self, build, install):
-        """Types the lines that build and pack, where a warning is a failure, and the one that installs."""
+    def package(self, build: str, install: str) -> pathlib.Path:
+        """Runs the build command, then the install command. A warning from CMake or the compiler is a failure."""
         self.bring_sources()
-        self.run("apt-get update; dpkg -P kpeer")
-        for line in build:
-            said = self.run(line)
-            found = WARNING.search(said) if "cmake" in line.split()[:2] else None
-            assert not found, f"{self.name}: {line}\n{found[0]}"
+        self.run("dpkg -P kpeer; rm -f build-release/kpeer_*.deb")
+        output = self.run(build)
+        found = WARNING.search(output, output.index("Building the package"))  # after apt's output
+        assert not found, f"{self.name}: {build}\n{found[0]}"
         made, = (self.root / "root/kpeer/build-release").glob("kpeer_*.deb")
+        assert output.splitlines()[-1] == f"/{made.relative_to(self.root)}", output[-500:]
         self.run(f"cd build-release; {install}")
         self.run("/usr/bin/kpeer version")
         return made

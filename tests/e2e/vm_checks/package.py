@@ -5,8 +5,7 @@ from harness.release import Release
 
 
 def package(release):
-    pack, install = lines("package")
-    return Release(release).package([*lines("build"), pack], install)
+    return Release(release).package(*lines("build"))
 
 
 def test_builds_on_debian_12(trial):
