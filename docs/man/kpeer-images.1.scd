@@ -2,16 +2,22 @@ kpeer-images(1)
 
 # NAME
 
-kpeer-images - list, pull or verify the cluster's container images
+kpeer-images - load images onto all hosts; list, remove, pull or verify images
 
 # SYNOPSIS
 
 *kpeer images* *list*|*pull*|*verify* [*--worker*] [_flags_]
 
+*kpeer images* *load* _FILE_|*-*
+
+*kpeer images* *remove* _IMAGE_...
+
+*kpeer images* *list* *--loaded*
+
 # DESCRIPTION
 
-Manages the images that this host needs: those that the installed kubeadm lists, Flannel's, the probe image, and the
-NetworkPolicy controller's if it runs here. It needs no agent; *kpeer up* pulls them automatically. The settings are
+*list*, *pull* and *verify* manage the images that this host needs: those that the installed kubeadm lists, Flannel's, the probe image, and the
+NetworkPolicy controller's if it runs here. They need no agent; *kpeer up* pulls them automatically. The settings are
 under _images_ in *kpeer.yaml*(5).
 
 *list* shows each image, its component, whether a worker needs it, whether it is present, and its id. *-o wide* adds
@@ -35,7 +41,22 @@ fields:
 - *verify*: _id_, _digest_, _second_id_, _second_digest_, _verdict_ (_same_, _different_, _missing_). The object also
   has a count of each verdict.
 
+# LOADED IMAGES
+
+*load* puts the images of a Docker or OCI archive on every host, including hosts that join or return later. The
+archive may be compressed with gzip, xz, zstd or bzip2; *-* reads standard input. Loading a tag again replaces it.
+*remove* deletes up to 15 loaded images from every host. Both wait for the running hosts; ^C then only stops the wait.
+
+These commands and *list --loaded* need root on a member that may have the admin kubeconfig (_roles.console_).
+
+With *-o json* they print an object with _images_. Each has _image_, _architecture_, _id_, _bytes_, _from_ (the host
+that loaded it), _hosts_ (those that are up to date) and _missing_. An element of _missing_ has _host_, _reason_, _hint_
+and _state_: _waiting_, _working_, _failed_, _down_ or _skipped_.
+
 # FLAGS
+
+*--loaded*
+	With *list*: show the loaded images, and which hosts lack them.
 
 *--worker*
 	Only the images that a worker needs. _role: worker_ in the configuration has the same effect.
@@ -44,11 +65,13 @@ For global flags, see *kpeer*(1).
 
 # EXIT STATUS
 
-See *kpeer*(1). *1*: with *verify*, also if an image differs or is missing.
+See *kpeer*(1). *1*: with *verify*, also if an image differs or is missing; with *load* and *remove*, also if a
+running host was not updated. *2*: also for a damaged archive, or one for another architecture.
 
 # EXAMPLES
 
 ```
+docker save app:1 | sudo kpeer images load -
 sudo kpeer images list
 sudo kpeer images pull --worker
 sudo kpeer images verify -o json

@@ -41,7 +41,7 @@ verified, also from another host. See *kpeer-protocol*(7).
 *kpeer-preflight*(1)
 	check this host's requirements; --fix repairs, --undo reverts
 *kpeer-images*(1)
-	list, pull or verify the cluster's container images
+	load images onto all hosts; list, remove, pull or verify images
 *kpeer-key*(1)
 	generate, import, show or rotate the group key
 *kpeer-evict*(1)

@@ -314,6 +314,7 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	Directory of image archives (_.tar_, optionally compressed with gzip, xz or zstd) from _docker save_ or _ctr images
 	export_. Archives with a missing image are imported before anything is pulled. A host without this directory gets
 	images from other members, and so trusts every holder of the group key; *images.digests* limits that.
+	Images that Kubernetes itself does not need are loaded onto all hosts once this host is ready; see *kpeer-images*(1).
 	Example: _images: {archives: /srv/images}_.
 
 *images.parallel*
@@ -409,7 +410,7 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 
 *share.disk*
 	MB of downloaded packages and images that this host caches for other members, in _STATE_DIR/shared_; the oldest are
-	deleted first. 0: this host neither sends nor receives any. Default: _1000_.
+	deleted first. Loaded images do not count. 0: this host neither sends nor receives any. Default: _1000_.
 	Example: _share: {disk: 300}_.
 
 *share.rate*

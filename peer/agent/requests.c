@@ -270,6 +270,7 @@ static const struct request {
     {"plan", true, .ask = ask_plan},
     {"configure", true, .event = EV_PROBE, .read = read_probe},
     {"volumes", true, .event = EV_VOLUMES, .check = "recheck"},
+    {"images", true, .event = EV_IMAGES},
     {"masters", true, .event = EV_MASTERS, .read = read_masters},
 };
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "peer/command/command.h"
+#include "peer/command/images_load.h"
 #include "peer/command/local.h"
 #include "peer/command/progress.h"
 #include "protocol/base/mem.h"
@@ -156,13 +157,24 @@ int cmd_images(struct call *call, struct err *err)
     const struct verb *verb = NULL;
     int code;
 
+    if (strcmp(call->args[0], "load") == 0)
+        return images_load(call, err);
+    if (strcmp(call->args[0], "remove") == 0)
+        return images_remove(call, err);
     for (size_t i = 0; i < COUNT_OF(verbs); i++)
         if (strcmp(verbs[i].word, call->args[0]) == 0)
             verb = &verbs[i];
     if (!verb) {
         err_set(err, KPEER_EINVAL, "images: unknown word \"%.40s\"", call->args[0]);
-        return err_hint(err, "use list, pull or verify, for example: `kpeer images list`");
+        return err_hint(err, "use list, load, remove, pull or verify, for example: `kpeer images list`");
     }
+    if (call->arg_count > 1)
+        return err_set(err, KPEER_EINVAL, "images %s: unexpected argument \"%.40s\"", verb->word,
+                       call->args[1]);
+    if (command_flag(call, "loaded"))
+        return verb->kind == STEP_IMAGES_LIST
+                   ? images_list_loaded(call, err)
+                   : err_set(err, KPEER_EINVAL, "--loaded applies only to images list");
     code = run_verb(call, verb, &res, err);
     return code ? code : show_answer(call, verb, &res, err);
 }

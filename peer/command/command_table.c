@@ -243,17 +243,21 @@ const struct command command_table[] = {
      .example = "  kpeer preflight\n  sudo kpeer preflight --fix\n  sudo kpeer preflight --undo",
      .takes_agent_flags = true},
     {.name = "images",
-     .summary = "list, pull or verify the cluster's container images",
+     .summary = "load images onto all hosts; list, remove, pull or verify images",
      .run = cmd_images,
-     .args = "list|pull|verify",
-     .flags = FLAGS({"worker", NULL, "only the images that a worker needs"}),
+     .args = "list|load|remove|pull|verify",
+     .flags = FLAGS({"worker", NULL, "only the images that a worker needs"},
+                    {"loaded", NULL, "list the loaded images, and which hosts have them"}),
      .min_args = 1,
-     .max_args = 1,
+     .max_args = 16,
      .about =
+         "`load FILE` puts the images of a Docker or OCI archive on every host, including hosts that join "
+         "later; - reads standard input. `remove IMAGE...` removes them again. "
          "list shows which images this host needs and has. pull gets missing images from archives, a mirror "
          "or their own registry, and tags them with the names that Kubernetes uses. verify compares them "
          "with a second source (exit 1 if one differs or is missing). `kpeer up` pulls automatically.",
-     .example = "  kpeer images list\n  sudo kpeer images pull --worker\n  sudo kpeer images verify -o json"},
+     .example = "  sudo kpeer images load app.tar\n  sudo kpeer images list --loaded\n"
+                "  kpeer images list\n  sudo kpeer images pull --worker\n  sudo kpeer images verify -o json"},
     {.name = "config",
      .summary = "show or check kpeer's configuration, or apply kubeadm's",
      .run = cmd_config,

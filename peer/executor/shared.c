@@ -15,7 +15,7 @@ struct get {
     const struct shared_run *run;
     enum state *state;
     uint64_t moved_ms, said_ms;
-    uint64_t bytes, done_bytes;
+    uint64_t bytes, done_bytes, partial_bytes;
     size_t taken;
     struct content_note note;
 };
@@ -34,12 +34,29 @@ static int say_all(struct get *g, enum content_word word, enum state state, stru
     return note.count ? shared_send(g->ctx, &note, err) : 0;
 }
 
+/* One large file can take longer than STILL_MS. */
+static void note_partial_files(struct get *g)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < g->run->count; i++)
+        bytes += g->state[i] == OPEN ? store_received_bytes(g->ctx, &g->run->item[i]) : 0;
+    if (bytes && bytes != g->partial_bytes) {
+        g->moved_ms = clock_ms();
+        exec_say(g->ctx, "download", -1, "received %.1f of %.1f MB", (double)(g->done_bytes + bytes) / 1e6,
+                 (double)g->bytes / 1e6);
+    }
+    g->partial_bytes = bytes;
+}
+
 static int say_where_we_are(struct get *g, struct err *err)
 {
     int rc = say_all(g, CONTENT_HAVE, DONE, err);
     if (rc == 0)
         rc = say_all(g, CONTENT_WANT, OPEN, err);
-    return rc ? rc : say_all(g, CONTENT_AWAIT, OPEN, err);
+    if (rc == 0)
+        rc = say_all(g, CONTENT_AWAIT, OPEN, err);
+    note_partial_files(g);
+    return rc;
 }
 
 /* ---- what the agent says ---- */

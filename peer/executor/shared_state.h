@@ -14,6 +14,9 @@ bool store_has_room(const struct exec_ctx *ctx, uint64_t bytes);
  * it. */
 int store_take(struct exec_ctx *ctx, const struct content_item *item, struct err *err);
 
+/* How much of a file the agent has received so far. */
+uint64_t store_received_bytes(const struct exec_ctx *ctx, const struct content_item *item);
+
 /* Gives a file there its name as a list, in the place of an earlier one's. */
 int store_name_list(struct exec_ctx *ctx, const char *name, const struct content_item *item, struct err *err);
 

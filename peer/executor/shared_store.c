@@ -85,6 +85,15 @@ static int open_incoming(const struct exec_ctx *ctx, const char *name)
     return folder < 0 ? -1 : openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 }
 
+uint64_t store_received_bytes(const struct exec_ctx *ctx, const struct content_item *item)
+{
+    char name[CONTENT_NAME_BYTES];
+    struct stat st;
+    content_name(&item->digest, name);
+    cleanup_fd int fd = open_incoming(ctx, name);
+    return fd >= 0 && fstat(fd, &st) == 0 && (uint64_t)st.st_size <= item->size ? (uint64_t)st.st_size : 0;
+}
+
 bool shared_has(const struct exec_ctx *ctx, const struct content_item *item)
 {
     struct stat st;

@@ -16,6 +16,7 @@
 #include "peer/executor/health/health.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/images/images.h"
+#include "peer/executor/loaded/loaded.h"
 #include "peer/executor/migrate/migrate.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kube/files.h"

@@ -99,14 +99,14 @@ static json_t *report_warning(const struct finding *f)
 static json_t *report_member(const struct member_view *m)
 {
     return json_pack(
-        "{s:o, s:o, s:o, s:s, s:s, s:s, s:o, s:o, s:b, s:o, s:o, s:o, s:s?, s:s?, s:o, s:b, s:o, s:o}", "id",
-        id_or_null(&m->id), "name", text_value(m->name), "address", text_value(m->address), "role",
+        "{s:o, s:o, s:o, s:s, s:s, s:s, s:o, s:o, s:b, s:o, s:o, s:o, s:s?, s:s?, s:o, s:b, s:o, s:o, s:b}",
+        "id", id_or_null(&m->id), "name", text_value(m->name), "address", text_value(m->address), "role",
         role_word(m->role), "state", state_word(m->state), "phase", phase_word(m->phase), "version",
         text_value(m->version), "kubernetes", text_or_null(m->kubernetes_version), "self", m->self,
         "last_heard_ms", number_value(m->last_heard_ms), "phase_ms", number_value(m->phase_ms), "note",
         text_or_null(m->note), "failed_step", m->step == STEP_NONE ? NULL : step_word(m->step), "code",
         m->code ? err_word(m->code) : NULL, "cluster", text_or_null(m->cluster), "heard", m->heard, "expect",
-        number_value(m->expect), "fault", report_fault(&m->fault));
+        number_value(m->expect), "fault", report_fault(&m->fault), "loads_images", m->loads_images);
 }
 
 static json_t *group_text(const struct node *node)

@@ -75,6 +75,7 @@ const struct probe probes[PROBE_COUNT] = {
         {"registries", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, "containerd has the cluster's registries",
          "`sudo kpeer preflight`; the agent's log has the error: `sudo journalctl -u kpeer`"},
     [PROBE_DNS_REDUNDANCY] = {"dns-redundancy", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = NULL},
+    [PROBE_LOADED_IMAGES] = {"loaded-images", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = NULL},
     [PROBE_NODE_PORT] = {"node-port", PROBE_VERIFY, "pods reach a node port", PROXY},
     [PROBE_LOAD_BALANCER] = {"load-balancer", PROBE_VERIFY, "pods reach a LoadBalancer address", PROXY},
     [PROBE_POLICY] = {"network-policy", PROBE_VERIFY | PROBE_APPS,

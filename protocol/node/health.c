@@ -21,7 +21,7 @@
 #define REPAIR_MS      30000 /* after a repair that did not help; doubles … */
 #define REPAIR_MAX_MS  ((uint64_t)3600 * 1000)
 
-static bool is_disturbed(const struct node *n)
+bool health_is_disturbed(const struct node *n)
 {
     for (size_t i = 0; i < RUNNING_MAX; i++)
         if (n->running[i].id && step_has(n->running[i].kind, STEP_DISRUPTIVE))
@@ -324,13 +324,13 @@ static void health_tick(struct node *n)
         publish_fault(n);
         return;
     }
-    if (n->work.ready_told && !h->of_proven && !is_disturbed(n))
+    if (n->work.ready_told && !h->of_proven && !health_is_disturbed(n))
         h->look_ms = n->now_ms; /* `kpeer up` waits for this check */
     if (!h->look_ms)
         h->look_ms = soon_ms(n);
     if (n->now_ms < h->look_ms)
         return;
-    if (is_disturbed(n)) {
+    if (health_is_disturbed(n)) {
         h->look_ms = soon_ms(n);
         return;
     }
@@ -353,7 +353,7 @@ static void health_result(struct node *n, const struct running *run, const struc
     }
     if (run->kind == STEP_HEALTH && r->code && r->code != KPEER_ECANCELED)
         h->passed |= h->of_proven; /* a check that cannot run does not hold this host back */
-    if (!is_watched(n) || run->kind != STEP_HEALTH || r->code || is_disturbed(n)) {
+    if (!is_watched(n) || run->kind != STEP_HEALTH || r->code || health_is_disturbed(n)) {
         h->look_ms = soon_ms(n);
         return;
     }
@@ -370,6 +370,7 @@ static void health_result(struct node *n, const struct running *run, const struc
     judge_findings(n, r);
     note_warning(h, r);
     disk_note(n, &r->disk);
+    images_note(n, r);
     publish_fault(n);
     if (health_is_lost(h) && is_of_apps(h->check))
         h->look_ms = n->now_ms + n->cfg.health_ms / LASTING_TIMES;

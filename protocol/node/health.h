@@ -50,6 +50,9 @@ bool health_is_lost(const struct health *h);
 
 /* Pods, Services and DNS have not been seen to work yet: this host is not ready. */
 bool health_is_pending(const struct node *n);
+
+/* Whether a step or an operation is changing Kubernetes on this host. */
+bool health_is_disturbed(const struct node *n);
 /* The fault, if there is one, leaves the Node working. */
 bool health_spares_node(const struct health *h);
 

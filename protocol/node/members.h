@@ -127,7 +127,8 @@ enum capability {
     CAN_RPC = 1 << 0,
     CAN_OPERATE = 1 << 1, /* it stores plans, and can drive them */
     CAN_PROVISION = 1 << 2,
-    CAN_ALL = CAN_RPC | CAN_OPERATE | CAN_PROVISION,
+    CAN_LOAD_IMAGES = 1 << 3,
+    CAN_ALL = CAN_RPC | CAN_OPERATE | CAN_PROVISION | CAN_LOAD_IMAGES,
 };
 #define CAPABILITY_SHIFT 40
 

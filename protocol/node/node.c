@@ -57,6 +57,7 @@ static const struct part *const parts[] = {
     &part_repository,      /* scheduled backups of volumes */
     &part_operation_sync,  /* its plan, on all members */
     &part_task,            /* this host's part in it */
+    &part_images,          /* loaded images: after all whose steps go first */
     &part_released_task,   /* whether a member is too old for a setting */
     &part_key,             /* the group's keys */
     &part_home,            /* whether this identity is ours */
@@ -371,6 +372,9 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         break;
     case EV_MASTERS:
         masters_request(n, ev->request, ev->masters);
+        break;
+    case EV_IMAGES:
+        images_announce(n, ev->request);
         break;
     case EV_VOLUMES:
         volumes_request(n, ev->request, ev->check);

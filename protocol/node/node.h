@@ -231,6 +231,7 @@ enum node_event_kind {
     host's with the API again; answered by ACT_REPLY */
     EV_GONE,       /* whoever made `request` has gone away and waits no more */
     EV_UNHEARD,    /* others are heard, and none of them hears this host any more */
+    EV_IMAGES,     /* the user has changed the loaded images; answered by ACT_REPLY */
 };
 
 struct node_event {
@@ -356,6 +357,7 @@ struct member_view {
     int code;                    /* … with this */
     char cluster[STEP_ID_BYTES]; /* that it is part of; empty: none */
     bool heard;                  /* since the agent here started */
+    bool loads_images;           /* false: its kpeer is too old */
     uint32_t expect;             /* hosts, as it was told; 0: it was not */
     struct health_report fault;
     char disk_warning[DISK_WARNING_BYTES]; /* empty unless its disk is filling */

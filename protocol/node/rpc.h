@@ -32,6 +32,7 @@ enum rpc_kind {
     RPC_EVICT = 12,
     RPC_FORGET = 13,
     RPC_BACKUP = 14,
+    RPC_IMAGES = 15,
     RPC_KINDS,
 };
 

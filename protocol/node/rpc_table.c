@@ -40,4 +40,5 @@ const struct rpc_method rpc_methods[RPC_KINDS] = {
     [RPC_EVICT] = {ARGUMENTS(member), masters_errand_serve, forward_reply, RELEASED(masters)},
     [RPC_FORGET] = {ARGUMENTS(member), masters_errand_serve, forward_reply, RELEASED(masters)},
     [RPC_BACKUP] = {NO_ARGUMENTS, masters_errand_serve, forward_reply, RELEASED(masters)},
+    [RPC_IMAGES] = {NO_ARGUMENTS, images_serve, NULL, NULL, NULL},
 };

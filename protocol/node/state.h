@@ -20,6 +20,7 @@
 #include "protocol/node/health.h"
 #include "protocol/node/hello.h"
 #include "protocol/node/home.h"
+#include "protocol/node/images.h"
 #include "protocol/node/key.h"
 #include "protocol/node/links.h"
 #include "protocol/node/masters.h"
@@ -148,6 +149,7 @@ struct node {
     struct failover failover;
     struct floating floating;
     struct volumes volumes;
+    struct images images;
     struct disk_usage disk;
     struct health health;
     struct backup backup;

@@ -90,6 +90,7 @@ void node_member_view(const struct node *n, size_t i, uint64_t now_ms, struct me
     out->phase_ms = now_ms > m->phase_since_ms ? now_ms - m->phase_since_ms : 0;
     memcpy(out->cluster, m->profile.cluster_id, sizeof out->cluster);
     out->heard = m->self || m->heard_ms;
+    out->loads_images = !member_lacks(m, CAN_LOAD_IMAGES);
     out->expect = m->self ? n->cfg.expect : m->outline.expect;
     note_read(m->profile.note, &note);
     memcpy(out->note, note.text, sizeof out->note);
@@ -161,6 +162,8 @@ const struct keyring *node_keyring(const struct node *n)
 const struct peer_id *node_giver(const struct node *n)
 {
     const struct running_task *t = &n->operation.task;
+    if (n->images.step && !peer_id_is_zero(&n->images.source))
+        return &n->images.source;
     if (t->kind != TASK_PROGRAM_TAKE || t->reply.done)
         return &n->acting.id;
     return t->term ? &n->operation.plan->origin : &t->caller;

@@ -257,6 +257,7 @@ static const struct schema_field result_frame[] = {
     SCHEMA_FIELD(step_result, again_s),
     SCHEMA_FIELD(step_result, apps_left, .max = APPS_LEFT_RESERVATIONS),
     SCHEMA_FIELD(step_result, floating),
+    SCHEMA_FIELD(step_result, images, .max = STEP_IMAGES_ADDED),
     SCHEMA_FIELD(step_result, disk.size_bytes, .max = INT64_MAX),
     SCHEMA_FIELD(step_result, disk.free_bytes, .max = INT64_MAX),
     SCHEMA_FIELD(step_result, disk.warning),

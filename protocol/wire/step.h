@@ -58,6 +58,13 @@ enum step_flag {
     STEP_NO_DEADLINE = 1 << 8,    /* the executor does not kill it when its time is up */
 };
 
+enum step_images {
+    STEP_IMAGES_CURRENT,
+    STEP_IMAGES_DUE,        /* STEP_IMAGES_SYNC has work */
+    STEP_IMAGES_NEED_ADMIN, /* it needs the admin kubeconfig for images.archives */
+    STEP_IMAGES_ADDED,      /* it has loaded images from there */
+};
+
 #define FLOATING_PHASE_VIRTUAL_IP "virtual-ip"
 #define FLOATING_PHASE_HELD       "held"
 #define FLOATING_PHASE_PROBLEM    "problem"
@@ -198,6 +205,7 @@ struct step_result {
     uint32_t again_s; /* FAILOVER: run it again after this delay; 0: no need */
     enum apps_left apps_left;  /* APPS */
     bool floating;             /* HEALTH: the cluster has floating addresses */
+    enum step_images images;   /* HEALTH, IMAGES_SYNC */
     struct disk_usage disk;    /* HEALTH */
     struct step_backup backup; /* BACKUP, BACKUP_OPEN */
     /* HEALTH: the blob is the names of the manifests that have hand edits. */

@@ -1,5 +1,8 @@
 /* What runtimes, registries and archives say of images. */
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/images/parse_images.h"
+#include "peer/executor/loaded/blobs.h"
+#include "peer/executor/loaded/layout.h"
 #include "peer/base/reference.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -88,10 +91,59 @@ static void pull_cause(const uint8_t *bytes, size_t n)
     FUZZ_MUST(parse_images_hint(cause)[0]);
 }
 
+/* Each line is a file of an extracted archive, and the last one is its list of images. In a line, $ and # are
+ * the checksum and the size of the previous file, so that mutations pass the verification. */
+static void write_layout(const char *directory, char *rest)
+{
+    char digest[STEP_HASH_BYTES] = "";
+    size_t size = 0;
+    (void)file_remove_tree(directory, true, NULL);
+    FUZZ_MUST(file_make_dirs(TEXTF("%s/blobs/sha256", directory), 0700, NULL) == 0);
+    for (int i = 0; i < 8 && *rest; i++) {
+        char text[4096] = "";
+        for (const char *c = fuzz_line(&rest); *c; c++)
+            text_append(text, sizeof text, "", "%s",
+                        *c == '$'   ? digest + 7
+                        : *c == '#' ? TEXTF("%zu", size)
+                                    : (char[]){*c, 0});
+        size = strlen(text);
+        parse_images_hash(text, size, digest);
+        const char *list = text[0] == '[' ? "manifest.json" : "index.json";
+        FILE *file =
+            fopen(TEXTF("%s/%s", directory, *rest ? TEXTF("blobs/sha256/%s", digest + 7) : list), "we");
+        FUZZ_MUST(file && fputs(text, file) >= 0 && fclose(file) == 0);
+    }
+}
+
+static void extracted_archive(const uint8_t *bytes, size_t n)
+{
+    cleanup_free char *text = fuzz_text(bytes, n);
+    json_auto_t *architectures = json_pack("{s:b}", "amd64", true);
+    json_auto_t *images = json_object();
+    json_auto_t *files = json_object();
+    struct exec_ctx ctx = {0};
+    const struct layout layout = {&ctx, TEXTF("%s/layout", fuzz_folder()), architectures, images, files};
+    struct err err = {0};
+    const char *key;
+    json_t *value;
+
+    write_layout(layout.directory, text);
+    int code = layout_read(&layout, &err);
+    FUZZ_MUST(code ? code == KPEER_EINVAL && err.text[0] : json_object_size(images) > 0);
+    json_object_foreach(images, key, value)
+    {
+        FUZZ_MUST(reference_is_image(yamljson_text(value, "image")) &&
+                  reference_is_digest(yamljson_text(value, "id")));
+        FUZZ_MUST(yamljson_is(value, "architecture", "amd64") &&
+                  blobs_item(json_object_get(value, "manifest")).size);
+    }
+}
+
 const struct fuzz_target fuzz_images[] = {
     {"image_rows", "listings of ctr, crictl and docker, and the user's digests", 4096, listing, NULL},
     {"image_manifest", "manifests, indices, and what an archive holds", 4096, manifest, NULL},
     {"image_reference", "names of images and mirrors", 512, reference, NULL},
     {"image_cause", "why a pull failed", 1024, pull_cause, NULL},
+    {"image_archive", "the files of a Docker or OCI archive", 2048, extracted_archive, NULL},
     {0},
 };

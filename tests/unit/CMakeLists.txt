@@ -67,6 +67,9 @@ foreach(test backup kube_api kube_apps kube_services kube_steps kube_verify node
   target_link_libraries(test_${test} PRIVATE fake_api)
 endforeach()
 
+target_link_libraries(test_loaded PRIVATE fake_api)
+target_link_options(test_loaded PRIVATE -Wl,--wrap=statvfs)
+
 target_sources(test_placement PRIVATE objects.c)
 target_sources(test_migrate PRIVATE objects.c)
 target_link_libraries(test_migrate PRIVATE fake_api)
@@ -129,6 +132,7 @@ target_sources(test_rejoin PRIVATE backup_world.c)
 target_sources(test_rollback PRIVATE backup_world.c)
 target_link_libraries(test_rollback PRIVATE fake_api)
 target_sources(test_node_rollback PRIVATE node_world.c)
+target_sources(test_node_images PRIVATE node_world.c)
 target_link_options(test_promote PRIVATE -Wl,--wrap=web_get)
 target_link_options(test_rejoin PRIVATE -Wl,--wrap=web_get)
 target_link_options(test_backup PRIVATE -Wl,--wrap=statvfs)

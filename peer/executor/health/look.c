@@ -9,6 +9,7 @@
 #include "peer/executor/host/host.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/loaded/loaded.h"
 
 static void add_hand_edits(const struct exec_ctx *ctx, struct step_result *result)
 {
@@ -52,6 +53,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     health_names(&h); /* after it: no pod explains this one */
     if (certified && runs) {
         host_compare_registries(ctx, step->node_name, result);
+        loaded_check(ctx, step->node_name, result);
         check_dns_redundancy(ctx, result);
     }
     result->floating = floating_is_published(ctx, certified && runs);

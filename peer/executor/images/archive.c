@@ -25,7 +25,7 @@ int archives_list(const char *folder, struct file_list *out, struct err *err)
 }
 
 /* By what its first bytes say, as tar does: a name may say something else. */
-static const char *compressed_by(const char *path)
+const char *archive_compression(const char *path)
 {
     static const struct {
         const char *program, *begin;
@@ -46,7 +46,7 @@ static const char *compressed_by(const char *path)
 
 int archive_decompress(struct exec_ctx *ctx, const char *path, int *fd, struct err *err)
 {
-    const char *program = compressed_by(path);
+    const char *program = archive_compression(path);
     *fd = -1;
     if (!program || ctx->dry_run)
         return 0;

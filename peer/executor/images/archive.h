@@ -23,6 +23,9 @@ int archive_list(struct exec_ctx *ctx, const char *path, struct archive_entries 
 int archive_identify(struct exec_ctx *ctx, const char *path, const char *architecture,
                      const struct archive_entry *entry, struct image_row *row, struct err *err);
 
+/* The program that decompresses a file, such as "gzip"; NULL if it is not compressed. */
+const char *archive_compression(const char *path);
+
 /* *fd gets a compressed archive as it is without compression, in a file without a name, the caller's to
  * close; -1: it is not compressed. */
 int archive_decompress(struct exec_ctx *ctx, const char *path, int *fd, struct err *err);

@@ -8,7 +8,7 @@
 #include "peer/executor/images/runtime.h"
 #include "protocol/wire/content.h"
 
-#define PARTS_MAX   64
+#define PARTS_MAX   128
 #define PARTS_BLOBS "/var/lib/containerd/io.containerd.content.v1.content/blobs/sha256/" /* by digest */
 
 struct image_parts {

@@ -22,6 +22,7 @@
 #include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kubeadm/leftovers.h"
+#include "peer/executor/loaded/loaded.h"
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/original.h"
 #include "peer/executor/pki/renewal.h"
@@ -372,6 +373,7 @@ int kube_reset(struct exec_ctx *ctx, const struct step *step, struct step_result
     directories_detach_pods(ctx); /* a kubelet that was just ending may have put one back */
     remove_files(ctx, etcd_is_ours);
     custom_forget(ctx);
+    loaded_forget(ctx);
     leftovers_restore(ctx, placeholders);
     if (ctx->dry_run)
         return 0;

@@ -229,7 +229,7 @@ def test_wrong_usage(trial):
         host.kpeer(habit).expect(2, f"unknown command \"{habit}\"\n  try: .*{right}")
     host.kpeer("key").expect(2, "try: kpeer key --help")
     host.kpeer("config", "shout").expect(2, "try: kpeer config --help")
-    host.kpeer("images", "shout").expect(2, "try: use list, pull or verify, for example: kpeer images list")
+    host.kpeer("images", "shout").expect(2, "try: use list, load, remove, pull or verify, for example: kpeer images list")
     host.kpeer("completion", "tcsh").expect(2, "try: kpeer completion bash, zsh or fish")
     host.kpeer("completion", "fish").expect(0)
     host.kpeer("config", "print", "--json").expect(2, "try: -o json")

@@ -1,0 +1,21 @@
+/* Adds an archive's images to this host's blobs and to the catalog. Used by this directory. */
+#ifndef KPEER_LOADED_LOAD_H
+#define KPEER_LOADED_LOAD_H
+
+#include <jansson.h>
+
+#include "peer/executor/context.h"
+
+struct load {
+    const char *path;
+    const char *node; /* this host */
+    /* Only for images.archives: whether to load this entry. */
+    bool (*accept)(void *arg, const json_t *entry);
+    void *arg;
+};
+
+/* Needs the admin kubeconfig. Adds the new entries to the object `entries`. KPEER_EINVAL: the archive is at
+ * fault. */
+int load_archive(struct exec_ctx *ctx, const struct load *load, json_t *entries, struct err *err);
+
+#endif

@@ -1,0 +1,88 @@
+/* When a member synchronizes its loaded images. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <sodium.h>
+
+#include "protocol/node/state.h"
+#include "tests/unit/node_world.h"
+
+#define HOSTS     3
+#define OLDER     2
+#define MINUTE_MS ((uint64_t)60000)
+
+static size_t syncs[HOSTS];
+static enum step_images found;
+static bool needs_repair;
+
+static void count_syncs(struct world *w, size_t who, const struct action *a)
+{
+    (void)w;
+    syncs[who] += a->kind == ACT_RUN && a->step->kind == STEP_IMAGES_SYNC;
+}
+
+static void fill_result(struct world *w, size_t who, struct step_result *r)
+{
+    (void)w;
+    if (who != 0)
+        return;
+    needs_repair &= r->kind != STEP_REPAIR;
+    r->images = r->kind == STEP_HEALTH ? found : STEP_IMAGES_CURRENT;
+    if (r->kind == STEP_HEALTH && needs_repair)
+        r->findings[r->finding_count++] = (struct finding){.level = FINDING_RED, .check = "kubelet"};
+}
+
+static struct world *form_cluster(void)
+{
+    struct world *w = world_new(HOSTS, HOSTS);
+    w->on_action = count_syncs;
+    w->on_result = fill_result;
+    w->peer[OLDER].cfg.withheld = CAN_LOAD_IMAGES;
+    found = STEP_IMAGES_CURRENT;
+    for (size_t i = 0; i < HOSTS; i++) {
+        syncs[i] = 0;
+        w->peer[i].cfg.health_ms = MINUTE_MS / 3;
+        world_start(w, i);
+    }
+    assert_true(world_run_ready(w, MINUTE_MS));
+    return w;
+}
+
+static void test_a_change_reaches_the_newer_members(void **state)
+{
+    struct world *w = form_cluster();
+    (void)state;
+    w->slow = STEP_IMAGES_SYNC;
+    world_feed(w, 1, &(struct node_event){.kind = EV_IMAGES, .request = 1});
+    world_run(w, MINUTE_MS);
+    assert_true(syncs[0] == 1 && syncs[1] == 1 && syncs[OLDER] == 0);
+    assert_true(peer_id_equal(node_giver(w->peer[0].node), &w->peer[1].me->id));
+
+    needs_repair = true; /* the download yields, and starts again */
+    world_run(w, MINUTE_MS);
+    assert_true(!needs_repair && syncs[0] == 2);
+    world_free(w);
+}
+
+static void test_a_lasting_failure_is_retried_less_often(void **state)
+{
+    struct world *w = form_cluster();
+    (void)state;
+    found = STEP_IMAGES_DUE;
+    world_run(w, 10 * MINUTE_MS);
+    assert_in_range(syncs[0], 5, 7);
+    assert_int_equal(syncs[1], 0);
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_change_reaches_the_newer_members),
+        cmocka_unit_test(test_a_lasting_failure_is_retried_less_often),
+    };
+    return sodium_init() < 0 || cmocka_run_group_tests(tests, NULL, NULL);
+}
