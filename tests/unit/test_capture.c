@@ -94,6 +94,18 @@ static void test_the_view_is_the_tree_at_the_pause(void **state)
     assert_true(capture_is_intact(&c));
 }
 
+static void test_one_pass_copies_data_between_holes(void **state)
+{
+    struct stat st;
+
+    create_source("seq 3000000 > big; for size in 25M 1G; do truncate -s $size big; seq 99999 >> big; done");
+    assert_int_equal(capture_survey(&c, INT64_MIN, &err) || capture_copy(&c, UINT64_MAX, &err) ||
+                         capture_mount(&c, in_root("/view"), &err),
+                     0);
+    run_shell("cmp -n 30M big ../view/big && cmp -i 1023M big ../view/big");
+    assert_true(stat(in_root("/view/big"), &st) == 0 && st.st_blocks * S_BLKSIZE < 30 << 20);
+}
+
 static void test_a_mapped_write_without_a_timestamp_is_copied(void **state)
 {
     create_source(":");
@@ -177,6 +189,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_the_view_is_the_tree_at_the_pause, remove_view),
+        cmocka_unit_test_teardown(test_one_pass_copies_data_between_holes, remove_view),
         cmocka_unit_test_teardown(test_a_mapped_write_without_a_timestamp_is_copied, remove_view),
         cmocka_unit_test_teardown(test_cold_data_is_not_copied_but_verified, remove_view),
         cmocka_unit_test_teardown(test_limits_stop_a_copy, remove_view),
