@@ -133,7 +133,7 @@ static int check_target(const struct selection *s, const json_t *volumes, const 
                : 0;
 }
 
-/* The host with the fewest volumes, if possible among those where the pods can run. */
+/* The host with the fewest volumes, if possible among those where the pods can run. A worker wins a tie. */
 static const char *choose_target(const struct selection *s, const json_t *volumes)
 {
     const char *best = "";
@@ -143,7 +143,9 @@ static const char *choose_target(const struct selection *s, const json_t *volume
         const char *host = apps_name(json_array_get(s->nodes, i));
         size_t load = check_target(s, volumes, host, &(struct err){0}) ? SIZE_MAX / 2 : 0;
         for (size_t k = 0; k < json_array_size(volumes); k++)
-            load += strcmp(volume_host_of(json_array_get(volumes, k)), host) == 0;
+            load += strcmp(volume_host_of(json_array_get(volumes, k)), host) == 0 ? 2 : 0;
+        load += json_object_get(yamljson_at(json_array_get(s->nodes, i), "metadata.labels"),
+                                "node-role.kubernetes.io/control-plane") != NULL;
         if (is_ready(s, host) && load < least) {
             least = load;
             best = host;
