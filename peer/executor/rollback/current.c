@@ -3,6 +3,7 @@
 #include "peer/executor/apps/volume_objects.h"
 #include "peer/executor/apps/volumes.h"
 #include "peer/executor/custom/yamljson.h"
+#include "peer/executor/kube/manifest.h"
 #include "peer/executor/power/power.h"
 #include "peer/executor/rollback/rollback.h"
 #include "protocol/base/mem.h"
@@ -21,6 +22,7 @@ static const char *const kept[] = {
     "/registry/volumeattachments/",
     "/registry/configmaps/kube-system/kubeadm-config",
     "/registry/configmaps/kube-system/kubelet-config",
+    ("/registry/secrets/" PROBE_NAMESPACE "/kpeer-backup"),
 };
 
 /* API servers register their addresses again when they start. */

@@ -212,7 +212,8 @@ def test_the_newest_restic_and_hosts_with_other_names(trial: Any) -> None:
     master.kpeer("restore", "--to", first["made"], "--yes", seconds=SECONDS).expect(0, "restored 1 claim")
     master.put("/etc/kpeer/kpeer.yaml", master.get("/etc/kpeer/kpeer.yaml") + "  keep: 1\n  keep_daily: 0\n")
     master.kpeer("up", seconds=SECONDS).expect(0)
-    master.kpeer("backup", seconds=SECONDS).expect(0, "deleting old backups")
+    assert first["password"] not in master.kpeer("backup", seconds=SECONDS).expect(0).text
+    assert first["made"] not in master.kpeer("backup", "--list").expect(0).text
 
     new = [lab.add(key=False), lab.add(key=False)]
     install_newest_restic(*new)
