@@ -114,7 +114,7 @@ int cmd_backup(struct call *call, struct err *err)
 {
     const char *file = call->arg_count ? call->args[0] : NULL;
     struct words w = {.lock = BACKUP_UNLOCKED};
-    json_auto_t *answer = NULL, *saved = NULL, *repository = backup_repository_status(call);
+    json_auto_t *answer = NULL, *saved = NULL;
     int code = 0;
 
     if (file && (command_flag(call, "list") || command_flag(call, "init")))
@@ -132,6 +132,7 @@ int cmd_backup(struct call *call, struct err *err)
     secret_release(w.text);
     if (code)
         return code;
+    json_auto_t *repository = backup_repository_status(call); /* the master has just updated it */
     if (!file && (repository || call->cfg.executor.backup_repository[0] || command_flag(call, "init")))
         code = backup_repository_save(call, &saved, err);
     json_object_set(answer, "repository", saved);

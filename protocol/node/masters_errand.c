@@ -60,6 +60,8 @@ static void end_errand(struct node *n, int code, const char *text, const char *h
 {
     struct masters_errand *e = &n->masters_errand;
     e->news = rpc_done(code, text, hint);
+    if (e->kind == RPC_BACKUP)
+        repository_mark_reply(n, &e->news);
     rpc_answer(n, node_member(n, &e->asker), e->kind, e->number, &e->news);
 }
 

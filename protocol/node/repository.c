@@ -26,7 +26,7 @@ void repository_load(struct node *n, const struct stored *s)
 struct repository_status node_repository(const struct node *n)
 {
     struct repository_status status = n->repository.status;
-    status.configured = n->cfg.repository;
+    status.configured = n->cfg.repository || n->repository.on_master;
     return status;
 }
 
@@ -45,6 +45,7 @@ static void keep_status(struct node *n, const struct operation_plan *p)
     } else if (p->state != OPERATION_ENDED) {
         return;
     }
+    r->on_master = false;
     memcpy(next.error, p->error, sizeof next.error);
     memcpy(next.hint, p->hint, sizeof next.hint);
     if (schema_encode(&status_schema, &next, STORED_MAX, &bytes, &size, NULL) ||
@@ -76,11 +77,31 @@ static void run_server(struct node *n, const struct operation_plan *p)
 }
 
 /* A master without the setting continues with the cluster's Secret. */
-static bool is_due(const struct node *n)
+static bool is_in_use(const struct node *n)
 {
     const struct repository_status *s = &n->repository.status;
-    return n->backup.unsent && (n->cfg.repository || s->report || s->error[0]) && !n->stopped &&
-           node_is_acting(n);
+    return n->cfg.repository || s->report || s->error[0];
+}
+
+void repository_mark_reply(const struct node *n, struct rpc_reply *reply)
+{
+    static const uint8_t mark = 1;
+    reply->blob = is_in_use(n) ? &mark : NULL;
+    reply->blob_bytes = reply->blob ? sizeof mark : 0;
+}
+
+void repository_take_reply(struct node *n, struct member *from, uint64_t number,
+                           const struct rpc_reply *reply)
+{
+    uint64_t request = forward_take(n, from, number, reply);
+    if (request)
+        n->repository.on_master = reply->blob_bytes > 0;
+    out_reply(n, request, reply->code, reply->text, reply->hint);
+}
+
+static bool is_due(const struct node *n)
+{
+    return n->backup.unsent && is_in_use(n) && !n->stopped && node_is_acting(n);
 }
 
 static void repository_tick(struct node *n)

@@ -8,6 +8,9 @@
 #include "protocol/node/operation_plan.h"
 #include "protocol/node/part.h"
 
+struct member;
+struct rpc_reply;
+
 struct repository_status {
     const uint8_t *report; /* JSON, of the last backup that was completed; NULL: none */
     size_t report_bytes;
@@ -17,6 +20,7 @@ struct repository_status {
 
 struct repository {
     struct repository_status status;
+    bool on_master;  /* the master has a repository; for a member that has seen no backup to it yet */
     uint8_t *stored; /* its encoding, which holds the report */
     size_t stored_bytes;
     struct plan_version seen;
@@ -28,6 +32,11 @@ extern const struct part part_repository;
 
 /* A status that cannot be read is dropped: the next backup replaces it. */
 void repository_load(struct node *n, const struct stored *s);
+
+/* The reply to RPC_BACKUP has a blob if the cluster has a repository. */
+void repository_mark_reply(const struct node *n, struct rpc_reply *reply);
+void repository_take_reply(struct node *n, struct member *from, uint64_t number,
+                           const struct rpc_reply *reply);
 
 struct repository_status node_repository(const struct node *n);
 

@@ -39,6 +39,6 @@ const struct rpc_method rpc_methods[RPC_KINDS] = {
     [RPC_ROTATE] = {NO_ARGUMENTS, masters_errand_serve, forward_reply, RELEASED(masters)},
     [RPC_EVICT] = {ARGUMENTS(member), masters_errand_serve, forward_reply, RELEASED(masters)},
     [RPC_FORGET] = {ARGUMENTS(member), masters_errand_serve, forward_reply, RELEASED(masters)},
-    [RPC_BACKUP] = {NO_ARGUMENTS, masters_errand_serve, forward_reply, RELEASED(masters)},
+    [RPC_BACKUP] = {NO_ARGUMENTS, masters_errand_serve, repository_take_reply, RELEASED(masters)},
     [RPC_IMAGES] = {NO_ARGUMENTS, images_serve, NULL, NULL, NULL},
 };

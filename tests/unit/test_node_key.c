@@ -122,6 +122,12 @@ static void test_a_worker_has_the_master_do_it(void **state)
     world_run(w, 5000);
     assert_int_equal(w->peer[other].reply_code, 0);
     assert_non_null(strstr(w->peer[other].reply, "backed up on "));
+    assert_false(node_repository(w->peer[other].node).configured);
+    w->peer[m].node->cfg.repository = true;
+    w->peer[m].node->repository.start_ms = UINT64_MAX; /* before the first scheduled backup */
+    ask(w, other, EV_BACKUP, NULL);
+    world_run(w, 5000);
+    assert_true(node_repository(w->peer[other].node).configured);
     ask(w, other, EV_EVICT, w->peer[m].cfg.name);
     assert_int_equal(w->peer[other].reply_code, KPEER_EREFUSED);
     ask(w, other, EV_EVICT, w->peer[other].cfg.name);
