@@ -107,8 +107,9 @@ Checks that *--fix* repairs:
 	Swap is off, now and when the kubelet starts, unless this host is a Node whose kubelet allows swap.
 *modules*, *modules-boot*
 	_overlay_ and _br_netfilter_ are loaded, now and after a restart.
-*inotify*
-	The inotify limits are high enough for the kubelet.
+*inotify*, *limits*
+	The limits on inotify instances and watches, open files, processes and ARP entries are high enough for 110 pods.
+	Higher values are kept.
 *ip-forward*, *bridge-netfilter*, *sysctl-boot*
 	IP forwarding is on, and bridged packets pass iptables, now and after a reboot.
 *containerd*, *docker*

@@ -441,7 +441,11 @@ static void test_what_kubelet_opens(void **state)
     struct host *h = *state;
 
     write_file(h, "/proc/sys/fs/inotify/max_user_instances", "128\n", 0644);
-    write_file(h, "/proc/sys/fs/inotify/max_user_watches", "8192\n", 0644);
+    write_file(h, "/proc/sys/fs/inotify/max_user_watches", "524288\n", 0644);
+    expect(h, STEP_ROLE_WORKER, "inotify", FINDING_WARN);
+    write_file(h, "/proc/sys/fs/inotify/max_user_instances", "1024\n", 0644);
+    write_file(h, "/proc/sys/net/ipv4/neigh/default/gc_thresh3", "1024\n", 0644);
+    expect(h, STEP_ROLE_WORKER, "limits", FINDING_WARN);
     expect(h, STEP_ROLE_WORKER, "inotify", FINDING_GREEN);
     write_file(h, "/proc/sys/fs/inotify/max_user_watches", "1024\n", 0644);
     expect(h, STEP_ROLE_WORKER, "inotify", FINDING_WARN);

@@ -21,7 +21,7 @@ const struct check *const check_table[] = {
     &check_kernel,         &check_iptables,    &check_filesystems,  &check_ports,
     &check_cidr,           &check_proxy,       &check_firewall,     &check_cni,
     &check_kubelet_flags,  &check_node_name,   &check_address,      &check_floating,
-    &check_extra_packages, &check_apparmor,
+    &check_extra_packages, &check_apparmor,    &check_limits,
 };
 const size_t check_count = COUNT_OF(check_table);
 
