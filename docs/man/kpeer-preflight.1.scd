@@ -83,7 +83,8 @@ Checks of this host that only report:
 	_virtual_ip_ and _load_balancer_ips_ are in a network of this host that has ARP, and no other device uses the virtual
 	IP. A cloud causes a warning. Listed only if they are set.
 *cidr*
-	No route overlaps the pod or Service network. A wider route through a gateway is only a warning.
+	No route overlaps the pod or Service network, in the main routing table or in one that takes precedence, such as a
+	VPN's. A wider route through a gateway is only a warning.
 *proxy*
 	No proxy applies to the pod and Service networks, and the container runtime uses the proxy in _/etc/environment_.
 
@@ -111,7 +112,7 @@ Checks that *--fix* repairs:
 	The limits on inotify instances and watches, open files, processes and ARP entries are high enough for 110 pods.
 	Higher values are kept.
 *ip-forward*, *bridge-netfilter*, *sysctl-boot*
-	IP forwarding is on, and bridged packets pass iptables, now and after a reboot.
+	IP forwarding is on for every interface, and bridged packets pass iptables, now and after a reboot.
 *containerd*, *docker*
 	The runtime has CRI enabled, the kubelet's cgroup driver, and kubeadm's pause image. Files that containerd's
 	configuration imports are fixed too. Mirrors that prevent containerd from loading its CRI plugin are moved to
@@ -133,6 +134,7 @@ Checks that *--fix* repairs:
 	The kubelet starts at boot.
 *firewall*
 	ufw and firewalld allow the required traffic. For unmanaged iptables and nftables rules, it prints the commands to run.
+	It warns about nft rules that make a table unreadable for iptables.
 
 # FLAGS
 

@@ -202,9 +202,9 @@ static void look_firewall(struct check_run *s)
         firewall_look_rules(s, NULL);
     else
         look_managed(s, who);
-    /* Oracle's images reject all in a rule of their own, behind which ufw adds its own. */
-    if (who == FIREWALL_UFW)
-        firewall_look_rules(s, "ufw-");
+    /* Other rules apply as well. Oracle's images reject everything before ufw's rules are reached. */
+    if (who != FIREWALL_UNMANAGED)
+        firewall_look_rules(s, who == FIREWALL_UFW ? "ufw" : "firewalld");
 }
 
 static int open_rule(struct exec_ctx *ctx, enum firewall who, const char *rule, struct err *err)

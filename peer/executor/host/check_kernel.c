@@ -1,8 +1,10 @@
 /* Kernel modules and settings: now, and after the next start. */
+#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
@@ -192,9 +194,30 @@ static void look_switch(struct check_run *s, const char *path, const char *absen
         check_tell(s, FINDING_GREEN, "", "%s is 1", path);
 }
 
+/* The kernel goes by the switch of the incoming interface, which a network manager may turn off. */
+static bool report_interface(struct check_run *s)
+{
+    cleanup_dir DIR *d = opendir(exec_at(s->ctx, "/proc/sys/net/ipv4/conf"));
+    char value[16];
+
+    for (const struct dirent *e; d && (e = readdir(d)) != NULL;) {
+        const char *key = TEXTF("net/ipv4/conf/%s/forwarding", e->d_name);
+
+        if (strcmp(e->d_name, "lo") != 0 &&
+            look_line(s->ctx, TEXTF("/proc/sys/%s", key), value, sizeof(value)) && strcmp(value, "0") == 0) {
+            check_tell(s, FINDING_WARN,
+                       TEXTF("`sudo sysctl -w %s=1`  # if pod traffic uses that interface", key), "%s is 0",
+                       key);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void look_ip_forward(struct check_run *s)
 {
-    look_switch(s, IP_FORWARD, "is /proc mounted?", "`sudo sysctl -w net.ipv4.ip_forward=1`");
+    if (!is_set(s, IP_FORWARD) || !report_interface(s))
+        look_switch(s, IP_FORWARD, "is /proc mounted?", "`sudo sysctl -w net.ipv4.ip_forward=1`");
 }
 
 static int fix_ip_forward(struct check_run *s, struct err *err)

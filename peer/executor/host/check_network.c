@@ -13,6 +13,7 @@
 #include "peer/executor/host/mend.h"
 #include "peer/executor/host/parse.h"
 #include "peer/executor/host/parse_net.h"
+#include "peer/executor/host/routes.h"
 #include "peer/executor/host/unit.h"
 #include "peer/executor/network/cni.h"
 #include "protocol/base/mem.h"
@@ -241,6 +242,9 @@ static void look_cidr(struct check_run *s)
         clash = tell_clash(s, routes, cfg->pod_cidr, "pods");
         clash = tell_clash(s, routes, cfg->service_cidr, "services") || clash;
     }
+    /* Other pod networks have tables of their own. */
+    if (!clash && (!s->member || cni_of(s->ctx)->managed))
+        clash = routes_check_tables(s);
     if (!clash)
         check_tell(s, FINDING_GREEN, "", "no route overlaps the pod and service networks");
 }

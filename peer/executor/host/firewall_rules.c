@@ -62,10 +62,12 @@ static const char *other_backend(const struct exec_ctx *ctx)
     cleanup_free char *legacy_tables = look_text(ctx, "/proc/net/ip_tables_names");
     char path[PATH_MAX], real[PATH_MAX];
 
-    if (ctx->cfg->root[0] || !legacy_tables || !legacy_tables[0] ||
-        spawn_find(exec_tool(ctx, TOOL_IPTABLES_SAVE), path, sizeof(path), NULL) || !realpath(path, real))
+    if (ctx->cfg->root[0] || spawn_find(exec_tool(ctx, TOOL_IPTABLES_SAVE), path, sizeof(path), NULL) ||
+        !realpath(path, real))
         return NULL;
-    return strstr(real, "legacy") ? "iptables-nft" : "iptables-legacy";
+    if (strstr(real, "legacy"))
+        return "iptables-nft";
+    return legacy_tables && legacy_tables[0] ? "iptables-legacy" : NULL;
 }
 
 static char *read_other_backend(const struct exec_ctx *ctx)
@@ -162,12 +164,51 @@ static void look_pods(struct check_run *s, const struct parse_chain *c, bool to_
                c->chain, c->why);
 }
 
-/* Whether the manager's own rules are asked: one before the end leads to them. */
+/* Whether the manager's rules decide: the chain is in its table, or jumps to its chains before the end. */
 static bool leads_to(const struct parse_chain *c, const char *manager)
 {
-    const char *at = strstr(c->rules, TEXTF("-j %s", manager));
+    const char *at = strstr(c->rules, strcmp(manager, "ufw") == 0 ? "-j ufw-" : "_ZONES");
 
-    return c->is_nft || (at && at < c->end);
+    return c->is_nft ? strcmp(c->table, manager) == 0 : at && at < c->end;
+}
+
+static bool is_unreadable(const char *table, const char *chain)
+{
+    const char *const argv[] = {"iptables", "-t", table, "-S", chain, NULL};
+    const struct spawn_request req = {.program = argv[0], .argv = argv, .timeout_ms = SAVE_MS};
+    cleanup_result struct spawn_result res = {0};
+
+    return spawn_check(&req, &res, NULL) && res.errout &&
+           (strstr(res.errout, "is incompatible") || strstr(res.errout, "Parsing nftables rule failed"));
+}
+
+/* iptables cannot read every rule that nft adds to its tables. iptables-save then omits the table, or fails.
+ * On a member only the built-in chains count: kube-proxy fills its own chains with a newer iptables. */
+static void look_unreadable(struct check_run *s, const char *saved)
+{
+    static const char *const tables[] = {"filter", "nat", "mangle"};
+    static const char *const chains[] = {"INPUT", "FORWARD", "OUTPUT", "PREROUTING", "POSTROUTING", NULL};
+
+    if (s->ctx->cfg->root[0] || !s->ctx->is_root || (saved && !strstr(saved, "is incompatible")))
+        return;
+    for (size_t i = 0; i < COUNT_OF(tables); i++) {
+        const char *const *chain = chains;
+
+        if (!is_unreadable(tables[i], NULL))
+            continue;
+        while (*chain && !is_unreadable(tables[i], *chain))
+            chain++;
+        if (*chain || !s->member)
+            check_tell(
+                s, FINDING_WARN,
+                TEXTF(
+                    "move the rules that nft added to a table with another name, also in /etc/nftables.conf; "
+                    "to list them: `sudo nft list table ip %s`",
+                    tables[i]),
+                "iptables cannot read %s%s in the table \"ip %s\" because of a rule added with nft, so "
+                "kube-proxy may fail",
+                *chain ? "the chain " : "a chain", *chain ? *chain : "", tables[i]);
+    }
 }
 
 void firewall_look_rules(struct check_run *s, const char *manager)
@@ -176,6 +217,7 @@ void firewall_look_rules(struct check_run *s, const char *manager)
     size_t before = s->count;
 
     read_rules(s->ctx, &r);
+    look_unreadable(s, r.iptables);
     for (size_t i = 0; i < r.count; i++) {
         struct parse_chain *c = &r.chains[i];
         bool is_other = i >= r.other_from && i < r.other_to;

@@ -21,9 +21,8 @@ struct firewall_need {
 /* All of them in this host's role, kpeer's own and the tunnel's included; returns how many. */
 size_t firewall_needs(const struct check_run *s, struct firewall_need out[static FIREWALL_NEEDS_MAX]);
 
-/* Tells what the rules keep out of this host and away from its pods, or that nothing is. `manager`: how the
- * chains of the program begin that manages the firewall ("ufw-"); then only of rules that stand before its
- * own, which are never asked. NULL: there is none. */
+/* Tells what the rules keep out of this host and away from its pods, or that nothing is. `manager`: "ufw" or
+ * "firewalld", whose own rules are left out; NULL: there is none. */
 void firewall_look_rules(struct check_run *s, const char *manager);
 
 #endif

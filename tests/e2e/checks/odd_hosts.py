@@ -1,6 +1,21 @@
 """Hosts from public trouble reports: kpeer names the fault, and its hint removes it."""
 
-from harness.run import Trial
+from harness.lab import Host
+from harness.run import Trial, seldom
+
+from .hosts import findings, type_hints
+
+VPN = "ip tuntap add tailscale0 mode tun; ip link set tailscale0 up; ip rule add pref 5270 lookup 52"
+
+
+def assert_finding(host: Host, check: str, level: str, words: str = "") -> None:
+    found = findings(host, check)[-1]
+    assert found["level"] == level and words in found["detail"], found
+
+
+def assert_hint_helps(host: Host, check: str) -> None:
+    after = type_hints(host, check)
+    assert [each["level"] for each in after] == ["ok"], after
 
 
 def test_limits_are_raised_and_never_lowered(trial: Trial) -> None:
@@ -16,3 +31,49 @@ def test_limits_are_raised_and_never_lowered(trial: Trial) -> None:
     assert "watches" not in at_boot.out, at_boot
     host.kpeer("preflight", "--undo").expect(0)
     assert host.sh(show).out.split() == list(limits.values())
+
+
+def test_a_vpn_route_in_another_table(trial: Trial) -> None:
+    host = trial.lab(1).hosts[0]
+    host.sh(f"{VPN}; ip route add 10.244.1.0/24 dev tailscale0 table 52").expect(0)
+    assert_finding(host, "cidr", "red", "10.244.1.0/24 by tailscale0 in table 52")
+    assert_hint_helps(host, "cidr")
+    assert "tailscale0" not in host.sh("ip route get 10.244.1.5").out
+
+
+@seldom
+def test_which_routing_tables_count(trial: Trial) -> None:
+    host = trial.lab(1).hosts[0]
+    for change, level, words in (
+        (f"{VPN}; ip route add default dev tailscale0 table 52", "warn", "default by tailscale0"),
+        ("ip route add throw 10.0.0.0/8 table 52", "ok", ""),
+        ("ip route add blackhole 10.244.0.0/16 table 7; ip rule add pref 90 fwmark 1 lookup 7", "ok", ""),
+        ("ip rule add pref 80 not fwmark 1 lookup 7", "red", "by blackhole in table 7"),
+        ("ip rule add pref 70 lookup main suppress_prefixlength 0", "ok", ""),  # as wg-quick does
+        ("ip address add 10.96.0.7/32 dev tailscale0", "warn", "10.96.0.7 by tailscale0"),
+    ):
+        host.sh(change).expect(0)
+        assert_finding(host, "cidr", level, words)
+
+
+def test_an_nft_rule_in_a_table_of_iptables(trial: Trial) -> None:
+    host = trial.lab(1).hosts[0]
+    rules = ("table ip %s { chain INPUT { type filter hook input priority 0; "
+             "ct state { established, related } accept; }; }")
+    host.run("nft", rules % "filter").expect(0)
+    assert_finding(host, "firewall", "warn", 'cannot read the chain INPUT in the table "ip filter"')
+    host.run("nft", "delete table ip filter; " + rules % "site").expect(0)
+    assert_finding(host, "firewall", "ok")
+
+
+@seldom
+def test_every_interface_and_packet_filter(trial: Trial) -> None:
+    host = trial.lab(1).hosts[0]
+    host.sh("sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.eth1.forwarding=0").expect(0)
+    assert_hint_helps(host, "ip-forward")
+    rules = "table inet %s { chain forward { type filter hook forward priority 0; policy drop; }; }"
+    host.put("/usr/bin/firewall-cmd", "#!/bin/sh\n# A stand-in that has every rule.\necho running\n", 0o755)
+    host.run("nft", rules % "firewalld").expect(0)
+    assert_finding(host, "firewall", "ok", "firewalld")
+    host.run("nft", rules % "site").expect(0)
+    assert_finding(host, "firewall", "warn", "blocks all traffic to pods")
