@@ -87,6 +87,7 @@ Checks of this host that only report:
 	VPN's. A wider route through a gateway is only a warning.
 *proxy*
 	No proxy applies to the pod and Service networks, and the container runtime uses the proxy in _/etc/environment_.
+	A proxy that is set only for the shell, apt or Docker causes a warning.
 
 Checks that *--fix* repairs:
 

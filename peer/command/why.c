@@ -56,7 +56,7 @@ static int choose_subject(struct why *w, const char *about, struct err *err)
     if (about && !w->subject && (w->members || strcmp(about, host) != 0)) {
         err_set(err, KPEER_ENOTFOUND,
                 w->members ? "there is no member %.80s" : "nothing is known about %.80s", about);
-        return err_hint(err, w->members  ? "to list them: `kpeer members`"
+        return err_hint(err, w->members  ? "to list them: `sudo kpeer members`"
                              : w->silent ? "the agent here does not answer: `sudo kpeer why`"
                                          : "start the agent here: `sudo kpeer up`");
     }

@@ -73,7 +73,7 @@ void why_find_clusters(struct why *w)
     else
         why_add(w, "cluster", NULL,
                 "choose one; on each host of the other, its master last: `sudo kpeer leave --force`, then "
-                "there: " UP_AGAIN "; to see who is where: `kpeer members`",
+                "there: " UP_AGAIN "; to see who is where: `sudo kpeer members`",
                 "there are two clusters in this group: %.8s with the master %s at %s, and %.8s with the "
                 "master %s at %s",
                 writer_text(w->cluster, "id"), writer_text(w->cluster, "founder_name"),

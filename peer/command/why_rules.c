@@ -248,14 +248,14 @@ static const char *step_hint(const char *step)
         {"kubeadm-join", "to see why the kubelet fails: `sudo journalctl -u kubelet -n 30`"},
         {"prepare", "to see what is missing: `sudo kpeer images list`"},
         {"fix",
-         "`kpeer events --since 10m`; check whether another apt or dpkg runs: `ps -C apt,apt-get,dpkg`"},
+         "`sudo kpeer events --since 10m`; check whether another apt or dpkg runs: `ps -C apt,apt-get,dpkg`"},
         {"prove-node", "on the master: `sudo kubectl --kubeconfig /etc/kubernetes/admin.conf get pods -A`"},
     };
 
     for (size_t i = 0; i < COUNT_OF(looks); i++)
         if (strcmp(looks[i].step, step) == 0)
             return looks[i].next;
-    return "to see what it did: `kpeer events --since 10m`";
+    return "to see what it did: `sudo kpeer events --since 10m`";
 }
 
 static void find_stuck(struct why *w)
@@ -307,7 +307,7 @@ static void find_waiting(struct why *w)
         return;
     writer_duration(took, sizeof took, for_ms);
     why_add(w, "waiting", w->here,
-            *hint ? hint : "check what the other hosts are waiting for: `sudo kpeer why`",
+            *hint ? hint : "check what the other hosts are waiting for; on each of them: `sudo kpeer why`",
             "%s has waited for %s for %s", writer_text(w->subject, "name"), waits_for(w), took);
 }
 

@@ -20,6 +20,14 @@
 /* The command that the user just typed, as root. The command line fills it in. */
 #define HINT_AS_ROOT "`sudo !!`"
 
+/* For failed downloads, of packages and images alike. */
+#define HINT_SET_PROXY "behind a proxy, set https_proxy=http://HOST:PORT in /etc/environment"
+#define HINT_PROXY_LOGIN                                                                                     \
+    "the proxy requires a login: set https_proxy=http://USER:PASSWORD@HOST:PORT in /etc/environment"
+#define HINT_TRUST_CA                                                                                        \
+    "copy its CA to /usr/local/share/ca-certificates/site.crt, then: `sudo update-ca-certificates`"
+#define HINT_THEN_FIX ", then: `sudo kpeer preflight --fix`"
+
 /* A command and the text before it. Both point into the hint. */
 struct hint_step {
     const char *text;

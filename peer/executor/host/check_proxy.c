@@ -1,8 +1,10 @@
 /* A proxy on the way out: known to the container runtime, and not between hosts and pods. */
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/mend.h"
@@ -13,6 +15,7 @@
 
 #define ENVIRONMENT "/etc/environment"
 #define VALUE_BYTES 512
+#define PRIVATE     "localhost,127.0.0.1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16"
 
 /* The runtimes that pull images, and where a unit of theirs is told of a proxy. */
 static const struct {
@@ -91,28 +94,6 @@ static size_t find_untold(struct exec_ctx *ctx)
     return COUNT_OF(runtimes);
 }
 
-static void look_proxy(struct check_run *s)
-{
-    cleanup_free char *text = look_text(s->ctx, ENVIRONMENT);
-    const struct executor_config *cfg = s->ctx->cfg;
-    const char *where = text && proxy_catches(s->ctx, text) ? ENVIRONMENT
-                        : unit_proxy_catches(s->ctx)        ? "a unit of containerd or kubelet"
-                                                            : NULL;
-    size_t untold = text && sets_proxy(text) ? find_untold(s->ctx) : COUNT_OF(runtimes);
-    char next[160];
-
-    snprintf(next, sizeof(next), "add to NO_PROXY there: %.50s,%.50s and the hosts' subnet", cfg->pod_cidr,
-             cfg->service_cidr);
-    if (where)
-        check_tell(s, FINDING_WARN, next, "%s sets a proxy for pods and services too", where);
-    if (untold < COUNT_OF(runtimes))
-        check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
-                   "%s does not know the proxy that " ENVIRONMENT " sets, so it may get no images",
-                   runtimes[untold].unit);
-    if (!where && untold == COUNT_OF(runtimes))
-        check_tell(s, FINDING_GREEN, "", "no proxy is between this host and its pods");
-}
-
 /* As a unit takes it: quoted, with each % doubled. Nothing where the variable is not set; false: it holds
  * what would end the quotes. */
 static bool write_variable(FILE *to, const char *text, const char *name, const char *more)
@@ -155,17 +136,118 @@ static char *write_drop_in(const struct exec_ctx *ctx, const char *environment)
     return NULL;
 }
 
+/* The runtime that lacks the proxy, or whose drop-in kpeer wrote for an earlier one. As find_untold. */
+static size_t find_outdated(struct exec_ctx *ctx, const char *environment)
+{
+    cleanup_free char *wanted = write_drop_in(ctx, environment);
+
+    for (size_t i = 0; wanted && i < COUNT_OF(runtimes); i++) {
+        cleanup_free char *old = look_text(ctx, runtimes[i].file);
+
+        if (old && strcmp(old, wanted) != 0 && journal_owns(ctx->journal, exec_at(ctx, runtimes[i].file)))
+            return i;
+    }
+    return sets_proxy(environment) ? find_untold(ctx) : COUNT_OF(runtimes);
+}
+
+/* The URL in a line like `export https_proxy=URL`, `Acquire::http::Proxy "URL";` or `"https-proxy": "URL"`.
+ * Port 3142 is apt-cacher-ng, which serves only packages. */
+static bool find_url(const char *text, char url[static VALUE_BYTES])
+{
+    static const char *const keys[] = {"http_proxy=", "https_proxy=", "all_proxy=", "::proxy ", "-proxy\""};
+
+    for (struct text_lines l = {.rest = text}; text_next_line(&l);)
+        for (size_t i = 0; i < COUNT_OF(keys) && !strchr("#/", l.line[0]); i++) {
+            const char *at = strcasestr(l.line, keys[i]);
+
+            if (!at)
+                continue;
+            at += strlen(keys[i]);
+            at += strspn(at, ": ");
+            if (text_next_word(&at, " \t\"';", url, VALUE_BYTES) && strpbrk(url, ":$") &&
+                !strstr(url, ":3142"))
+                return true;
+        }
+    return false;
+}
+
+/* Such a proxy is only suggested: it may be conditional, outdated or meant for one program. A URL with a
+ * password or shell syntax is not shown. */
+static bool report_file(struct check_run *s, const char *path)
+{
+    cleanup_free char *text = look_text(s->ctx, path);
+    char url[VALUE_BYTES];
+
+    if (!find_url(text, url))
+        return false;
+    size_t plain = strspn(url, "abcdefghijklmnopqrstuvwxyz0123456789.:/-");
+    check_tell(s, FINDING_WARN,
+               TEXTF("`printf '\\n%%s\\n' https_proxy=%s no_proxy=" PRIVATE " | sudo tee -a " ENVIRONMENT
+                     "`; `sudo kpeer preflight --fix`",
+                     url[plain] || plain > 64 ? "http://HOST:PORT" : url),
+               "%.70s sets a proxy, but image pulls use only https_proxy in " ENVIRONMENT, path);
+    return true;
+}
+
+static bool report_unused_proxy(struct check_run *s, const char *environment)
+{
+    static const char *const own[] = {
+        "", "show", "-p", "Environment,EnvironmentFiles", "--", "containerd.service", "crio.service", NULL};
+    static const char files[] = "/{etc/{environment,environment.d/*.conf,profile,profile.d/*.sh,bash.bashrc,"
+                                "systemd/system/docker.service.d/*.conf,docker/daemon.json,apt/apt.conf,"
+                                "apt/apt.conf.d/*},root/.{bashrc,profile}}";
+    char value[VALUE_BYTES];
+    glob_t found = {0};
+    bool reported = false;
+
+    if (parse_variable(environment, "https_proxy", value, sizeof(value)) || runtime_is_docker(s) ||
+        (!sets_proxy(environment) && unit_systemd(s->ctx) && output_sets_proxy(s->ctx, own)))
+        return false;
+    if (glob(exec_at(s->ctx, files), GLOB_BRACE, NULL, &found) == 0)
+        for (size_t i = 0; i < found.gl_pathc && !reported; i++)
+            reported = report_file(s, found.gl_pathv[i] + strlen(s->ctx->cfg->root));
+    globfree(&found);
+    return reported;
+}
+
+static void look_proxy(struct check_run *s)
+{
+    cleanup_free char *text = look_text(s->ctx, ENVIRONMENT);
+    const struct executor_config *cfg = s->ctx->cfg;
+    const char *where = text && proxy_catches(s->ctx, text) ? ENVIRONMENT
+                        : unit_proxy_catches(s->ctx)        ? "a unit of containerd or kubelet"
+                                                            : NULL;
+    size_t untold = find_outdated(s->ctx, text ? text : "");
+    char next[160];
+
+    snprintf(next, sizeof(next), "add to NO_PROXY there: %.50s,%.50s and the hosts' subnet", cfg->pod_cidr,
+             cfg->service_cidr);
+    if (where)
+        check_tell(s, FINDING_WARN, next, "%s sets a proxy for pods and services too", where);
+    if (untold < COUNT_OF(runtimes))
+        check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
+                   "%s does not know the proxy that " ENVIRONMENT " sets, so it may get no images",
+                   runtimes[untold].unit);
+    if (!report_unused_proxy(s, text ? text : "") && !where && untold == COUNT_OF(runtimes))
+        check_tell(s, FINDING_GREEN, "", "no proxy is between this host and its pods");
+}
+
 static int fix_proxy(struct check_run *s, struct err *err)
 {
     cleanup_free char *environment = look_text(s->ctx, ENVIRONMENT);
-    size_t untold = environment && sets_proxy(environment) ? find_untold(s->ctx) : COUNT_OF(runtimes);
-    cleanup_free char *text = untold < COUNT_OF(runtimes) ? write_drop_in(s->ctx, environment) : NULL;
+    size_t untold = find_outdated(s->ctx, environment ? environment : "");
+    cleanup_free char *text = write_drop_in(s->ctx, environment ? environment : "");
 
     if (untold == COUNT_OF(runtimes))
         return err_set(err, KPEER_EREFUSED, "not changed: run the commands that \"kpeer preflight\" prints");
     if (!text)
         return err_set(err, KPEER_EINVAL, "the proxy in " ENVIRONMENT " cannot be written into a unit");
-    const struct runtime_file file = {.path = runtimes[untold].file, .text = text, .n = strlen(text)};
+    cleanup_free char *old = look_text(s->ctx, runtimes[untold].file);
+    const struct runtime_file file = {.path = runtimes[untold].file,
+                                      .old = old,
+                                      .old_n = old ? strlen(old) : 0,
+                                      .text = text,
+                                      .n = strlen(text)};
     int code = runtime_check_restart(s, runtimes[untold].unit, err);
     return code ? code : runtime_configure(s, runtimes[untold].unit, &file, 1, err);
 }

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "peer/executor/host/parse_toml.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/typed.h"
 
@@ -525,6 +526,17 @@ bool parse_images_is_denied(const char *cause)
            (strstr(cause, "denied") && !strstr(cause, "permission denied"));
 }
 
+#define UNRESOLVED                                                                                           \
+    "check this host's DNS (/etc/resolv.conf), or set images.mirror; " HINT_SET_PROXY HINT_THEN_FIX
+#define UNREACHABLE                                                                                          \
+    "check the connection to the registry, or set images.mirror; " HINT_SET_PROXY HINT_THEN_FIX
+#define WRONG_NAME                                                                                           \
+    "use the name from the certificate in images.mirror, or check this host's DNS and /etc/hosts"
+/* images.ca does not apply to public registries. */
+#define UNTRUSTED                                                                                            \
+    "for your own mirror, specify the registry's CA: images.ca: FILE; if a proxy inspects "                  \
+    "TLS, " HINT_TRUST_CA "; `sudo systemctl restart containerd`"
+
 const char *parse_images_hint(const char *cause)
 {
     static const struct {
@@ -534,18 +546,27 @@ const char *parse_images_hint(const char *cause)
         {"permission denied", "this requires root privileges: repeat the command as root"},
         {"containerd.sock", "does containerd run? See: `systemctl status containerd`"},
         {"Docker daemon", "does Docker run? See: `systemctl status docker`"},
+        {"proxyconnect",
+         "the proxy is unreachable: correct https_proxy=http://HOST:PORT in /etc/environment" HINT_THEN_FIX},
+        {"Proxy Authentication Required", HINT_PROXY_LOGIN HINT_THEN_FIX},
         {"expired or is not yet valid",
          "set this host's clock (to see how: `kpeer preflight`), or use another mirror"},
-        {"no such host", "check this host's DNS (/etc/resolv.conf), or set images.mirror"},
+        {"no such host", UNRESOLVED},
+        {"lookup ", UNRESOLVED},
         {"toomanyrequests", RATE_LIMITED},
         {"Too Many Requests", RATE_LIMITED},
         {"HTTP response to HTTPS", "the registry uses plain HTTP: set images.insecure: true"},
-        {"x509", "specify the registry's CA: images.ca: FILE"},
-        {"certificate", "specify the registry's CA: images.ca: FILE"},
+        {"certificate is valid for", WRONG_NAME},
+        {"IP SANs", WRONG_NAME},
+        {"x509", UNTRUSTED},
+        {"certificate", UNTRUSTED},
         {"no space left", "free space where the runtime keeps images (/var/lib/containerd), then try again"},
-        {"timeout", "check the connection to the registry, or set images.mirror; behind a proxy, configure "
-                    "the runtime for it: `sudo kpeer preflight --fix`"},
-        {"connection refused", "is the registry running? Then try again: `sudo kpeer images pull`"},
+        {"timeout", UNREACHABLE},
+        {"network is unreachable", UNREACHABLE},
+        {"no route to host", UNREACHABLE},
+        {"connection reset", UNREACHABLE},
+        {"connection refused",
+         "is the registry running? Then try again: `sudo kpeer images pull`; " HINT_SET_PROXY HINT_THEN_FIX},
     };
     for (size_t i = 0; i < COUNT_OF(known); i++)
         if (strstr(cause, known[i].word))
@@ -553,6 +574,8 @@ const char *parse_images_hint(const char *cause)
     if (parse_images_is_denied(cause))
         return "the registry lacks this image, requires a login or blocks this address: use another mirror "
                "(images.mirror)";
+    if (strstr(cause, "Forbidden")) /* Go omits the status code of a refused CONNECT */
+        return "the proxy blocks this registry: allow it there, or set images.mirror";
     if (parse_images_is_missing(cause))
         return "the registry does not have this image: set images.mirror to one that has it, or put an "
                "archive of it into images.archives";

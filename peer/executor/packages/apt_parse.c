@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 #include "protocol/base/wanted.h"
@@ -275,6 +276,10 @@ bool apt_parse_status(const char *line, int32_t *percent, bool *is_download, cha
     "the repository's key has expired: set packages.keyring to a renewed copy or, if there is none yet, "    \
     "packages.folder"
 
+#define APT_PROXY "; a proxy in /etc/apt/apt.conf.d takes precedence"
+#define UNREACHABLE                                                                                          \
+    "set packages.mirror to a repository that can be reached, or packages.folder; " HINT_SET_PROXY APT_PROXY
+
 /* What apt says, and what that means. The first that fits counts: the cause stands before what follows of it.
  */
 static const struct {
@@ -304,7 +309,12 @@ static const struct {
      "set packages.keyring to the key that signs this repository"},
     {"Hash Sum mismatch", KPEER_EAUTH, "the mirror is being changed or damaged: try again, or use another"},
     {"unexpected size", KPEER_EAUTH, "the mirror is being changed or damaged: try again, or use another"},
-    {"Certificate verification failed", KPEER_EAUTH, "check this host's clock and ca-certificates"},
+    {"Certificate verification failed", KPEER_EAUTH,
+     "check this host's clock and ca-certificates; for a private mirror or a proxy that inspects "
+     "TLS, " HINT_TRUST_CA},
+    {"Proxy Authentication Required", KPEER_EIO, HINT_PROXY_LOGIN APT_PROXY},
+    {"Invalid response from proxy", KPEER_EIO,
+     "the proxy blocks this repository: allow it there, or set packages.mirror" APT_PROXY},
     {"Media change", KPEER_EIO,
      "insert that disc, or comment out the cdrom: line in /etc/apt/sources.list, then: `sudo kpeer up`"},
     {"No space left", KPEER_ELIMIT, "free up space on /var and /usr, then try again"},
@@ -317,11 +327,12 @@ static const struct {
      "check this host's DNS, or set packages.mirror or packages.folder"},
     {"Something wicked happened resolving '", KPEER_EIO,
      "check this host's DNS, or set packages.mirror or packages.folder"},
-    {"Could not connect", KPEER_EIO,
-     "set packages.mirror to a repository that can be reached, or packages.folder"},
-    {"Cannot initiate the connection", KPEER_EIO, "set packages.mirror to a repository that can be reached"},
-    {"Connection failed", KPEER_EIO, "set packages.mirror to a repository that can be reached"},
-    {"Connection timed out", KPEER_EIO, "set packages.mirror to a repository that can be reached"},
+    {"Could not connect", KPEER_EIO, UNREACHABLE},
+    {"Unable to connect", KPEER_EIO, UNREACHABLE},
+    {"Cannot initiate the connection", KPEER_EIO, UNREACHABLE},
+    {"Connection failed", KPEER_EIO, UNREACHABLE},
+    {"Connection timed out", KPEER_EIO, UNREACHABLE},
+    {"Could not handshake", KPEER_EIO, UNREACHABLE},
     {"  404  ", KPEER_ENOTFOUND, "check packages.mirror, packages.layout and the version"},
     /* What upstream's store answers for what it has not. */
     {"  403  ", KPEER_ENOTFOUND, "check packages.mirror, packages.layout and the version"},

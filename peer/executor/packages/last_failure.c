@@ -7,6 +7,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/packages/installed.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 
@@ -44,10 +45,11 @@ void last_failure_explain(const struct exec_ctx *ctx, struct err *e)
     snprintf(name, sizeof(name), "%.*s", (int)(end - at), at);
     if (exec_has_default_route(ctx)) {
         err_set(e, e->code, "cannot download packages: %s" PHRASE_UNRESOLVED, name);
-        err_hint(e, "check this host's DNS, or set packages.mirror or packages.folder");
+        err_hint(e, "check this host's DNS, or set packages.mirror or packages.folder; " HINT_SET_PROXY);
         return;
     }
     err_set(e, e->code,
             "cannot download packages: this host has no internet access (%s" PHRASE_UNRESOLVED ")", name);
-    err_hint(e, "give it a second network interface that has one, or set packages.mirror or packages.folder");
+    err_hint(e, "give it a second network interface that has one, or set packages.mirror or "
+                "packages.folder; " HINT_SET_PROXY);
 }

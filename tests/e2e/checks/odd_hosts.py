@@ -77,3 +77,19 @@ def test_every_interface_and_packet_filter(trial: Trial) -> None:
     assert_finding(host, "firewall", "ok", "firewalld")
     host.run("nft", rules % "site").expect(0)
     assert_finding(host, "firewall", "warn", "blocks all traffic to pods")
+
+
+def test_a_proxy_outside_etc_environment(trial: Trial) -> None:
+    host = trial.lab(1).hosts[0]
+    drop_in = "/etc/systemd/system/containerd.service.d/http-proxy.conf"
+    host.sh("mkdir -p /run/systemd/system").expect(0)
+    host.put("/etc/apt/apt.conf.d/00proxy", 'Acquire::https::Proxy "http://user:secret@192.168.56.1:3128";\n')
+    found = findings(host, "proxy")[0]
+    assert "00proxy sets a proxy" in found["detail"] and "secret" not in str(found), found
+    host.put("/etc/profile.d/proxy.sh", "# https_proxy=http://old:1\nexport https_proxy=http://192.168.56.1:3128\n")
+    assert_hint_helps(host, "proxy")
+    assert "HTTPS_PROXY=http://192.168.56.1:3128" in host.get(drop_in)
+    host.sh("sed -i s/3128/8080/ /etc/environment; kpeer preflight --fix").expect(0)
+    assert ":8080" in host.get(drop_in)
+    host.sh(f"echo '# edited' >>{drop_in}; sed -i s/8080/80/ /etc/environment; kpeer preflight --fix").expect(0)
+    assert ":8080" in host.get(drop_in)
