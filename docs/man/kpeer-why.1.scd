@@ -23,6 +23,10 @@ different keys, duplicate addresses and one-way traffic. As root it also runs th
 between hosts, as *kpeer-preflight*(1) does: ports, packet sizes, clocks, clones, versions and networks. That takes a
 few seconds, or up to half a minute while a step runs. Without an agent it examines only this host.
 
+Preflight warnings about the network, a proxy or the kernel appear as a *note*, and all others do once a step fails
+on this host. If its pods stay unreachable, a warning about the firewall, routes or forwarding counts as the cause.
+*kpeer up* prints the same warnings.
+
 For a system pod that does not run, the cause is the pod, its host and its last error. This covers the cluster's DNS,
 the Service proxy, the pod network and the control plane, including replacements for them. Each host reads its own
 pods' logs, so any member shows the cause, even while the API server is down. A fault that affects every host is shown

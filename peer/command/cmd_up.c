@@ -79,6 +79,7 @@ int cmd_up(struct call *call, struct err *err)
     control_close(up.events);
     up_disconnect(&up);
     json_decref(up.causes);
+    json_decref(up.warned);
     json_decref(up.before);
     return code;
 }

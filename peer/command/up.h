@@ -37,6 +37,7 @@ struct up {
     char waiting[300]; /* as last seen */
     long long waiting_ms;
     struct recent told;
+    json_t *warned;  /* its keys are the preflight warnings that were printed */
     char found[300]; /* hosts that were heard and not told of yet … */
     size_t found_count;
     long long found_ms;  /* … and when that was last */

@@ -120,6 +120,23 @@ static void tell_cause(struct up *up)
     progress_advise(&up->progress, "  try: ", writer_text(cause, "next"));
 }
 
+static void print_warnings(struct up *up)
+{
+    json_auto_t *notes = assess_notes(up->status.last, up->members.last);
+
+    up->warned = up->warned ? up->warned : json_object();
+    for (size_t i = 0; i < json_array_size(notes); i++) {
+        const json_t *note = json_array_get(notes, i);
+        const char *text = writer_text(note, "text");
+
+        if (!writer_is(note, "kind", "preflight") || json_object_get(up->warned, text))
+            continue;
+        json_object_set_new(up->warned, text, json_true());
+        progress_say(&up->progress, TINT_WARN, "warning: %s", text);
+        progress_advise(&up->progress, "  try: ", writer_text(note, "next"));
+    }
+}
+
 /* Asks, or goes on waiting for the answer to what was asked before. KPEER_ETIMEOUT: the agent is silent. */
 static int ask_question(struct up_question *q, const char *what, struct err *err)
 {
@@ -164,6 +181,7 @@ int up_look(struct up *up, struct err *err)
         return up->silent ? 0 : code;
     json_decref(up->causes);
     up->causes = assess_causes(up->status.last, up->members.last, true);
+    print_warnings(up);
     tell_waiting(up);
     tell_cause(up);
     const char *detail = *up->waiting ? up->waiting : up->progress.detail;

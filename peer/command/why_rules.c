@@ -375,8 +375,9 @@ static const struct {
     {find_unfit, false},         {find_silent, false},       {find_stopped_upgrade, false},
     {why_find_explained, false}, {find_in_group, false},     {why_find_unexplained, false},
     {find_told_causes, false},   {why_find_absent, false},   {find_error, true},
-    {find_told_errors, true},    {why_find_too_few, true},   {find_stuck, true},
-    {find_waiting, true},        {find_no_agent, true},      {find_few_masters, true},
+    {find_told_errors, true},    {why_find_too_few, true},   {why_find_blocked_pods, true},
+    {find_stuck, true},          {find_waiting, true},       {find_no_agent, true},
+    {find_few_masters, true},
 };
 
 void why_find(struct why *w)
@@ -390,4 +391,5 @@ void why_find(struct why *w)
     note_repository(w);
     why_find_notes(w);
     why_find_warning(w);
+    why_note_warnings(w);
 }

@@ -121,6 +121,10 @@ void why_find_warning(struct why *w);
 bool why_has_report(const json_t *member);
 bool why_is_reported(const struct why *w, const char *check);
 
+/* Rules of why_warnings.c. */
+void why_find_blocked_pods(struct why *w);
+void why_note_warnings(struct why *w);
+
 /* Rules of why_group.c. */
 void why_find_clusters(struct why *w);
 void why_find_gone(struct why *w);

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "peer/report/backups.h"
+#include "peer/report/checks.h"
 #include "peer/report/operation.h"
 #include "peer/report/writer.h"
 #include "protocol/base/mem.h"
@@ -263,6 +264,8 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
                                   text_or_null(s.masters_missing), "hint", text_or_null(s.masters_hint)));
     json_object_set_new(status, "fault", report_fault(&self.fault));
     json_object_set_new(status, "warning", report_warning(&s.warning));
+    json_object_set_new(status, "preflight_warnings",
+                        report_checks(s.preflight_warnings, s.preflight_warning_count));
     json_object_set_new(status, "floating",
                         json_pack("{s:o, s:o, s:o}", "virtual_ip", text_or_null(s.floating.virtual_ip),
                                   "held", text_or_null(s.floating.held), "problem",

@@ -425,6 +425,8 @@ struct node_status {
     char lost_interface[STEP_INTERFACE_BYTES]; /* … and where */
     const struct record *other;                /* MATTER_CLUSTERS: the other cluster */
     struct finding warning;                    /* of the health check; an empty name: none */
+    const struct finding *preflight_warnings;  /* until this host is ready */
+    size_t preflight_warning_count;
     struct disk_usage disk;
     bool healthy;        /* ready and nothing amiss */
     uint32_t electorate; /* members of the set this peer is bound to; 0: none */

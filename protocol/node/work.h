@@ -15,6 +15,8 @@
 #include "protocol/node/part.h"
 #include "protocol/trust/ticket.h"
 
+#define WORK_WARNINGS_MAX 12
+
 enum preflight { PREFLIGHT_UNKNOWN = 0, PREFLIGHT_GREEN, PREFLIGHT_RED };
 
 enum leave_stage { LEAVE_NONE = 0, LEAVE_REMOVAL, LEAVE_RESET, LEAVE_UNDO, LEAVE_DONE };
@@ -42,8 +44,10 @@ struct work {
     char rival[160];  /* another machine has an address of this host, as it was seen; empty: none */
     char rival_hint[ERR_HINT_BYTES]; /* … and what to do */
     char shut[160]; /* a chain of the firewall that keeps beacons out, as it was seen; empty: none */
-    char shut_hint[ERR_HINT_BYTES]; /* … and the commands that open it */
-    uint64_t alone_ms;              /* look again then, if nobody is heard */
+    char shut_hint[ERR_HINT_BYTES];             /* … and the commands that open it */
+    struct finding warnings[WORK_WARNINGS_MAX]; /* of the last preflight */
+    size_t warning_count;
+    uint64_t alone_ms; /* look again then, if nobody is heard */
     enum preflight preflight;
     enum step_role preflight_role;
     bool old_look;      /* the user may have mended this host since the preflight under way began */

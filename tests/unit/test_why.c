@@ -706,6 +706,34 @@ static void test_whom_it_is_about(void **state)
     json_decref(picture);
 }
 
+#define WARNED(check)                                                                                        \
+    "'preflight_warnings': [{'check': '" check "', 'level': 'warn', 'detail': 'odd', 'next': 'undo it'}],"
+#define SLOW(name, self)                                                                                     \
+    "{'id': 'id-" name "', 'name': '" name "', 'state': 'alive', 'phase': 'joining', 'self': " self          \
+    ", 'phase_ms': 60000},"
+
+static size_t count_notes(struct found f)
+{
+    size_t count = json_array_size(json_object_get(f.answer, "notes"));
+
+    json_decref(f.answer);
+    return count;
+}
+
+static void test_preflight_warnings(void **state)
+{
+    struct found f = look(NULL, STATUS(FACTS("'waiting': 'probe'") WARNED("firewall"))
+                                    CLUSTER("node2", SLOW("node1", "true") NODE2));
+
+    is(&f, "firewall", "node1", "odd", "undo it");
+#define JOINING CLUSTER("node2", SELF("joining") NODE2)
+    assert_int_equal(count_notes(look(NULL, STATUS(WARNED("firewall")) JOINING)), 1);
+    assert_int_equal(count_notes(look(NULL, STATUS(WARNED("firewall")) CHECKS("") JOINING)), 0);
+    assert_int_equal(count_notes(look(NULL, STATUS(WARNED("clock")) JOINING)), 0);
+    assert_int_equal(count_notes(look(NULL, STATUS(WARNED("clock") FAILED("prepare", "io", "x509")) JOINING)),
+                     1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -755,6 +783,7 @@ int main(void)
         TEST(test_a_master_takes_its_time),
         TEST(test_one_cause_for_what_follows),
         TEST(test_whom_it_is_about),
+        TEST(test_preflight_warnings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -232,6 +232,24 @@ static bool tell_clash(struct check_run *s, const char *routes, const char *cidr
     return true;
 }
 
+/* On a member, routes through a gateway may be Flannel's. A wider route loses against Flannel's routes. */
+static bool report_member_clash(struct check_run *s, const char *routes)
+{
+    struct parse_route route;
+    struct parse_net net;
+
+    while (parse_cidr(s->ctx->cfg->pod_cidr, &net) && find_clash(&routes, &net, &route)) {
+        if (route.has_gateway || route.net.mask < net.mask || cni_builtin.owns_link(route.interface))
+            continue;
+        check_tell(s, FINDING_WARN,
+                   TEXTF("remove that route, or renumber its network: `ip route show root %s`",
+                         s->ctx->cfg->pod_cidr),
+                   "a route by %s overlaps the pod network %s", route.interface, s->ctx->cfg->pod_cidr);
+        return true;
+    }
+    return false;
+}
+
 static void look_cidr(struct check_run *s)
 {
     cleanup_free char *routes = look_text(s->ctx, "/proc/net/route");
@@ -244,7 +262,7 @@ static void look_cidr(struct check_run *s)
     }
     /* Other pod networks have tables of their own. */
     if (!clash && (!s->member || cni_of(s->ctx)->managed))
-        clash = routes_check_tables(s);
+        clash = routes_check_tables(s) || (s->member && report_member_clash(s, routes));
     if (!clash)
         check_tell(s, FINDING_GREEN, "", "no route overlaps the pod and service networks");
 }

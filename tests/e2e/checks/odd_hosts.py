@@ -4,6 +4,7 @@ from harness.lab import Host
 from harness.run import Trial, seldom
 
 from .hosts import findings, type_hints
+from .why import finds
 
 VPN = "ip tuntap add tailscale0 mode tun; ip link set tailscale0 up; ip rule add pref 5270 lookup 52"
 
@@ -93,3 +94,20 @@ def test_a_proxy_outside_etc_environment(trial: Trial) -> None:
     assert ":8080" in host.get(drop_in)
     host.sh(f"echo '# edited' >>{drop_in}; sed -i s/8080/80/ /etc/environment; kpeer preflight --fix").expect(0)
     assert ":8080" in host.get(drop_in)
+
+
+@seldom
+def test_up_and_why_show_a_warning(trial: Trial) -> None:
+    lab = trial.lab(1)
+    lab.form("--expect", "1", "--interface", "eth1")
+    host = lab.add()
+    host.sh("iptables-legacy -P FORWARD DROP").expect(0)
+    up = host.up()
+    finds(host, "firewall", host, "the chain FORWARD", seconds=120)
+    assert_hint_helps(host, "firewall")
+    up.wait(200).expect(0, "warning: the chain FORWARD", "try: sudo iptables-legacy -I FORWARD")
+    assert "FORWARD" not in host.kpeer("why").expect(0).text and not host.status()["preflight_warnings"]
+    host.sh(f"{VPN}; ip route add 10.244.9.0/24 dev tailscale0").expect(0)
+    host.kpeer("why").expect(0, "note +a route by tailscale0")
+    host.sh("ip route add 10.244.9.0/24 dev tailscale0 table 52").expect(0)
+    host.kpeer("why").expect(0, "note .* in table 52")
