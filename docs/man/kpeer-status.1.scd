@@ -49,6 +49,7 @@ With *-o json* it prints one object with these fields:
   _undoing_, _finished_ or _failed_), _step_, _host_, _changed_, _code_, _error_, _hint_, _cleanup_error_
 - _hand_edits_: this host's edited static pod manifests
 - _warning_: null, or _check_, _text_ and _next_
+- _admission_error_: null, or the master's last failure to admit a host: that host's _id_, _step_, _text_ and _next_
 - _preflight_warnings_, until this host is ready: each has _check_, _level_, _detail_ and _next_
 - _causes_, as in *kpeer-why*(1), and the _facts_ that they are derived from
 - _step_, the running or last failed step: _name_, _runs_, _code_, _for_ms_, _quiet_ms_ (time since its last new

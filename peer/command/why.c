@@ -115,6 +115,9 @@ static json_t *name_work(const struct why *w)
     if (w->ready || json_array_size(w->causes))
         return json_null();
     writer_duration(took, sizeof took, why_number(w->subject, "phase_ms"));
+    if (w->own && why_is(w->facts, "waiting", "apps"))
+        return json_sprintf(
+            "Services and DNS have not passed their check yet (%s); their pods may still be starting", took);
     return json_sprintf("no problem found%s; still working on: %s%s%s (%s)%s%.80s%s",
                         w->own ? "" : " from here", writer_text(w->subject, "phase"), *step ? ", " : "", step,
                         took, w->own ? "" : "; on ", w->own ? "" : subject_name(w),

@@ -274,6 +274,16 @@ static void find_stuck(struct why *w)
             *last ? "; its last message: " : "", last);
 }
 
+static void find_admission_error(struct why *w)
+{
+    const json_t *e = json_object_get(w->status, "admission_error");
+
+    if (!w->ready && json_is_object(e) && why_is(e, "id", writer_text(w->subject, "id")))
+        why_add(w, "step", w->here, *writer_text(e, "next") ? writer_text(e, "next") : step_hint(""),
+                "%s for %s fails on the master: %s", writer_text(e, "step"), writer_text(w->subject, "name"),
+                writer_text(e, "text"));
+}
+
 /* Whether a member installs its packages, pulls images or starts the control plane. */
 static bool is_setting_up(const struct why *w, const json_t *member)
 {
@@ -305,6 +315,9 @@ static void find_waiting(struct why *w)
     if (!w->own || w->ready || !*waits_for(w) || why_is(w->facts, "waiting", "step") ||
         why_is(w->facts, "waiting", "apps") || (!*hint && (for_ms < STALE_MS || makes_master(w))))
         return;
+    if (!*hint && why_is(w->facts, "waiting", "probe"))
+        hint = "allow traffic between pods in each firewall on the way; for the error, on the master: `sudo "
+               "kpeer why`";
     writer_duration(took, sizeof took, for_ms);
     why_add(w, "waiting", w->here,
             *hint ? hint : "check what the other hosts are waiting for; on each of them: `sudo kpeer why`",
@@ -368,16 +381,16 @@ static const struct {
     void (*find)(struct why *w);
     bool surface;
 } rules[] = {
-    {find_ending, false},        {find_evicted, false},      {why_find_clash, false},
-    {why_find_address, false},   {why_find_lone, false},     {why_find_other_key, false},
-    {why_find_one_way, false},   {why_find_clusters, false}, {why_find_gone, false},
-    {why_find_left, false},      {why_find_master, false},   {why_find_quorum, false},
-    {find_unfit, false},         {find_silent, false},       {find_stopped_upgrade, false},
-    {why_find_explained, false}, {find_in_group, false},     {why_find_unexplained, false},
-    {find_told_causes, false},   {why_find_absent, false},   {find_error, true},
-    {find_told_errors, true},    {why_find_too_few, true},   {why_find_blocked_pods, true},
-    {find_stuck, true},          {find_waiting, true},       {find_no_agent, true},
-    {find_few_masters, true},
+    {find_ending, false},         {find_evicted, false},      {why_find_clash, false},
+    {why_find_address, false},    {why_find_lone, false},     {why_find_other_key, false},
+    {why_find_one_way, false},    {why_find_clusters, false}, {why_find_gone, false},
+    {why_find_left, false},       {why_find_master, false},   {why_find_quorum, false},
+    {find_unfit, false},          {find_silent, false},       {find_stopped_upgrade, false},
+    {why_find_explained, false},  {find_in_group, false},     {why_find_unexplained, false},
+    {find_told_causes, false},    {why_find_absent, false},   {find_error, true},
+    {find_told_errors, true},     {why_find_too_few, true},   {why_find_blocked_pods, true},
+    {find_admission_error, true}, {find_stuck, true},         {find_waiting, true},
+    {find_no_agent, true},        {find_few_masters, true},
 };
 
 void why_find(struct why *w)

@@ -97,6 +97,14 @@ static json_t *report_warning(const struct finding *f)
                      text_value(f->next));
 }
 
+static json_t *report_admission(const struct peer_id *id, const struct finding *f)
+{
+    if (peer_id_is_zero(id))
+        return json_null();
+    return json_pack("{s:o, s:o, s:o, s:o}", "id", id_or_null(id), "step", text_value(f->check), "text",
+                     text_value(f->detail), "next", text_value(f->next));
+}
+
 static json_t *report_member(const struct member_view *m)
 {
     return json_pack(
@@ -264,6 +272,7 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
                                   text_or_null(s.masters_missing), "hint", text_or_null(s.masters_hint)));
     json_object_set_new(status, "fault", report_fault(&self.fault));
     json_object_set_new(status, "warning", report_warning(&s.warning));
+    json_object_set_new(status, "admission_error", report_admission(&s.unadmitted, s.admission_error));
     json_object_set_new(status, "preflight_warnings",
                         report_checks(s.preflight_warnings, s.preflight_warning_count));
     json_object_set_new(status, "floating",

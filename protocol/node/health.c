@@ -119,7 +119,7 @@ static void note_fault(struct node *n, const struct finding *f, const char *caus
     struct action *a = out_event(n, EVENT_HEALTH_LOST, &n->me->id);
     memcpy(h->told, h->error, sizeof h->told);
     out_text(a, "%s", h->told);
-    if (h->cause[0]) {
+    if (h->cause[0] && strcmp(h->cause, h->told) != 0) {
         size_t used = strlen(a->text);
         mem_clip_text(a->text + used, sizeof a->text - used, "; ");
         mem_clip_text(a->text + used + 2, sizeof a->text - used - 2, h->cause);

@@ -427,6 +427,8 @@ struct node_status {
     struct finding warning;                    /* of the health check; an empty name: none */
     const struct finding *preflight_warnings;  /* until this host is ready */
     size_t preflight_warning_count;
+    struct peer_id unadmitted; /* as in struct work */
+    const struct finding *admission_error;
     struct disk_usage disk;
     bool healthy;        /* ready and nothing amiss */
     uint32_t electorate; /* members of the set this peer is bound to; 0: none */

@@ -9,6 +9,7 @@
 #include "protocol/node/state.h"
 
 #define RETRY_MS     2000
+#define REACH_MS     45000 /* then its error is shown, and it runs again */
 #define JOIN_ENDS_MS 10000 /* who was let in just before its token was taken back is a Node by then */
 
 static bool is_serving(const struct node *n)
@@ -145,7 +146,7 @@ static void serve_revocation(struct node *n, struct member *m)
 static void serve_reach(struct node *n, struct member *m)
 {
     struct job *j = &m->job;
-    struct step s = {.kind = STEP_REACH};
+    struct step s = {.kind = STEP_REACH, .timeout_ms = REACH_MS};
     const char *pod = m->profile.pod_address;
     if (j->reach_step && strcmp(pod, j->reaching) != 0) { /* that pod is gone: its host was started again */
         out_cancel(n, j->reach_step);
@@ -306,12 +307,28 @@ static void issue_ticket(struct node *n, struct member *m, const struct step_res
     sodium_memzero(seed, sizeof seed);
 }
 
+/* The joining host sees only that it waits. */
+static void note_admission(struct work *w, const struct running *run, const struct step_result *r)
+{
+    struct finding *f = &w->admission_error;
+    if (r->code == 0 && peer_id_equal(&w->unadmitted, &run->subject))
+        w->unadmitted = (struct peer_id){0};
+    if (r->code == 0 || r->code == KPEER_ECANCELED)
+        return;
+    w->unadmitted = run->subject;
+    mem_clip_text(f->check, sizeof f->check, step_word(run->kind));
+    mem_clip_text(f->detail, sizeof f->detail, r->text);
+    mem_clip_text(f->next, sizeof f->next, r->hint);
+}
+
 static void member_result(struct node *n, struct member *m, const struct running *run,
                           const struct step_result *r)
 {
     struct job *j = &m->job;
     if (r->code && r->code != KPEER_ECANCELED)
         j->retry_ms = n->now_ms + RETRY_MS;
+    if (run->id == j->mint_step || run->id == j->stale_step || run->id == j->reach_step)
+        note_admission(&n->work, run, r);
     if (run->id == j->mint_step) {
         j->mint_step = 0;
         if (r->code == 0)

@@ -391,6 +391,8 @@ void status_trouble(const struct node *n, struct node_status *out)
     show_step(n, out);
     out->preflight_warnings = w->warnings;
     out->preflight_warning_count = !w->ready_told || health_is_pending(n) ? w->warning_count : 0;
+    out->unadmitted = w->unadmitted;
+    out->admission_error = &w->admission_error;
     if (n->health.warns)
         out->warning = n->health.warning;
     if (network_is_awaited(n))

@@ -47,7 +47,9 @@ struct work {
     char shut_hint[ERR_HINT_BYTES];             /* … and the commands that open it */
     struct finding warnings[WORK_WARNINGS_MAX]; /* of the last preflight */
     size_t warning_count;
-    uint64_t alone_ms; /* look again then, if nobody is heard */
+    struct peer_id unadmitted;      /* on the master: the host for which a step last failed; zero: none … */
+    struct finding admission_error; /* … and that step with its error */
+    uint64_t alone_ms;              /* look again then, if nobody is heard */
     enum preflight preflight;
     enum step_role preflight_role;
     bool old_look;      /* the user may have mended this host since the preflight under way began */

@@ -17,6 +17,7 @@
 #define EVERY_MS     200
 #define ATTEMPTS_MAX 64
 #define PACKET_MAX   65535
+#define DISCARD_PORT 9
 #define DNS_PORT     53
 #define DNS_HEADER   12
 #define DNS_NAME_MAX 253
@@ -30,6 +31,7 @@ struct request {
     /* 0: this is the answer; -EAGAIN: it belongs to something else. */
     int (*judge)(const struct request *r, const uint8_t *answer, size_t n);
     struct address expected;
+    bool wants_refusal;
 };
 
 /* A socket stays in the namespace in which it was opened. */
@@ -100,7 +102,7 @@ static int collect_attempts(struct pollfd *fds, size_t count, const struct reque
         if (code == -EAGAIN)
             continue;
         p->fd = -1;
-        if (code == 0)
+        if (code == 0 || (code == -ECONNREFUSED && r->wants_refusal))
             return fd;
         close(fd);
         *failure = code;
@@ -146,6 +148,22 @@ int dial_tcp(const struct dial *d, uint16_t port)
     if (fd >= 0)
         fcntl(fd, F_SETFL, 0);
     return fd;
+}
+
+static int judge_any(const struct request *r, const uint8_t *answer, size_t n)
+{
+    (void)r, (void)answer, (void)n;
+    return 0;
+}
+
+int dial_closed_port(const struct dial *d, int type)
+{
+    return exchange_packets(d, &(struct request){.type = type,
+                                                 .port = DISCARD_PORT,
+                                                 .packet = type == SOCK_DGRAM ? (const uint8_t *)"" : NULL,
+                                                 .bytes = 1,
+                                                 .judge = judge_any,
+                                                 .wants_refusal = true});
 }
 
 int dial_mtu(const struct dial *d)

@@ -33,6 +33,9 @@ int dial_name(const struct dial *d, const char *name, const char *expected);
 /* 0 if an echo request of `bytes`, IP header included, is answered. It is not fragmented. */
 int dial_echo(const struct dial *d, unsigned bytes);
 
+/* 0 if a port on which nothing listens refuses a packet. `type` is SOCK_STREAM or SOCK_DGRAM. */
+int dial_closed_port(const struct dial *d, int type);
+
 /* The MTU of the route to d->to. Sends nothing. */
 int dial_mtu(const struct dial *d);
 

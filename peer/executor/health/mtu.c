@@ -11,6 +11,7 @@
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kube/manifest.h"
+#include "peer/executor/network/cni.h"
 #include "protocol/base/mem.h"
 
 #define PEERS_MAX    3
@@ -76,6 +77,7 @@ enum outcome mtu_probe(struct probing *p)
     size_t count = json_array_size(pods), own = 0, tried = 0, passed = 0;
     const char *lost = NULL, *silent = NULL;
     int bytes = 0;
+    bool has_tcp = false;
 
     if (!count)
         return probes_report(p, OUTCOME_SKIPPED, NULL,
@@ -95,6 +97,11 @@ enum outcome mtu_probe(struct probing *p)
             silent = node;
             continue;
         }
+        if (!has_tcp) {
+            mem_clip_text(p->peer, sizeof p->peer, d.to);
+            mem_clip_text(p->peer_node, sizeof p->peer_node, node);
+            has_tcp = !transport_is_lost(p, SOCK_STREAM);
+        }
         bytes = full_size(p, d.to);
         d.wait_ms = p->wait_ms / 2;
         if (dial_echo(&d, (unsigned)bytes) == 0)
@@ -107,6 +114,12 @@ enum outcome mtu_probe(struct probing *p)
     if (silent && p->targets) /* in a health check, a host that is down is not this host's fault */
         return probes_report(p, OUTCOME_FAILED, probes[PROBE_REACHED].next,
                              "pods on %s do not respond to packets of any size", silent);
+    /* Other pod networks have cluster-wide policies, and UDP's refusal is an ICMP error that may be filtered.
+     */
+    if (p->is_cause && !has_tcp && cni_of(p->ctx)->managed)
+        return OUTCOME_FAILED;
+    if (p->is_cause || transport_is_lost(p, SOCK_DGRAM))
+        return OUTCOME_WARNED;
     return passed ? OUTCOME_PASSED
                   : probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: there is no other host");
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/socket.h>
 
 #include "peer/base/file.h"
 #include "peer/executor/health/dial.h"
@@ -56,6 +57,8 @@ static enum outcome probe_cluster_dns(struct probing *p)
         if (code == 0)
             return OUTCOME_PASSED;
     }
+    if (transport_is_lost(p, SOCK_DGRAM)) /* the DNS pods may be healthy, on another host */
+        return OUTCOME_FAILED;
     return probes_report(p, OUTCOME_FAILED, NULL, "pods cannot resolve %s: the cluster's DNS at %s %s", name,
                          r.server[r.servers - 1], explain_dns_error(code));
 }
@@ -85,6 +88,7 @@ static probe_function *const functions[PROBE_COUNT] = {
 static enum outcome run_probe(struct probing *p, enum probe_id id)
 {
     p->detail[0] = '\0';
+    p->is_cause = false;
     bool warns = probes[id].flags & PROBE_WARNS || exec_ignores(p->ctx->cfg, probes[id].check, NULL);
     enum outcome outcome = functions[id](p);
     return outcome == OUTCOME_FAILED && warns ? OUTCOME_WARNED : outcome;
@@ -106,6 +110,8 @@ bool probes_run(struct exec_ctx *ctx, const struct step *step, const char *uid, 
         outcome = run_probe(&p, id);
         if (targets || outcome >= OUTCOME_WARNED)
             probes_add_finding(&p, id, outcome, result);
+        if (!targets && outcome == OUTCOME_FAILED && p.is_cause)
+            mem_clip_text(result->text, sizeof result->text, p.detail);
         if (targets) /* time may run out before the last one */
             (void)verify_publish(ctx, targets->caller, result);
     }

@@ -24,11 +24,14 @@ struct probing {
     struct exec_ctx *ctx;
     const struct step *step;
     struct inside pod;
-    uint32_t wait_ms;              /* for an answer, in each probe */
-    char api[STEP_ADDRESS_BYTES];  /* the cluster address of the API server */
-    const struct targets *targets; /* NULL in a health check */
-    char detail[ERR_TEXT_BYTES];   /* set by a probe that does not pass … */
-    char next[ERR_HINT_BYTES];     /* … and this; empty: the step of its row */
+    uint32_t wait_ms;                /* for an answer, in each probe */
+    char api[STEP_ADDRESS_BYTES];    /* the cluster address of the API server */
+    const struct targets *targets;   /* NULL in a health check */
+    char detail[ERR_TEXT_BYTES];     /* set by a probe that does not pass … */
+    char next[ERR_HINT_BYTES];       /* … and this; empty: the step of its row */
+    bool is_cause;                   /* `detail` is a root cause, and no slow start */
+    char peer[STEP_ADDRESS_BYTES];   /* a pod that has answered the MTU probe; empty: none … */
+    char peer_node[STEP_NAME_BYTES]; /* … and its Node */
 };
 
 enum outcome { OUTCOME_PASSED, OUTCOME_SKIPPED, OUTCOME_WARNED, OUTCOME_FAILED };
@@ -56,6 +59,10 @@ uint16_t probes_port(const json_t *service, const char *field);
 
 /* This host's probe pod. False: the API server has not answered. */
 bool probes_find_pod(const struct exec_ctx *ctx, const struct step *step, struct parse_pod *pod);
+
+/* Whether p->peer, which answers ping, is silent for `type` (SOCK_STREAM, SOCK_DGRAM). If so, sets p->detail
+ * and p->next. */
+bool transport_is_lost(struct probing *p, int type);
 
 probe_function mtu_probe, canary_probe;
 probe_function verify_reached, verify_service, verify_node_port, verify_load_balancer, verify_policy,

@@ -1,6 +1,6 @@
 """Hosts from public trouble reports: kpeer names the fault, and its hint removes it."""
 
-from harness.lab import Host
+from harness.lab import Host, wait_until
 from harness.run import Trial, seldom
 
 from .hosts import findings, type_hints
@@ -111,3 +111,39 @@ def test_up_and_why_show_a_warning(trial: Trial) -> None:
     host.kpeer("why").expect(0, "note +a route by tailscale0")
     host.sh("ip route add 10.244.9.0/24 dev tailscale0 table 52").expect(0)
     host.kpeer("why").expect(0, "note .* in table 52")
+
+
+def drop_at_the_wire(host: Host, protocols: str) -> None:
+    """Light hosts have no tunnel. This filter stands in for a faulty one, which the API server's traffic bypasses."""
+    host.run("nft", "table netdev wire { chain in { type filter hook ingress device eth1 priority 0; "
+             "tcp sport 6443 accept; ip daddr 10.244.0.0/16 ip protocol { %s } drop; }; }" % protocols).expect(0)
+
+
+@seldom
+def test_only_ping_crosses_the_tunnel(trial: Trial) -> None:
+    lab = trial.lab(1)
+    lab.form("--expect", "1", "--interface", "eth1")
+    master, host = lab.hosts[0], lab.add()
+    drop_at_the_wire(host, "tcp, udp")
+    up = host.up()
+    for asked in (host, master):
+        cause = finds(asked, "health", lab.hosts, "ping works between pods on .*, but TCP does not", seconds=120)
+        assert "ethtool -K flannel.1 tx-checksum-ip-generic off" in cause["next"], cause
+    host.sh("nft delete table netdev wire").expect(0)
+    up.wait(200).expect(0)
+    drop_at_the_wire(host, "udp")
+    wait_until("status warns", lambda: "but UDP does not" in master.kpeer("status").out, 60)
+
+
+@seldom
+def test_the_master_shows_why_it_cannot_admit_a_host(trial: Trial) -> None:
+    lab = trial.lab(1)
+    lab.form("--expect", "1", "--interface", "eth1")
+    master, host = lab.hosts[0], lab.add()
+    drop_at_the_wire(host, "icmp")
+    up = host.up()
+    wait_until("the step fails", lambda: master.status()["admission_error"], 240)
+    finds(master, "step", master, "reach-pod for node2 fails on the master: .* does not answer")
+    host.sh("nft delete table netdev wire").expect(0)
+    up.wait(200).expect(0)
+    assert master.status()["admission_error"] is None
