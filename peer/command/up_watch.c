@@ -104,7 +104,7 @@ static int watch_loop(struct up *up, struct err *err)
             code = take_events(up, 0, err); /* what led to it is there before the answer was */
             return code ? code : up_ready(up, err);
         }
-        if (ready && is_well(up) == KPEER_EIO)
+        if (ready && (is_well(up) == KPEER_EIO || !up_in_time(up)))
             code = up_unwell(up, err);
         if (!code && strcmp(up_phase(up), "failed") == 0)
             code = up_failed(up, err);
