@@ -40,6 +40,29 @@ static void test_forms(void **state)
          "error: token ******.**************** is not valid");
 }
 
+static void test_a_sandbox_error_keeps_its_cause(void **state)
+{
+    says("E1229 01:33:07.022209 574 pod_workers.go:1301] \"Error syncing pod, skipping\" err=\"failed to "
+         "\\\"CreatePodSandbox\\\" for "
+         "\\\"coredns-local-xrkzx_kube-system(f4bbdccf-1789-495e-b4a1-20c9b3995ac8)\\\" with "
+         "CreatePodSandboxError: \\\"Failed to create sandbox for pod "
+         "\\\\\\\"coredns-local-xrkzx_kube-system(f4bbdccf-1789-495e-b4a1-20c9b3995ac8)\\\\\\\": rpc error: "
+         "code = Unknown desc = failed to setup network for sandbox "
+         "\\\\\\\"17c131ebeaf4de43071e9a79e957c03b4676328011ee90517b70ae04f062c67c\\\\\\\": plugin "
+         "type=\\\\\\\"flannel\\\\\\\" failed (add): no IP addresses available\\\"\" "
+         "pod=\"kube-system/coredns-local-xrkzx\"\n",
+         "CreatePodSandboxError: failed to setup network: plugin type=\"flannel\" failed (add): no IP "
+         "addresses available");
+}
+
+static void test_a_pod_that_waits_for_the_kubelet_has_no_error(void **state)
+{
+    says("E1229 01:23:30.000000 574 nestedpendingoperations.go:348] Error: MountVolume.SetUp failed for "
+         "volume \"flannel-cfg\" (UniqueName: \"k\") pod \"p\" (UID: \"u\") : object "
+         "\"kube-flannel\"/\"kube-flannel-cfg\" not registered\n",
+         "");
+}
+
 static void test_long_and_odd(void **state)
 {
     char log[3 * 4096], out[LAST_WORDS_BYTES];
@@ -134,6 +157,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_forms),
+        cmocka_unit_test(test_a_sandbox_error_keeps_its_cause),
+        cmocka_unit_test(test_a_pod_that_waits_for_the_kubelet_has_no_error),
         cmocka_unit_test(test_long_and_odd),
         cmocka_unit_test(test_container),
         cmocka_unit_test(test_a_replaced_container_has_not_crashed),

@@ -31,19 +31,37 @@ static const char *after_klog(const char *line, bool *error)
     return end ? end + 2 : NULL;
 }
 
-/* The value of err="…" in a structured line, in place; a line without one stays as it is. */
-static void take_err(char *line)
+/* Copies a quoted string, from after its opening quote, to an earlier position in the same buffer. */
+static void unquote(char *to, const char *from)
 {
-    char *from = strstr(line, " err=\"");
-    char *to = line;
-    if (!from)
-        return;
-    for (from += 6; *from && *from != '"'; from++) {
+    for (; *from && *from != '"'; from++) {
         if (*from == '\\' && from[1])
             from++;
         *to++ = *from;
     }
     *to = '\0';
+}
+
+/* The value of err="…" in a structured line, in place; a line without one stays as it is. */
+static void take_err(char *line)
+{
+    const char *from = strstr(line, " err=\"");
+    if (from)
+        unquote(line, from + 6);
+}
+
+/* The runtime's error comes after names and IDs that would fill the whole message. */
+static void take_sandbox_error(char *line)
+{
+    static const char reason[] = "CreatePodSandboxError: ";
+    const char *from = strstr(line, reason), *error = from ? strstr(from, " desc = ") : NULL;
+    if (!error)
+        return;
+    unquote(mempcpy(line, reason, strlen(reason)), error + strlen(" desc = "));
+    char *id = strstr(line, " for sandbox \"");
+    const char *rest = id ? strstr(id, "\": ") : NULL;
+    if (rest)
+        memmove(id, rest + 1, strlen(rest + 1) + 1);
 }
 
 /* The gist of a failed mount is at both ends of a long line (the kubelet's nestedpendingoperations.go). */
@@ -77,12 +95,13 @@ static bool is_error(const char *line)
 }
 
 /* A listing of all flags, or of all threads, comes after the error that it is about. That there is no network
- * for pods yet is repeated for each pod, and hides why there is none. */
+ * for pods yet is repeated for each pod, and hides why there is none. A ConfigMap or Secret is "not
+ * registered" only until the kubelet starts to sync its pod. */
 static bool is_noise(const char *line)
 {
-    return strstr(line, "NetworkPluginNotReady") || !line[0] || isspace((unsigned char)line[0]) ||
-           strncmp(line, "goroutine ", 10) == 0 || strncmp(line, "Usage:", 6) == 0 ||
-           strncmp(line, "Flags:", 6) == 0;
+    return strstr(line, "NetworkPluginNotReady") || strstr(line, "\" not registered") || !line[0] ||
+           isspace((unsigned char)line[0]) || strncmp(line, "goroutine ", 10) == 0 ||
+           strncmp(line, "Usage:", 6) == 0 || strncmp(line, "Flags:", 6) == 0;
 }
 
 /* Copies the entry at `log` and returns the next one. klog writes an error of several lines as "err=<", those
@@ -111,6 +130,7 @@ static void put_words(char words[static LINE_BYTES], char out[static LAST_WORDS_
     take_json(words);
     take_err(words);
     take_mount_error(words);
+    take_sandbox_error(words);
     parse_mask(words); /* before it is cut: half a token would not be known for one */
     spawn_escape(out, LAST_WORDS_BYTES, words, strlen(words));
 }
