@@ -54,7 +54,7 @@ static int judge_meeting(const struct meeting *m, struct address *from, struct e
 }
 
 int discovery_meet(const struct early_where *where, const uint8_t code[static INVITE_CODE_BYTES], uint32_t ms,
-                   struct secret **key, struct address *from, struct err *err)
+                   struct secret **key, struct address *from, bool *bundled, struct err *err)
 {
     static const struct early_calls calls = {"searching for the inviting host", SAY_MS, say_to_inviter,
                                              take_datagram};
@@ -69,6 +69,7 @@ int discovery_meet(const struct early_where *where, const uint8_t code[static IN
     int rc = early_run(where, ms, &calls, &m, err);
     if (!rc)
         rc = judge_meeting(&m, from, err);
+    *bundled = guest_is_bundled(m.guest);
     guest_free(m.guest);
     *key = m.key;
     return rc;

@@ -15,8 +15,8 @@
 
 /* Asks there for `ms` milliseconds. 0: *key, to be freed by secret_free, came from the host at *from.
  * KPEER_EAUTH: somebody invites, with another code; KPEER_ENOTFOUND: nobody does; KPEER_ETIMEOUT: the host
- * that does, at *from, gave no key in that time. */
+ * that does, at *from, gave no key in that time. *bundled: the group installs from a bundle. */
 int discovery_meet(const struct early_where *where, const uint8_t code[static INVITE_CODE_BYTES], uint32_t ms,
-                   struct secret **key, struct address *from, struct err *err);
+                   struct secret **key, struct address *from, bool *bundled, struct err *err);
 
 #endif

@@ -62,6 +62,10 @@ _"install"_.
 	Get the group key from the host that shows this code, searching for up to 15 seconds. If this host has never been in
 	a cluster, an existing key is replaced and kept with the suffix _.old_.
 
+*--bundle* _file_
+	Install offline, from a file that *kpeer-bundle*(1) wrote. It is verified and unpacked into the state directory, and
+	used until this host leaves. Hosts that join with a code get its contents from the members.
+
 The agent's flags follow. *kpeer agent*, *kpeer preflight* and *kpeer config* also take them; see *kpeer.yaml*(5) for defaults.
 
 *--key-file* _file_

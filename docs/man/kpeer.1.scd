@@ -42,6 +42,8 @@ verified, also from another host. See *kpeer-protocol*(7).
 	check this host's requirements; --fix repairs, --undo reverts
 *kpeer-images*(1)
 	load images onto all hosts; list, remove, pull or verify images
+*kpeer-bundle*(1)
+	download packages and images into one file, for offline hosts
 *kpeer-key*(1)
 	generate, import, show or rotate the group key
 *kpeer-evict*(1)

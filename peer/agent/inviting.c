@@ -70,6 +70,7 @@ void agent_invite(struct agent *a, struct control_call *call)
         control_fail(call, KPEER_ENOMEM, "the agent has no guarded memory left", NULL);
         return;
     }
+    invitation_set_bundled(inv, a->cfg->executor.bundled);
     bool replaced = a->invitation && invitation_state(a->invitation, clock_ms()) == INVITATION_OPEN;
     invitation_free(a->invitation);
     a->invitation = inv;

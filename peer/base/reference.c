@@ -158,6 +158,11 @@ bool reference_is_public(const char *name)
     return false;
 }
 
+bool reference_is_aliyun(const char *prefix)
+{
+    return strncmp(prefix, "registry.", strlen("registry.")) == 0 && strstr(prefix, ".aliyuncs.com/");
+}
+
 static void add_source(struct reference_sources *out, const char *prefix, const char *path)
 {
     char name[REFERENCE_BYTES];
@@ -174,14 +179,13 @@ static void add_mirrored(struct reference_sources *out, const char *mirror, cons
 {
     static const char nested[] = "coredns/coredns:";
     const char *own = own_path(full);
-    const char *path = own ? own : strchr(full, '/') + 1;
+    const char *path = own ? own : strchr(full, '/') + 1, *last = strrchr(full, '/') + 1;
     if (strncmp(full, mirror, strlen(mirror)) == 0 && full[strlen(mirror)] == '/')
         return; /* it is the mirror's own name */
-    if (own && strncmp(own, nested, strlen(nested)) == 0)
-        add_source(out, mirror, strchr(own, '/') + 1);
+    if (reference_is_aliyun(mirror) || (own && strncmp(own, nested, strlen(nested)) == 0))
+        add_source(out, mirror, last);
     add_source(out, mirror, path);
-    if (!own)
-        add_source(out, mirror, strrchr(path, '/') ? strrchr(path, '/') + 1 : path);
+    add_source(out, mirror, last);
 }
 
 void reference_sources(const char *name, const char *mirror, struct reference_sources *out)

@@ -43,15 +43,17 @@ bool reference_same(const char *a, const char *b);
  * authorities: what a user sets for a registry of his own is not meant for them. */
 bool reference_is_public(const char *name);
 
+/* Whether a prefix is in Alibaba Cloud's public registry, where an image's name has no further slash. */
+bool reference_is_aliyun(const char *prefix);
+
 struct reference_sources {
     char names[REFERENCE_SOURCES_MAX][REFERENCE_BYTES];
     size_t count;
 };
 
 /* Where to look for `name`, in this order; mirror NULL or empty: none.
- *  1. MIRROR/PATH, for one of Kubernetes' own with coredns/coredns flattened to coredns;
- *  2. MIRROR/coredns/coredns as it was; for images of other registries MIRROR/LAST, the path's last part
- * alone;
+ *  1. MIRROR/PATH, and MIRROR/LAST with only the path's last part;
+ *  2. or these two in reverse order, for coredns/coredns and for Alibaba Cloud's registry;
  *  3. the name itself;
  *  4. for one of Kubernetes' own, its other home.
  * Names that do not fit are left out. */

@@ -56,7 +56,7 @@ static struct value argument_value(const struct command *c)
 
     if (strcmp(c->args, "HOST") == 0)
         return (struct value){" words=$(" MEMBERS ")", "HOST:_kpeer_members", " -a '(" MEMBERS ")'"};
-    if (strcmp(c->args, "FILE") == 0)
+    if (text_after(c->args, "FILE"))
         return (struct value){BASH_FILES("f"), "FILE:_files", " -F"};
     for (char *bar = words; (bar = strchr(bar, '|')) != NULL;)
         *bar = ' ';

@@ -6,6 +6,7 @@
 #include "peer/command/folders.h"
 #include "peer/command/inspect.h"
 #include "peer/command/local.h"
+#include "peer/command/sources.h"
 #include "peer/config/config_check.h"
 #include "peer/report/checks.h"
 #include "protocol/base/phrases.h"
@@ -169,6 +170,8 @@ static int check_host(struct preflight *f, struct step_result *res, struct err *
     bool fit;
     int code = inspect_role(&f->in, &role, err);
 
+    if (code == 0)
+        code = sources_check_registries(f->in.call, true, err);
     if (code == 0 && command_flag(f->in.call, "fix"))
         code = fix_host(f, role, err);
     if (code == 0 && command_flag(f->in.call, "fix"))

@@ -1,3 +1,4 @@
+#include "peer/command/sources.h"
 #include "peer/command/up.h"
 
 /* What a host without kpeer types in place of that; `line` is empty where the agent's program would not run
@@ -58,6 +59,8 @@ int cmd_up(struct call *call, struct err *err)
 
     progress_init(&up.progress, &call->out);
     code = check_flags(call, err);
+    if (!code && command_flag(call, "bundle"))
+        code = sources_use_bundle(call, command_flag(call, "bundle"), err);
     if (code)
         return code;
     code = up_connect(&up, err);

@@ -15,6 +15,7 @@
 #include "protocol/base/err.h"
 
 #define COMMAND_SETTINGS_MAX 64
+#define COMMAND_BUNDLE_ARGS  200
 #define COMMAND_DETACHED     130 /* exit status of `up` and `leave` after ^C, as a shell would have it */
 
 /* A flag of one command alone; those of the configuration come from config_schema. */
@@ -132,6 +133,7 @@ int command_error(const struct call *call, const struct err *e);
 
 int cmd_agent(struct call *call, struct err *err);
 int cmd_backup(struct call *call, struct err *err);
+int cmd_bundle(struct call *call, struct err *err);
 int cmd_cancel(struct call *call, struct err *err);
 int cmd_completion(struct call *call, struct err *err);
 int cmd_config(struct call *call, struct err *err);

@@ -14,7 +14,8 @@ const struct command command_table[] = {
      .run = cmd_up,
      .flags = FLAGS({"ask-key", NULL, "prompt for the group key and save it in the key file"},
                     {"invite", NULL, "print a code with which other hosts get the group key"},
-                    {"code", "CODE", "get the group key from the host that shows this code"}),
+                    {"code", "CODE", "get the group key from the host that shows this code"},
+                    {"bundle", "FILE", "install offline, from a file that kpeer bundle wrote"}),
      .about = "Starts the agent (as a systemd unit, or in the background without systemd) and shows each "
               "phase until this host's Node is Ready. Run it again to resume or to apply changed settings. "
               "After ^C the agent keeps running (exit 130).",
@@ -258,6 +259,16 @@ const struct command command_table[] = {
          "with a second source (exit 1 if one differs or is missing). `kpeer up` pulls automatically.",
      .example = "  sudo kpeer images load app.tar\n  sudo kpeer images list --loaded\n"
                 "  kpeer images list\n  sudo kpeer images pull --worker\n  sudo kpeer images verify -o json"},
+    {.name = "bundle",
+     .summary = "download packages and images into one file, for offline hosts",
+     .run = cmd_bundle,
+     .args = "FILE [IMAGE...]",
+     .min_args = 1,
+     .max_args = COMMAND_BUNDLE_ARGS,
+     .about = "Writes FILE with all packages and images that a cluster needs, and each IMAGE: a name, or an "
+              "archive from docker save. Run it on a connected machine with the hosts' distribution release "
+              "and architecture. It installs nothing there.",
+     .example = "  sudo kpeer bundle site.tar\n  sudo kpeer bundle site.tar nginx:1.27 ./app.tar"},
     {.name = "config",
      .summary = "show or check kpeer's configuration, or apply kubeadm's",
      .run = cmd_config,

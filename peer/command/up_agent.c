@@ -6,6 +6,7 @@
 #include "peer/command/daemon.h"
 #include "peer/command/outcome.h"
 #include "peer/command/rehearsal.h"
+#include "peer/command/sources.h"
 #include "peer/command/up.h"
 #include "peer/command/up_change.h"
 #include "peer/command/up_key.h"
@@ -202,8 +203,13 @@ static int start_agent(struct up *up, struct err *err)
             "an agent is running here: this dry run uses port %u, and only finds hosts that use it too",
             up->call->cfg.port);
     code = config_check_start(&up->call->cfg, err);
+    bool invited = command_flag(up->call, "code"); /* then the group may turn out to have a bundle */
+    if (!code && !invited)
+        code = sources_check_registries(up->call, false, err);
     if (!code)
         code = up_key(up->call, &up->progress, err);
+    if (!code && invited)
+        code = sources_check_registries(up->call, false, err);
     command_stop_by_signals(); /* from here on ^C leaves an agent behind, and says so */
     if (!code)
         code = daemon_start(up->call, how, sizeof how, err);

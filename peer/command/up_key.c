@@ -8,6 +8,7 @@
 #include "discovery/meet.h"
 #include "discovery/pin.h"
 #include "peer/command/folders.h"
+#include "peer/command/sources.h"
 #include "peer/config/keyfile.h"
 #include "peer/config/keysource.h"
 #include "protocol/base/mem.h"
@@ -117,6 +118,7 @@ static int take_invitation(struct call *call, struct progress *p, const struct e
     uint8_t invited_by[INVITE_CODE_BYTES];
     char at[STEP_ADDRESS_BYTES];
     struct address from = {0};
+    bool bundled = false;
     int code = invite_code_parse(text, invited_by, err);
 
     if (code)
@@ -125,7 +127,7 @@ static int take_invitation(struct call *call, struct progress *p, const struct e
     if (code)
         return code;
     progress_say(p, TINT_NONE, "searching for the host that shows this code, for %d s …", MEET_MS / 1000);
-    code = discovery_meet(where, invited_by, MEET_MS, key, &from, err);
+    code = discovery_meet(where, invited_by, MEET_MS, key, &from, &bundled, err);
     if (code == KPEER_ENOTFOUND)
         return err_hint(err, "a code is valid for ten minutes; for a new one, run there: `sudo kpeer up "
                              "--invite`; if the code is still valid, add --seed with that host's address, "
@@ -136,6 +138,9 @@ static int take_invitation(struct call *call, struct progress *p, const struct e
     if (!code) {
         address_text(&from, at);
         progress_say(p, TINT_GOOD, "received the group key from the host %s, %s", at, call->cfg.key_file);
+        if (bundled)
+            progress_say(p, TINT_NONE, "the group uses a bundle: packages and images come from its members");
+        code = sources_follow_group(call, bundled, err);
     }
     return code;
 }

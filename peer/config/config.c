@@ -138,6 +138,8 @@ static void images_for_executor(const struct config *cfg, struct executor_config
               sizeof out->image_repository);
     prefix_of(cfg, cfg->flannel_images, offsetof(struct mirror, flannel), out->flannel_images,
               sizeof out->flannel_images);
+    if (out->bundled) /* a bundle's images have their default names */
+        out->image_repository[0] = out->flannel_images[0] = '\0';
     *images = cfg->images;
     if (m)
         mem_copy_text(images->mirror, sizeof images->mirror, m->images ? m->images : "");
@@ -167,6 +169,19 @@ void config_for_executor(const struct config *cfg, struct executor_config *out)
 bool config_has_state(const struct config *cfg, const char *name)
 {
     return access(TEXTF("%s/%s", cfg->state_dir, name), F_OK) == 0;
+}
+
+void config_use_bundle(struct config *cfg)
+{
+    cfg->executor.bundled = config_has_state(cfg, EXECUTOR_BUNDLE);
+    if (!cfg->executor.bundled)
+        return;
+    if (!cfg->packages.folder[0])
+        mem_copy_text(cfg->packages.folder, sizeof cfg->packages.folder,
+                      TEXTF("%s/" EXECUTOR_BUNDLE "/packages", cfg->state_dir));
+    if (!cfg->images.archives[0])
+        mem_copy_text(cfg->images.archives, sizeof cfg->images.archives,
+                      TEXTF("%s/" EXECUTOR_BUNDLE "/images", cfg->state_dir));
 }
 
 int config_socket_path(const struct config *cfg, char out[static 108], struct err *err)

@@ -194,4 +194,7 @@ bool config_has_state(const struct config *cfg, const char *name);
 /* RUNDIR/kpeer.sock; `out` holds 108 (a socket address). KPEER_EINVAL where it does not fit. */
 int config_socket_path(const struct config *cfg, char out[static 108], struct err *err);
 
+/* If this host installs from a bundle, makes that the default of packages.folder and images.archives. */
+void config_use_bundle(struct config *cfg);
+
 #endif

@@ -211,6 +211,7 @@ int config_load(struct config *out, const struct config_source *src, struct err 
     for (size_t i = 0; !code && i < cfg->seed_count; i++)
         if (cfg->seeds[i].port == 0)
             cfg->seeds[i].port = cfg->port;
+    config_use_bundle(cfg);
     config_kubeadm_load(cfg, src->kubeadm_file);
     cfg->node.version_lapses = cfg->executor.version_lapses = is_from_kubeadm(cfg, "kubernetes");
     /* A fault in kubeadm.yaml must not stop every command: config_check reports it. */

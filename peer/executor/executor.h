@@ -26,6 +26,9 @@
 #define EXECUTOR_IGNORE_BYTES 80 /* kubeadm's longest name has 68 letters */
 #define EXECUTOR_URL_BYTES    256
 
+/* In the state directory: an unpacked bundle, or empty on a host that gets its files from the members. */
+#define EXECUTOR_BUNDLE "bundle"
+
 /* The programs that steps may run; an empty path means: by its name on SPAWN_PATH. */
 enum executor_tool {
     TOOL_KUBEADM,
@@ -120,6 +123,7 @@ enum master_pods { MASTER_PODS_AUTO = 0, MASTER_PODS_YES, MASTER_PODS_NO };
 struct executor_staging {
     const char *file; /* NULL: the default one */
     const char *kubeconfig;
+    const char *const *images; /* for a bundle: names, or absolute paths of archives; ends with NULL */
     bool dry_run;
     bool force;     /* also take files that are missing or out of date */
     bool exports;   /* answer the documents of the configuration in force instead */
@@ -175,6 +179,7 @@ struct executor_config {
     uint16_t port;         /* of kpeer's links (TCP) and seeds (UDP); 0: not known */
     uint16_t multicast_port;
     bool alone;                     /* a cluster of one host is wanted: its master runs pods */
+    bool bundled;                   /* packages and images come from a bundle, here or on a member */
     bool tell_firewall;             /* tell the rules that miss, and add none */
     bool services;                  /* give Services of type LoadBalancer the hosts' addresses */
     bool volumes;                   /* have volumes for claims ready on this host */

@@ -10,6 +10,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
+#include "peer/executor/bundle/bundle.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/floating/floating.h"
 #include "peer/executor/failover/failover.h"
@@ -183,6 +184,8 @@ static int run_undo(struct exec_ctx *ctx, const struct step *step, struct step_r
         return err_hint(err, "reset it first: `sudo kpeer leave --force`");
     }
     shared_prune(ctx, true);
+    (void)file_remove_tree(TEXTF("%s/" EXECUTOR_BUNDLE, ctx->cfg->state_dir), true, NULL);
+    (void)file_remove_tree(TEXTF("%s/" EXECUTOR_BUNDLE ".new", ctx->cfg->state_dir), true, NULL);
     (void)file_remove_tree(FILES_STATE(ctx, "repository"), true, NULL);
     bool had_registries = host_has_registries(ctx);
     int code = journal_undo(ctx->journal, host_undoers, say_back, say_left, ctx, err);
@@ -247,7 +250,7 @@ static int open_journal(struct exec_ctx *ctx, struct err *err)
     char dir[PATH_MAX];
     int code;
 
-    if (ctx->dry_run || ctx->kind == STEP_HEALTH)
+    if (ctx->dry_run || ctx->kind == STEP_HEALTH || ctx->kind == STEP_REGISTRY_CHECK)
         return journal_open(NULL, &ctx->journal, err);
     snprintf(dir, sizeof(dir), "%s/executor", ctx->cfg->state_dir);
     code = journal_open(dir, &ctx->journal, err);

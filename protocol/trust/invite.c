@@ -22,13 +22,14 @@ _Static_assert(OFF_BODY + GIVEN_BYTES <= INVITE_BYTES, "the key fits its datagra
 _Static_assert(OFF_BODY + CPACE_SHARE_BYTES + CPACE_TAG_BYTES <= INVITE_BYTES, "an offer fits, too");
 _Static_assert(INVITE_BYTES >= SEAL_HEADER_BYTES, "what looks at headers sees this one");
 
-enum word { WORD_ASK = 1, WORD_OFFER, WORD_CLAIM, WORD_GIVE };
+enum word { WORD_ASK = 1, WORD_OFFER, WORD_CLAIM, WORD_GIVE, WORD_GIVE_BUNDLED };
 
 /* How many bytes each has after its word; zeros follow. */
 static const size_t body_bytes[] = {[WORD_ASK] = CPACE_SHARE_BYTES,
                                     [WORD_OFFER] = CPACE_SHARE_BYTES + CPACE_TAG_BYTES,
                                     [WORD_CLAIM] = CPACE_TAG_BYTES,
-                                    [WORD_GIVE] = GIVEN_BYTES};
+                                    [WORD_GIVE] = GIVEN_BYTES,
+                                    [WORD_GIVE_BUNDLED] = GIVEN_BYTES};
 
 /* ---- the code ---- */
 
@@ -132,7 +133,7 @@ static int read_head(const uint8_t *bytes, size_t n, enum word *word)
     if (n != INVITE_BYTES || seal_peek(bytes, n, &kind, NULL) || kind != SEAL_INVITE)
         return KPEER_EINVAL;
     uint8_t w = bytes[OFF_WORD];
-    if (w < WORD_ASK || w > WORD_GIVE)
+    if (w < WORD_ASK || w > WORD_GIVE_BUNDLED)
         return KPEER_EINVAL;
     size_t end = OFF_BODY + body_bytes[w];
     *word = (enum word)w;
@@ -215,6 +216,7 @@ struct invitation {
     uint64_t credit_ms; /* tries saved up, in time, as of `credit_at` */
     uint64_t credit_at;
     size_t given;
+    bool bundled;
     struct exchange exchange[INVITE_OPEN_MAX];
 };
 
@@ -234,6 +236,11 @@ struct invitation *invitation_new(const uint8_t code[static INVITE_CODE_BYTES], 
 void invitation_free(struct invitation *inv)
 {
     secret_release(inv);
+}
+
+void invitation_set_bundled(struct invitation *inv, bool bundled)
+{
+    inv->bundled = bundled;
 }
 
 enum invitation_state invitation_state(const struct invitation *inv, uint64_t now_ms)
@@ -333,7 +340,7 @@ static int take_ask(struct invitation *inv, const uint8_t *bytes, const uint8_t 
 static void give_key(struct invitation *inv, struct exchange *x, const struct secret *key)
 {
     uint8_t raw[KEYTEXT_RAW_BYTES], under[crypto_aead_xchacha20poly1305_ietf_KEYBYTES];
-    put_head(x->answer, x->run.session, WORD_GIVE);
+    put_head(x->answer, x->run.session, inv->bundled ? WORD_GIVE_BUNDLED : WORD_GIVE);
     keytext_pack(key, raw);
     run_key(&x->run, under);
     crypto_aead_xchacha20poly1305_ietf_encrypt(x->answer + OFF_BODY, NULL, raw, sizeof raw, x->answer,
@@ -376,6 +383,7 @@ int invitation_take(struct invitation *inv, const uint8_t *bytes, size_t n, cons
 struct guest {
     uint8_t code[INVITE_CODE_BYTES];
     bool claims;
+    bool bundled;
     unsigned wrong;
     uint8_t last_wrong[INVITE_BYTES]; /* heard again by another way, it tells nobody more */
     struct run run;
@@ -406,6 +414,11 @@ void guest_free(struct guest *g)
 bool guest_claims(const struct guest *g)
 {
     return g->claims;
+}
+
+bool guest_is_bundled(const struct guest *g)
+{
+    return g->bundled;
 }
 
 unsigned guest_wrong(const struct guest *g)
@@ -449,6 +462,8 @@ static int take_given(struct guest *g, const uint8_t *bytes, struct secret **key
                                                         OFF_BODY, no_nonce, under) == 0
                  ? keytext_unpack(raw, key, NULL)
                  : KPEER_EAUTH;
+    if (rc == 0)
+        g->bundled = bytes[OFF_WORD] == WORD_GIVE_BUNDLED;
     sodium_memzero(raw, sizeof raw);
     sodium_memzero(under, sizeof under);
     return rc;
@@ -462,5 +477,5 @@ int guest_take(struct guest *g, const uint8_t *bytes, size_t n, struct secret **
         return KPEER_EINVAL;
     if (word == WORD_OFFER)
         return take_offer(g, bytes);
-    return word == WORD_GIVE ? take_given(g, bytes, key) : KPEER_EINVAL;
+    return word >= WORD_GIVE ? take_given(g, bytes, key) : KPEER_EINVAL;
 }

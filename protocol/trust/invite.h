@@ -48,6 +48,9 @@ struct invitation;
 struct invitation *invitation_new(const uint8_t code[static INVITE_CODE_BYTES], uint64_t now_ms);
 void invitation_free(struct invitation *inv);
 
+/* Guests learn with the key that the group installs from a bundle. */
+void invitation_set_bundled(struct invitation *inv, bool bundled);
+
 enum invitation_state {
     INVITATION_OPEN,
     INVITATION_SPOILED, /* more tries than honest guests make: no new ones are taken */
@@ -78,6 +81,9 @@ void guest_free(struct guest *g);
 /* What to say now: the ask, to everybody, or, once guest_claims, the claim, to the one whose offer fitted. */
 bool guest_claims(const struct guest *g);
 void guest_say(const struct guest *g, uint8_t out[static INVITE_BYTES]);
+
+/* Whether the key came from a group that installs from a bundle. */
+bool guest_is_bundled(const struct guest *g);
 
 /* How many offers did not fit the code. */
 unsigned guest_wrong(const struct guest *g);

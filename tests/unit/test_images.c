@@ -12,6 +12,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/images/parse_images.h"
+#include "peer/executor/network/policy.h"
 #include "peer/executor/images/parts.h"
 #include "peer/executor/images/pool.h"
 #include "peer/base/reference.h"
@@ -91,6 +92,11 @@ static void expect_sources(const char *name, const char *mirror, const char *con
 
 static void test_sources(void **state)
 {
+    static struct executor_config aliyun = {.image_repository = "registry.aliyuncs.com/google_containers"};
+    char name[REFERENCE_BYTES];
+
+    policy_image(&aliyun, name);
+    assert_non_null(strstr(name, "/google_containers/kube-network-policies:"));
     expect_sources("k8s.gcr.io/coredns/coredns:v1.8.6", "m.example/k8s",
                    (const char *const[]){
                        "m.example/k8s/coredns:v1.8.6", "m.example/k8s/coredns/coredns:v1.8.6",
@@ -104,6 +110,10 @@ static void test_sources(void **state)
     expect_sources("m.example/k8s/pause:3.9", "m.example/k8s",
                    (const char *const[]){"m.example/k8s/pause:3.9", NULL});
     expect_sources("r.example/x/pause:3.9", NULL, (const char *const[]){"r.example/x/pause:3.9", NULL});
+    expect_sources("registry.k8s.io/net/policy:1", "registry.aliyuncs.com/g",
+                   (const char *const[]){"registry.aliyuncs.com/g/policy:1",
+                                         "registry.aliyuncs.com/g/net/policy:1",
+                                         "registry.k8s.io/net/policy:1", "k8s.gcr.io/net/policy:1", NULL});
     expect_sources("no image", "m.example", (const char *const[]){NULL});
 }
 

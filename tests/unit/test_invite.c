@@ -150,12 +150,15 @@ static void test_the_key_is_given(void **state)
     assert_non_null(key);
     assert_true(secret_equal(key, want));
     secret_free(key);
+    assert_false(guest_is_bundled(g));
+    invitation_set_bundled(inv, true);
     guest_say(late, said);
     assert_int_equal(take(inv, said, sizeof said, 1900, again), 0);
     assert_memory_not_equal(reply, again, sizeof reply);
     assert_int_equal(guest_take(late, again, sizeof again, &key), 0);
     assert_true(secret_equal(key, want));
     secret_free(key);
+    assert_true(guest_is_bundled(late));
     assert_int_equal(invitation_given(inv), 2);
     assert_int_equal(invitation_state(inv, 1900), INVITATION_OPEN);
     assert_int_equal(take(inv, reply, sizeof reply, 1900, again), KPEER_EINVAL);

@@ -14,6 +14,7 @@
 #include "protocol/base/mem.h"
 
 #define WAIT_MS      120000 /* so long members may take to take in what they have */
+#define BUNDLE_MS    270000 /* there is no registry to try instead */
 #define AGAIN_MS     2000
 #define MANIFEST_MAX (256 * 1024)
 #define TAR_BLOCK    512
@@ -93,7 +94,7 @@ static bool lacks_required(const struct elsewhere *e)
 /* Members are asked again as long as some image is told by nobody. */
 static int find_images(struct elsewhere *e, struct err *err)
 {
-    uint64_t end = clock_ms() + WAIT_MS;
+    uint64_t end = clock_ms() + (e->get->ctx->cfg->bundled ? BUNDLE_MS : WAIT_MS);
     for (;;) {
         cleanup_free char *list = NULL;
         size_t n = 0;

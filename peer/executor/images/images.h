@@ -34,4 +34,8 @@ int images_get(struct exec_ctx *ctx, const char *name, struct err *err);
  * failure: it is told, and left to kubeadm and the kubelet. */
 int images_prepare(struct exec_ctx *ctx, enum step_role role, struct err *err);
 
+/* Warns of unreachable registries that Alibaba Cloud's mirror does not replace. KPEER_EPREFLIGHT, unless
+ * staging->force: the host has no source for the pod network's images. */
+step_function images_check_registries;
+
 #endif

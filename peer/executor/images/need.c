@@ -89,7 +89,7 @@ static void add_runtimes(struct exec_ctx *ctx, enum step_role role, struct need 
         add_image(need, role, name, "runtime", true);
 }
 
-int need_list(struct exec_ctx *ctx, enum step_role role, struct need *need, struct err *err)
+static int list_required(struct exec_ctx *ctx, enum step_role role, struct need *need, struct err *err)
 {
     memset(need, 0, sizeof *need);
     int rc = add_kubernetes(ctx, role, need, err);
@@ -99,6 +99,22 @@ int need_list(struct exec_ctx *ctx, enum step_role role, struct need *need, stru
         return rc;
     if (ctx->cfg->probe_image[0])
         add_image(need, role, ctx->cfg->probe_image, "probe", true);
+    return 0;
+}
+
+int need_list_for_bundle(struct exec_ctx *ctx, struct need *need, struct err *err)
+{
+    int rc = list_required(ctx, STEP_ROLE_MASTER, need, err);
+    if (rc == 0 && ctx->cfg->network_policy != POLICY_SETTING_OFF && cni_of(ctx)->needs_policy_controller)
+        add_policy(ctx, STEP_ROLE_MASTER, need);
+    return rc;
+}
+
+int need_list(struct exec_ctx *ctx, enum step_role role, struct need *need, struct err *err)
+{
+    int rc = list_required(ctx, role, need, err);
+    if (rc != 0)
+        return rc;
     add_runtimes(ctx, role, need);
     if (policy_needs_image(ctx))
         add_policy(ctx, role, need);

@@ -28,4 +28,7 @@ struct need {
  * is kube-proxy, pause, CoreDNS, Flannel and the probe. KPEER_ENOTFOUND: there is no kubeadm to ask. */
 int need_list(struct exec_ctx *ctx, enum step_role role, struct need *need, struct err *err);
 
+/* The same for all hosts of a new cluster, whatever this machine's kernel and runtime are. */
+int need_list_for_bundle(struct exec_ctx *ctx, struct need *need, struct err *err);
+
 #endif

@@ -17,7 +17,7 @@
 #define IMPORT_MS (15u * 60 * 1000)
 #define CERTS_D   "/etc/containerd/certs.d"
 
-static const char *own_architecture(void)
+const char *runtime_architecture(void)
 {
     static const struct {
         const char *machine;
@@ -42,7 +42,8 @@ static bool docker_runs_pods(const struct exec_ctx *ctx, const char *version)
 
 int runtime_open(struct exec_ctx *ctx, const char *version, struct runtime *s, struct err *err)
 {
-    *s = (struct runtime){.ctx = ctx, .socket = kubeadm_cri_socket(ctx), .architecture = own_architecture()};
+    *s = (struct runtime){
+        .ctx = ctx, .socket = kubeadm_cri_socket(ctx), .architecture = runtime_architecture()};
     bool docker = docker_runs_pods(ctx, version);
     bool no_ctr =
         !exec_has_program(exec_tool(ctx, TOOL_CTR)) && exec_has_program(exec_tool(ctx, TOOL_CRICTL));
@@ -94,6 +95,10 @@ int runtime_run(struct runtime *s, const struct runtime_call *call, struct spawn
     const char *const *words = call->words;
     const char *argv[EXEC_ARGV_MAX + 1] = {""};
     size_t n = 1;
+    if (s->address) {
+        argv[n++] = "--address";
+        argv[n++] = s->address;
+    }
     if (s->kind == BY_CTR) {
         argv[n++] = "-n";
         argv[n++] = "k8s.io";
@@ -196,9 +201,12 @@ static size_t add_registry(const struct runtime *s, const char *source, const ch
 int runtime_pull(struct runtime *s, const char *source, uint32_t timeout_ms, struct err *err)
 {
     const char *argv[12] = {"images", "pull"};
+    const char *const fetch[] = {"content", "fetch"};
     struct err own = {0};
     if (s->kind != BY_CTR)
         return run_plain(s, (const char *const[]){"pull", source, NULL}, timeout_ms, err);
+    if (s->address)
+        memcpy(argv, fetch, sizeof fetch);
     size_t n = add_registry(s, source, argv, 2);
     argv[n] = source;
     int rc = run_plain(s, argv, timeout_ms, &own);

@@ -19,7 +19,10 @@ struct runtime {
     enum runtime_kind kind;
     const char *socket;       /* of the runtime, for crictl */
     const char *architecture; /* "amd64", as registries call this machine's */
+    const char *address;      /* of a temporary containerd, which does not unpack images; NULL: the host's */
 };
+
+const char *runtime_architecture(void);
 
 /* Finds the runtime. `version` is Kubernetes', since the kubelet ran Docker by itself up to 1.23.
  * KPEER_ENOTFOUND: no runtime and no program to ask it with. */

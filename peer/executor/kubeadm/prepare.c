@@ -2,6 +2,7 @@
 #include "peer/executor/images/images.h"
 #include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/packages/packages.h"
 
 /* Half an init or join: nothing can be built on it. A whole one is left as it is. */
 static int undo_leftovers(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
@@ -26,6 +27,7 @@ int kube_prepare(struct exec_ctx *ctx, const struct step *step, struct step_resu
 {
     struct kubeadm k;
     files_private_sweep(ctx);
+    packages_share_folder(ctx);
     int rc = kubeadm_at_hand(ctx, &k, err);
     if (rc == 0)
         rc = undo_leftovers(ctx, step, result, err);

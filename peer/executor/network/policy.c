@@ -27,7 +27,8 @@ static bool is_allowed(const struct exec_ctx *ctx)
 
 void policy_image(const struct executor_config *cfg, char out[static REFERENCE_BYTES])
 {
-    snprintf(out, REFERENCE_BYTES, "%s/" IMAGE, cfg->image_repository[0] ? cfg->image_repository : REGISTRY);
+    snprintf(out, REFERENCE_BYTES, "%s/%s", cfg->image_repository[0] ? cfg->image_repository : REGISTRY,
+             reference_is_aliyun(cfg->image_repository) ? strchr(IMAGE, '/') + 1 : IMAGE);
 }
 
 bool policy_is_noted(const json_t *service, const char *annotation)

@@ -97,7 +97,7 @@ static int write_conf(const struct apt_folder *apt, const struct host_settings *
                      "APT::Install-Suggests \"false\";\n"
                      "APT::Color \"false\";\n"
                      "APT::Cmd::Pattern-Only \"true\";\n" /* a name is never a regular expression */
-                     "%s%s%s"
+                     "%s%s%s%s"
                      "Acquire::Languages \"none\";\n"
                      "Acquire::Retries \"1\";\n"
                      "Acquire::http::Timeout \"%s\";\n"
@@ -108,6 +108,10 @@ static int write_conf(const struct apt_folder *apt, const struct host_settings *
                      "#clear APT::Update::Post-Invoke;\n"
                      "#clear APT::Update::Post-Invoke-Success;\n",
                      apt->dir, apt->dir, apt->dir, list, parts,
+                     apt->bare ? TEXTF("Dir::State::status \"%s/status\";\n"
+                                       "Dir::State::extended_states \"%s/extended_states\";\n",
+                                       apt->dir, apt->dir)
+                               : "",
                      strict ? "APT::Update::Error-Mode \"any\";\n" : "",
                      apt->offline ? "APT::Sandbox::User \"root\";\n" : "",
                      /* apt refuses a default release that none of the sources it sees has. */
@@ -159,7 +163,7 @@ int apt_folder_begin(struct exec_ctx *ctx, struct apt_folder *apt, struct err *e
     return code ? code : apt_folder_open(ctx, apt, err);
 }
 
-int apt_folder_open(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err)
+static int open_directory(struct exec_ctx *ctx, bool bare, struct apt_folder *apt, struct err *err)
 {
     struct host_settings host;
     int code;
@@ -168,9 +172,11 @@ int apt_folder_open(struct exec_ctx *ctx, struct apt_folder *apt, struct err *er
     memset(apt, 0, sizeof(*apt));
     apt->ctx = ctx;
     apt->offline = ctx->cfg->packages.folder[0] != '\0';
-    code = exec_path(ctx, APT_FOLDER, apt->dir, sizeof(apt->dir), err);
+    apt->bare = bare;
+    code = exec_path(ctx, bare ? TEXTF("%s/apt", ctx->cfg->state_dir) : APT_FOLDER, apt->dir,
+                     sizeof(apt->dir), err);
     if (code == 0)
-        code = apt_folder_remove(ctx, err);
+        code = file_remove_tree(apt->dir, true, err);
     if (code == 0)
         code = make_dirs(apt, err);
     if (code == 0)
@@ -178,7 +184,19 @@ int apt_folder_open(struct exec_ctx *ctx, struct apt_folder *apt, struct err *er
     if (code || apt->offline)
         return code;
     code = link_all(apt, host.parts, "*.@(list|sources)", SOURCES_NAME ".list", "sources.d", err);
-    return code ? code : link_all(apt, host.lists, "*", "@(lock|partial|auxfiles)", "lists", err);
+    return code || bare ? code : link_all(apt, host.lists, "*", "@(lock|partial|auxfiles)", "lists", err);
+}
+
+int apt_folder_open(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err)
+{
+    return open_directory(ctx, false, apt, err);
+}
+
+int apt_folder_open_bare(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err)
+{
+    int code = open_directory(ctx, true, apt, err);
+
+    return code ? code : apt_folder_put(apt, "status", "", 0, err);
 }
 
 /* Without its archive nothing takes away what dpkg had unpacked of a package when it was cut off. */
@@ -186,7 +204,9 @@ void apt_folder_close(struct apt_folder *apt)
 {
     struct err err = {0};
 
-    if (query_any_cut(apt->ctx))
+    if (apt->bare)
+        (void)file_remove_tree(apt->dir, true, NULL);
+    else if (query_any_cut(apt->ctx))
         exec_say(apt->ctx, "packages", -1,
                  "dpkg was interrupted: the downloads are kept for the next run or undo");
     else if (apt_folder_remove(apt->ctx, &err))
@@ -276,4 +296,14 @@ int apt_folder_targets(struct apt_folder *apt, const char *format, struct spawn_
                                  .quiet = true};
 
     return apt_folder_run(apt, &run, res, err);
+}
+
+int apt_folder_move_archives(const struct apt_folder *apt, const char *to, struct err *err)
+{
+    cleanup_list struct file_list debs = file_list(TEXTF("%s/archives", apt->dir), "*.deb");
+
+    for (size_t i = 0; i < debs.count; i++)
+        if (rename(debs.of[i].path, TEXTF("%s/%s", to, debs.of[i].name)))
+            return err_errno(err, errno, "cannot keep %s", debs.of[i].name);
+    return 0;
 }

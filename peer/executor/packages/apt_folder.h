@@ -36,6 +36,7 @@ struct apt_folder {
     struct exec_ctx *ctx;
     char dir[PATH_MAX / 2]; /* APT_FOLDER below the configured root */
     bool offline;           /* packages come from a folder: no source of the host's is asked */
+    bool bare;              /* from apt_folder_open_bare */
     bool all_fresh;         /* the host's own sources were refreshed in this run */
     struct err unreached;   /* why some of the host's sources could not be asked; code 0: all were */
     bool all_asked;         /* … or that was tried */
@@ -52,11 +53,17 @@ int apt_folder_begin(struct exec_ctx *ctx, struct apt_folder *apt, struct err *e
 int apt_folder_open(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err);
 void apt_folder_close(struct apt_folder *apt);
 
+/* Opens one in the state directory, in which apt sees no package as installed. apt_folder_close is due. */
+int apt_folder_open_bare(struct exec_ctx *ctx, struct apt_folder *apt, struct err *err);
+
 /* Removes the folder, with all in it. Absent is success. */
 int apt_folder_remove(const struct exec_ctx *ctx, struct err *err);
 
 /* Whether there is one, which is so only while packages are installed, and after a power cut meanwhile. */
 bool apt_folder_is_there(const struct exec_ctx *ctx);
+
+/* Moves the downloaded packages into the directory `to`. */
+int apt_folder_move_archives(const struct apt_folder *apt, const char *to, struct err *err);
 
 /* Writes a file of the folder. */
 int apt_folder_put(const struct apt_folder *apt, const char *name, const void *bytes, size_t n,

@@ -10,7 +10,9 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/packages/bundled.h"
 #include "peer/executor/packages/installed.h"
+#include "peer/executor/packages/packages.h"
 #include "peer/executor/packages/sources.h"
 #include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
@@ -152,6 +154,8 @@ static int add_all(struct apt_folder *apt, struct index *x, struct err *err)
     if (code == 0)
         code = link_debs(apt, &f, err);
     if (code == 0 && !index_load(apt, &f, x)) {
+        x->text = file_text(TEXTF("%s/" BUNDLED_FIELDS, apt->ctx->cfg->packages.folder), CONTROL_MAX);
+        x->n = x->text ? strlen(x->text) : 0;
         for (size_t i = 0; i < f.debs.count && code == 0; i++)
             code = add_deb(apt, x, f.debs.of[i].path, f.debs.of[i].name, i, err);
         if (code == 0)
@@ -186,7 +190,33 @@ static int ask_group(struct apt_folder *apt, struct index *x, struct err *err)
 {
     exec_say(apt->ctx, "packages", -1, "%s is not here: asking the other members for its packages",
              apt->ctx->cfg->packages.folder);
-    return shared_lists(apt->ctx, CONTENT_PACKAGES, LIST_WAIT_MS, &x->text, &x->n, err);
+    size_t bundles = 0;
+    free(x->text);
+    int code = shared_lists(apt->ctx, CONTENT_PACKAGES, LIST_WAIT_MS, &x->text, &x->n, err);
+
+    if (code == KPEER_ENOTFOUND && apt->ctx->cfg->bundled)
+        err_hint(err, "start the host that has the bundle, or here: `sudo kpeer up --bundle FILE`");
+    if (code == 0)
+        code = bundled_filter_lists(apt->ctx, x->text, &bundles, err);
+    if (code)
+        return code;
+    x->n = strlen(x->text);
+    if (bundles == 1) /* so that hosts can join while the one with the bundle is down */
+        (void)shared_publish(apt->ctx, CONTENT_PACKAGES, x->text, x->n, NULL);
+    return 0;
+}
+
+void packages_share_folder(struct exec_ctx *ctx)
+{
+    struct index x = {0};
+    struct apt_folder apt;
+
+    if (ctx->dry_run || !shared_is_on(ctx) || access(ctx->cfg->packages.folder, F_OK))
+        return;
+    if (apt_folder_open_bare(ctx, &apt, NULL) == 0 && add_all(&apt, &x, NULL) == 0 && x.debs)
+        offer_files(&apt, &x);
+    apt_folder_close(&apt);
+    free(x.text);
 }
 
 int sources_folder(struct apt_folder *apt, struct err *err)

@@ -7,7 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/packages/bundled.h"
 #include "peer/executor/packages/last_failure.h"
 #include "peer/executor/packages/lock.h"
 #include "peer/executor/packages/packages.h"
@@ -204,6 +206,9 @@ static int find_and_install(struct apt_folder *apt, const struct packages_need *
     code = code || !kube ? code : sources_add(apt, err);
     if (code == 0)
         code = ask_all(apt, need, version, &a, err);
+    if (code == 0 && apt->bare)
+        return transaction_fetch(apt, &a, err);
+    bundled_add_extra(apt, &a);
     return code ? code : transaction_run(apt, &a, kube ? version : NULL, err);
 }
 
@@ -224,6 +229,29 @@ static int prepare_and_install(struct apt_folder *apt, const struct packages_nee
     if (err)
         *err = certificates;
     return missing;
+}
+
+int packages_download(struct exec_ctx *ctx, const char *to, struct err *err)
+{
+    static const char *const on_demand[] = {"restic", "openssh-client", "rsync"};
+    struct transaction programs = {0};
+    struct packages_need need;
+    struct apt_folder apt;
+
+    if (query_needs(ctx, &need, err))
+        return err->code;
+    need.version[0] = '\0';
+    for (size_t i = 0; i < need.count; i++)
+        need.of[i].need = NEED_INSTALL;
+    for (size_t i = 0; i < COUNT_OF(on_demand); i++)
+        transaction_add(&programs, on_demand[i], "");
+    for (size_t i = 0; i < ctx->cfg->packages.extra_count; i++)
+        transaction_add(&programs, ctx->cfg->packages.extra[i], "");
+    bool failed = apt_folder_open_bare(ctx, &apt, err) || (apt.offline && sources_folder(&apt, err)) ||
+                  find_and_install(&apt, &need, err) || transaction_fetch(&apt, &programs, err) ||
+                  file_make_dirs(to, 0755, err) || apt_folder_move_archives(&apt, to, err);
+    apt_folder_close(&apt);
+    return failed ? err->code : 0;
 }
 
 /* ---- what forbids it ---- */

@@ -64,17 +64,6 @@ int other_find(struct exec_ctx *ctx, const char *wanted, unsigned minor, char ou
 
 /* ---- fetching ---- */
 
-/* What apt fetched, out of the apt folder, which goes. */
-static int keep_archives(const struct apt_folder *apt, const char *to, struct err *err)
-{
-    cleanup_list struct file_list debs = file_list(TEXTF("%s/archives", apt->dir), "*.deb");
-
-    for (size_t i = 0; i < debs.count; i++)
-        if (rename(debs.of[i].path, TEXTF("%s/%s", to, debs.of[i].name)))
-            return err_errno(err, errno, "cannot keep %s", debs.of[i].name);
-    return 0;
-}
-
 static int keep_file(const char *to, const char *name, const void *bytes, size_t n, struct err *err)
 {
     return file_put(TEXTF("%s/%s", to, name), bytes, n, 0644, (uid_t)-1, (gid_t)-1, err);
@@ -180,7 +169,7 @@ static int fetch_into(struct exec_ctx *ctx, const char *version, enum other_comp
     if (code == 0)
         code = download_version(&apt, version, companions, fresh, err);
     if (code == 0)
-        code = keep_archives(&apt, fresh, err);
+        code = apt_folder_move_archives(&apt, fresh, err);
     if (code == 0)
         code = keep_source(&apt.kube, fresh, err);
     apt_folder_close(&apt);

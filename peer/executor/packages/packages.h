@@ -51,6 +51,13 @@ int packages_install_extra(struct exec_ctx *ctx, struct err *err);
 int packages_check_program(const struct exec_ctx *ctx, const char *name, struct err *err);
 int packages_install_program(struct exec_ctx *ctx, const char *name, struct err *err);
 
+/* Downloads every package that kpeer may install on a bare host, with all dependencies, into the new
+ * directory `to`. Works in the state directory, and changes nothing else. */
+int packages_download(struct exec_ctx *ctx, const char *to, struct err *err);
+
+/* Offers packages.folder to the members, also if this host had nothing to install from it. */
+void packages_share_folder(struct exec_ctx *ctx);
+
 /* The undoer (journal_undoer) of DEED_PACKAGE and DEED_HOLD; `ctx` is the struct exec_ctx. The first deed of
  * a package undoes all packages in one transaction, the others find it done. */
 int packages_undo(void *ctx, const struct journal_deed *d, enum journal_undone *how, struct err *err);

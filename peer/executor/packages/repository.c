@@ -58,11 +58,12 @@ static int read_key(const struct exec_ctx *ctx, const char *path, struct reposit
 
 int repository_key(struct apt_folder *apt, const char *from, struct repository *r, struct err *err)
 {
+    const char *fetched = TEXTF("%s/fetched.key", apt->dir + strlen(apt->ctx->cfg->root));
     int code = from[0] == '/' ? 0 : fetch_file(apt, from, "fetched.key", err);
 
     free(r->key);
     r->key = NULL;
-    return code ? code : read_key(apt->ctx, from[0] == '/' ? from : APT_FOLDER "/fetched.key", r, err);
+    return code ? code : read_key(apt->ctx, from[0] == '/' ? from : fetched, r, err);
 }
 
 static bool expires_soon(const struct repository *r)

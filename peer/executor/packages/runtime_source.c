@@ -25,8 +25,7 @@ static const struct known {
     {"cri-o", "/Release.key", true},
 };
 
-/* The value of a line such as VERSION_CODENAME=trixie or ID="debian"; empty: there is none. */
-static void os_value(const char *text, const char *name, char *out, size_t out_bytes)
+void runtime_source_os_value(const char *text, const char *name, char *out, size_t out_bytes)
 {
     out[0] = '\0';
     for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
@@ -47,13 +46,13 @@ static int read_release(const struct exec_ctx *ctx, char distribution[static 8],
     int code = file_read(exec_at(ctx, OS_RELEASE), OS_BYTES_MAX, &text, &n, err);
     if (code)
         return code;
-    os_value(text, "UBUNTU_CODENAME", release, 32);
+    runtime_source_os_value(text, "UBUNTU_CODENAME", release, 32);
     strcpy(distribution, release[0] ? "ubuntu" : "debian");
     if (!release[0])
-        os_value(text, "DEBIAN_CODENAME", release, 32);
+        runtime_source_os_value(text, "DEBIAN_CODENAME", release, 32);
     if (!release[0])
-        os_value(text, "VERSION_CODENAME", release, 32);
-    os_value(text, "ID", like, sizeof(like));
+        runtime_source_os_value(text, "VERSION_CODENAME", release, 32);
+    runtime_source_os_value(text, "ID", like, sizeof(like));
     if (release[0])
         return 0;
     err_set(err, KPEER_ENOTFOUND, "%s does not report the release of this %s", OS_RELEASE, like);

@@ -316,6 +316,8 @@ int sources_newest(struct apt_folder *apt, unsigned minor, bool required, char *
     struct place p;
 
     if (apt->offline) {
+        /* A bundle's version was chosen when it was created, and may be newer than the default. */
+        minor = apt->ctx->cfg->bundled && !required ? kubernetes_newest() : minor;
         code = pick_newest(apt, minor, version, version_bytes, err);
         if (code != KPEER_ENOTFOUND)
             return code;

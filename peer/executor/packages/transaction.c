@@ -29,7 +29,7 @@ static int run_install(struct apt_folder *apt, const struct transaction *a, cons
     const struct apt_call run = {.tool = TOOL_APT_GET,
                                  .sources = APT_ALL_SOURCES,
                                  .args = args,
-                                 .what = "installing packages",
+                                 .what = apt->bare ? "downloading packages" : "installing packages",
                                  .quiet = quiet};
 
     if (a->over_hold)
@@ -102,7 +102,7 @@ static int download_packages(struct apt_folder *apt, const struct transaction *a
         code = archives_take(apt, archives.out, "archives", err);
     if (code == 0)
         code = run_install(apt, a, options, false, &res, err);
-    if (code == 0)
+    if (code == 0 && !apt->bare)
         code = check_space(apt->ctx, "/usr", apt_parse_space(res.out), err);
     if (code == 0 && strstr(res.out, " file:"))
         code = copy_local_packages(apt, a, err);

@@ -1,5 +1,6 @@
 """Debian's packages for tests, from this machine's apt sources. The lab's hosts reach no mirror that has them."""
 
+import hashlib
 import pathlib
 import shutil
 import subprocess
@@ -13,7 +14,7 @@ LOCK = threading.Lock()
 
 def download(*names: str) -> pathlib.Path:
     """A cached directory: `debs` is an apt repository of exactly these packages, and `root` has their files."""
-    directory = kubernetes.cache() / "debian" / "+".join(names)
+    directory = kubernetes.cache() / "debian" / hashlib.sha256(" ".join(names).encode()).hexdigest()[:16]
     with LOCK:
         if not directory.exists():
             directory.parent.mkdir(exist_ok=True)
@@ -23,6 +24,14 @@ def download(*names: str) -> pathlib.Path:
                             "sh", *names], check=True, cwd=partial, capture_output=True)
             partial.rename(directory)
     return directory
+
+
+def download_with_dependencies(*names: str) -> pathlib.Path:
+    """As download(), with everything that apt would install on an empty system."""
+    plan = subprocess.run(["apt-get", "--simulate", "--no-install-recommends", "-o", "Dir::State::status=/dev/null",
+                           "-o", "Dir::Cache::pkgcache=", "install", *names],
+                          check=True, capture_output=True, text=True).stdout
+    return download(*sorted(line.split()[1] for line in plan.splitlines() if line.startswith("Inst ")))
 
 
 def offer(host: Host, *names: str) -> None:

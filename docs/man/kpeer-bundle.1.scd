@@ -1,0 +1,44 @@
+kpeer-bundle(1)
+
+# NAME
+
+kpeer-bundle - download packages and images into one file, for offline hosts
+
+# SYNOPSIS
+
+*kpeer bundle* _file_ [_image_...] [_flags_]
+
+# DESCRIPTION
+
+Writes _file_, from which *kpeer up --bundle* creates a cluster without a repository or registry. Run it as root on a
+connected machine with the hosts' distribution release and architecture. An existing _file_ is replaced only if it is
+a bundle.
+
+The bundle has the packages of Kubernetes, containerd, restic, rsync and the SSH client, with all dependencies, and the
+images of a default cluster. The version and the mirrors come from *kpeer.yaml*(5).
+
+Each _image_ is added, and later loaded on all hosts. It is a name such as _nginx:1.27_, or the path of a Docker or OCI
+archive. A path starts with a slash or a dot, or has a suffix such as _.tar_ or _.tar.gz_.
+
+The command installs nothing. It works in a temporary directory in *TMPDIR* (default _/var/tmp_), which needs 1.5 GiB
+plus twice the size of your images.
+
+With *-o json* it prints one object with _format_, _kpeer_, _platform_, _kubernetes_, _bytes_, _images_ and _warnings_.
+
+# FLAGS
+
+For global flags, see *kpeer*(1).
+
+# EXIT STATUS
+
+See *kpeer*(1).
+
+# EXAMPLES
+
+```
+sudo kpeer bundle site.tar nginx:1.27 ./app.tar
+```
+
+# SEE ALSO
+
+*kpeer*(1), *kpeer-up*(1), *kpeer-images*(1), *kpeer.yaml*(5)

@@ -1,0 +1,243 @@
+/* Downloads a bundle's images with a temporary containerd, so that this machine needs no runtime. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "peer/base/text.h"
+#include "peer/executor/bundle/bundle.h"
+#include "peer/executor/images/archive.h"
+#include "peer/executor/images/need.h"
+#include "peer/executor/images/runtime.h"
+#include "peer/executor/spawn_child.h"
+#include "protocol/base/mem.h"
+
+#define IMAGE_MS 600000
+#define RETRY_MS 2000
+#define POLL_MS  100
+#define POLLS    600
+#define LOG_MAX  65536
+#define LOG_TAIL 200
+
+/* These plugins would create files or load kernel modules on this machine. */
+static const char daemon_config[] =
+    "version = 2\n"
+    "disabled_plugins = ['io.containerd.grpc.v1.cri', 'io.containerd.cri.v1.runtime',\n"
+    "  'io.containerd.cri.v1.images', 'io.containerd.internal.v1.opt', 'io.containerd.nri.v1.nri',\n"
+    "  'io.containerd.snapshotter.v1.aufs']\n";
+
+static bool expand_name(const char *typed, char name[static REFERENCE_BYTES])
+{
+    return reference_full(typed, name) || reference_full(TEXTF("%s:latest", typed), name);
+}
+
+int bundle_check_images(struct exec_ctx *ctx, struct err *err)
+{
+    char name[REFERENCE_BYTES];
+    struct archive_entries entries;
+
+    for (const char *const *image = ctx->cfg->staging->images; *image; image++) {
+        if (**image == '/' && archive_list(ctx, *image, &entries, err))
+            return err_hint(err, "create the archive with docker save or ctr images export");
+        if (**image != '/' && !expand_name(*image, name)) {
+            err_set(err, KPEER_EINVAL, "invalid image name \"%.200s\"", *image);
+            return err_hint(err, "use NAME:TAG without a digest, or the path of an image archive");
+        }
+    }
+    return 0;
+}
+
+static int extract_programs(struct exec_ctx *ctx, struct err *err)
+{
+    const char *work = ctx->cfg->state_dir, *root = TEXTF("%s/root", work);
+    cleanup_list struct file_list debs =
+        file_list(TEXTF("%s/packages", work), "@(kubeadm|kubelet|containerd|containerd.io)_*");
+
+    for (size_t i = 0; i < debs.count; i++)
+        if (exec_do(ctx, TOOL_DPKG_DEB, (const char *const[]){"", "-x", debs.of[i].path, root, NULL}, 0, err))
+            return err->code;
+    if (access(exec_tool(ctx, TOOL_CTR), X_OK) == 0)
+        return 0;
+    err_errno(err, errno, "cannot run %s", exec_tool(ctx, TOOL_CTR));
+    return err_hint(err, "set TMPDIR to a directory that is not mounted noexec");
+}
+
+/* *pid stays positive while there is a process to stop, also after an error. */
+static int start_daemon(const struct runtime *runtime, pid_t *pid, struct err *err)
+{
+    const char *work = runtime->ctx->cfg->state_dir, *log = TEXTF("%s/containerd.log", work);
+    const char *config = TEXTF("%s/containerd.toml", work);
+    const char *const argv[] = {"containerd",
+                                "--log-level=error",
+                                TEXTF("--config=%s", config),
+                                TEXTF("--root=%s/store", work),
+                                TEXTF("--state=%s/run", work),
+                                TEXTF("--address=%s", runtime->address),
+                                NULL};
+
+    if (file_put(config, daemon_config, strlen(daemon_config), 0600, (uid_t)-1, (gid_t)-1, err))
+        return err->code;
+    cleanup_fd int fd = open(log, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int failure = fd < 0 ? errno
+                         : spawn_child(&(struct spawn_request){.argv = argv},
+                                       TEXTF("%s/root/usr/bin/containerd", work), (int[]){fd, fd, fd}, pid);
+    if (failure) {
+        *pid = 0;
+        return err_errno(err, failure, "cannot start a temporary containerd");
+    }
+    for (int i = 0; i < POLLS && *pid; i++) {
+        if (access(runtime->address, F_OK) == 0)
+            return 0;
+        if (exec_pause(runtime->ctx, POLL_MS, err))
+            return err->code;
+        if (waitpid(*pid, NULL, WNOHANG))
+            *pid = 0;
+    }
+    cleanup_free char *output = file_text(log, LOG_MAX);
+    size_t n = output ? strlen(output) : 0;
+    return err_set(err, KPEER_EIO, "the temporary containerd did not start: %s",
+                   n ? output + (n > LOG_TAIL ? n - LOG_TAIL : 0) : "no output");
+}
+
+/* Reports the error of the first source, which is the configured one. */
+static int fetch_image(struct runtime *runtime, const char *from, const char *name, struct err *err)
+{
+    const struct executor_images *cfg = &runtime->ctx->cfg->images;
+    struct reference_sources sources;
+
+    reference_sources(from, cfg->mirror, &sources);
+    for (uint32_t round = 0;; round++) {
+        for (size_t i = 0; i < sources.count; i++)
+            if (runtime_pull(runtime, sources.names[i], IMAGE_MS, i ? &(struct err){0} : err) == 0)
+                return strcmp(sources.names[i], name) != 0
+                           ? runtime_name(runtime, sources.names[i], name, err)
+                           : 0;
+        if (err->code != KPEER_EIO || round >= cfg->retries)
+            break;
+        exec_say(runtime->ctx, "images", -1, "retrying %s: %s", from, err->text);
+        if (exec_pause(runtime->ctx, RETRY_MS, err))
+            break;
+    }
+    if (err->code == KPEER_ENOTFOUND)
+        err_hint(err, "check the name and tag; for a local or private image, pass a file from docker save");
+    else if (strstr(err->hint, "`"))
+        err_hint(err, "check the connection to the registry, or set images.mirror");
+    return err_wrap(err, "cannot download %s", from);
+}
+
+/* An image has the same file in every bundle, so a newer bundle replaces it. */
+static void name_archive(const struct exec_ctx *ctx, const char *prefix, const char *image,
+                         char path[static PATH_MAX + 1])
+{
+    char *flat = TEXTF("%s", image);
+
+    for (char *at = flat; (at = strpbrk(at, "/:")) != NULL;)
+        *at = '+';
+    text_print(path, "%s/images/%s-%s.tar", ctx->cfg->state_dir, prefix, flat);
+}
+
+static int save_image(struct runtime *runtime, const char *prefix, const char *from, const char *name,
+                      json_t *manifest, struct err *err)
+{
+    char path[PATH_MAX + 1];
+    const char *const words[] = {"images", "export", TEXTF("--platform=linux/%s", runtime->architecture),
+                                 path,     name,     NULL};
+    cleanup_result struct spawn_result res = {0};
+
+    name_archive(runtime->ctx, prefix, name, path);
+    if (access(path, F_OK) == 0) /* named twice; this may be a link to the user's file */
+        return 0;
+    exec_say(runtime->ctx, "images", -1, "downloading %s", from);
+    if (fetch_image(runtime, from, name, err))
+        return err->code;
+    if (runtime_run(runtime, &(struct runtime_call){.words = words, .limit_ms = IMAGE_MS}, &res, err)) {
+        unlink(path);
+        return err_wrap(err, "cannot export %s for %s", name, runtime->architecture);
+    }
+    json_array_append_new(json_object_get(manifest, "images"), json_string(name));
+    return 0;
+}
+
+static int add_archive(struct exec_ctx *ctx, const char *file, json_t *manifest, struct err *err)
+{
+    struct archive_entries entries;
+    char path[PATH_MAX + 1];
+
+    if (archive_list(ctx, file, &entries, err))
+        return err->code;
+    if (!entries.count) {
+        err_set(err, KPEER_EINVAL, "%s contains no named image", file);
+        return err_hint(err, "save the image by NAME:TAG, not by its id");
+    }
+    for (size_t i = 0; i < entries.count; i++)
+        json_array_append_new(json_object_get(manifest, "images"), json_string(entries.entry[i].name));
+    name_archive(ctx, "user", entries.entry[0].name, path);
+    if (symlink(file, path) == 0)
+        return 0;
+    return errno == EEXIST ? err_set(err, KPEER_EINVAL, "%s is given twice", entries.entry[0].name)
+                           : err_errno(err, errno, "cannot add %s", file);
+}
+
+static int save_user_images(struct runtime *runtime, json_t *manifest, struct err *err)
+{
+    char name[REFERENCE_BYTES];
+    int code = 0;
+
+    for (const char *const *image = runtime->ctx->cfg->staging->images; *image && !code; image++)
+        code = expand_name(*image, name) ? save_image(runtime, "user", name, name, manifest, err)
+                                         : add_archive(runtime->ctx, *image, manifest, err);
+    return code;
+}
+
+/* They come from this machine's mirrors, but get the default names: the hosts have no configuration. */
+static int save_system_images(struct runtime *runtime, struct executor_config *cfg, json_t *manifest,
+                              struct err *err)
+{
+    struct need mirrored, plain;
+
+    if (need_list_for_bundle(runtime->ctx, &mirrored, err))
+        return err->code;
+    cfg->image_repository[0] = cfg->flannel_images[0] = '\0';
+    if (need_list_for_bundle(runtime->ctx, &plain, err))
+        return err->code;
+    json_object_set_new(manifest, "kubernetes", json_string(plain.version));
+    for (size_t i = 0; i < plain.count; i++) {
+        const char *from = (mirrored.count == plain.count ? &mirrored : &plain)->image[i].name;
+        int code = save_image(runtime, "kpeer-system", from, plain.image[i].name, manifest, err);
+
+        if (code == KPEER_ENOTFOUND && plain.image[i].optional)
+            json_array_append_new(json_object_get(manifest, "warnings"),
+                                  json_sprintf("NetworkPolicy will not be enforced: %s was not found", from));
+        else if (code)
+            return code;
+    }
+    return 0;
+}
+
+int bundle_save_images(struct exec_ctx *ctx, json_t *manifest, struct err *err)
+{
+    struct executor_config cfg = *ctx->cfg;
+    struct exec_ctx own = *ctx;
+    struct runtime runtime = {.ctx = &own,
+                              .kind = BY_CTR,
+                              .address = TEXTF("%s/socket", cfg.state_dir),
+                              .architecture = runtime_architecture()};
+    pid_t daemon = 0;
+
+    own.cfg = &cfg;
+    mem_clip_text(cfg.tools[TOOL_CTR], EXECUTOR_PATH_BYTES, TEXTF("%s/root/usr/bin/ctr", cfg.state_dir));
+    mem_clip_text(cfg.tools[TOOL_KUBEADM], EXECUTOR_PATH_BYTES,
+                  TEXTF("%s/root/usr/bin/kubeadm", cfg.state_dir));
+    bool failed = file_make_dirs(TEXTF("%s/images", cfg.state_dir), 0700, err) ||
+                  extract_programs(&own, err) || start_daemon(&runtime, &daemon, err) ||
+                  save_user_images(&runtime, manifest, err) ||
+                  save_system_images(&runtime, &cfg, manifest, err);
+    if (daemon > 0) {
+        kill(daemon, SIGKILL);
+        waitpid(daemon, NULL, 0);
+    }
+    (void)file_remove_tree(TEXTF("%s/store", cfg.state_dir), true, NULL);
+    return failed ? err->code : 0;
+}
