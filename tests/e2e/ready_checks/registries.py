@@ -4,9 +4,9 @@ import contextlib
 import json
 
 from harness.bare import IMAGES, Mirrors
-from harness.full import CTR
+from harness.full import CTR, Registry
 from harness.lab import network, wait_until
-from harness.run import seldom
+from harness.run import Trial, seldom
 
 from .images import FLANNEL, PAUSE, configure, drop, listed, names, verdicts
 from .packages import SECONDS
@@ -108,3 +108,32 @@ def test_images_from_a_members_archives_keep_their_digests(trial):
         host.put("/etc/kpeer/digests", "".join(f"{image} {digest}\n" for image, digest in digests.items()))
     for rows in prepare(lab.hosts, {"archives": "/srv/own", "digests": "/etc/kpeer/digests", "retries": 0}):
         assert {each["image"]: each["digest"] for each in rows if each["here"]} == digests, rows
+
+
+@seldom
+def test_containerd_follows_the_hosts_files(trial: Trial) -> None:
+    """A wildcard beside a private registry, one mirror twice, and a mirror with a project's path."""
+    host = trial.full(1).hosts[0]
+    private, mirror = Registry(host), Registry(host, 5001)  # they share their storage
+    name, url = f"localhost:{private.port}", f"http://{mirror.address}"
+    for path in ("secret:1", "public:1", "twice:1", "project/nested:1"):
+        private.push(PAUSE, path)
+    host.put("/etc/kpeer/credentials", "user:password\n", 0o600)
+
+    def apply(entries: dict[str, object]) -> str:
+        host.configure(json.dumps({"registries": entries}))
+        return host.kpeer("preflight", "--fix", "-o", "json", seconds=SECONDS).expect(0).text
+
+    def pull(image: str) -> int:
+        return host.run("crictl", "--runtime-endpoint", "unix:///run/containerd/containerd.sock", "pull", image).status
+
+    apply({"*": {"mirrors": [url]}, name: {"credentials_file": "/etc/kpeer/credentials"}})
+    assert pull(f"{name}/secret:1") == 0 and "/secret/" not in mirror.job.text(), mirror.job.text()
+    private.kill()
+    assert pull(f"{private.address}/public:1") == 0
+    apply({private.address: {"mirrors": [url, f"{url}/"]}})
+    assert pull(f"{private.address}/twice:1") == 0
+    assert f"write {url}/v2/project" in apply({private.address: {"mirrors": [f"{url}/project"]}})
+    assert pull(f"{private.address}/nested:1") != 0 and "/project/v2/nested/" in mirror.job.text()
+    apply({private.address: {"mirrors": [f"{url}/v2/project"]}})
+    assert pull(f"{private.address}/nested:1") == 0
