@@ -44,12 +44,26 @@ if it has two pods with a readiness probe: hosts are drained as by *kpeer-reboot
 The sandbox (pause) image changes only if kpeer set it or if it is kubeadm's default. It is also kept if containerd's
 unit lacks _KillMode=process_, because restarting containerd would then stop all pods.
 
-Kubernetes 1.34 brings etcd 3.6, and etcd advises upgrading to it from its latest 3.5. With several masters, run
-*kpeer upgrade 1.33* first. Hosts whose kubelet uses Docker cannot be upgraded beyond 1.23. kpeer refuses downgrades,
+Hosts whose kubelet uses Docker cannot be upgraded beyond 1.23. kpeer refuses downgrades,
 and, without *--force*, clusters with pods that no controller (such as a Deployment) would recreate.
 
 With *-o json* it prints one object: _version_ (of the control plane), _way_ (the versions on the upgrade path), and
 _hosts_, in upgrade order, with _name_, _version_, _role_ and _ready_.
+
+# ETCD
+
+With several masters, etcd should have a recent patch before its next minor version. kpeer warns if it does not, and
+continues as kubeadm does. *--dry-run* shows the warning too; *kpeer cancel* stops an upgrade.
+
+Kubernetes 1.34 brings etcd 3.6, which needs 3.5.20; etcd advises its latest 3.5. Run *kpeer upgrade 1.33* first.
+
+Kubernetes 1.37 brings etcd 3.7, which needs 3.6.11, but 1.36.5 has only 3.6.8. If the warning remains after
+*kpeer upgrade 1.36*:
+
+. Add _etcd: {local: {imageTag: 3.6.11-0}}_ to the ClusterConfiguration that *kpeer config export* prints, and run
+  *kpeer config apply* with that file. Each master must be able to pull the image.
+. Run *kpeer upgrade 1.37*. etcd keeps its version.
+. Remove _imageTag_, and apply the file again. The masters get etcd 3.7, one at a time.
 
 # UPGRADING KPEER
 

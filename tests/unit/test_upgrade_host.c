@@ -10,6 +10,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -231,6 +232,31 @@ static void test_a_kubelet_that_keeps_exiting_is_rolled_back(void **state)
     assert_string_equal(err.text, "rolled back to v1.36.2: the kubelet exits");
 }
 
+#define ETCD(tag) "{\"spec\": {\"nodeName\": \"m\", \"containers\": [{\"image\": \"r:5000/etcd" tag "\"}]}}"
+
+static void test_an_etcd_that_needs_a_patch_first(void **state)
+{
+    static const struct {
+        const char *from, *to, *pods, *warning;
+    } cases[] = {
+        {"v1.36.5", "v1.37.1", ETCD(":3.6.11-0") "," ETCD(":3.6.8-0"), "below 3.6.11, and m has 3.6.8"},
+        {"v1.35.1", "v1.38.0", ETCD("") "," ETCD(":v3.6.6@sha256:00"), "m has 3.6.6"},
+        {"v1.33.0", "v1.34.3", ETCD(":3.5.16-0") "," ETCD(":3.5.16-0"), "below 3.5.20"},
+        {"v1.32.3", "v1.34.3", ETCD(":3.5.16-0") "," ETCD(":3.5.16-0"), NULL},
+        {"v1.36.5", "v1.37.1", ETCD(":3.6.11-0") "," ETCD(":3.6.12-0"), NULL},
+        {"v1.36.2", "v1.36.5", ETCD(":3.6.8-0") "," ETCD(":3.6.8-0"), NULL},
+        {"v1.36.5", "v1.37.1", ETCD(":3.6.8-0"), NULL},
+    };
+    put_config(KUBE_ADMIN, "192.168.56.11");
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        char text[ERR_TEXT_BYTES] = "";
+        put_program("/api", TEXTF("echo '{\"kind\": \"PodList\", \"items\": [%s]}'\n", cases[i].pods));
+        upgrade_warn_of_etcd(&ctx, cases[i].from, cases[i].to, text);
+        if (cases[i].warning ? !strstr(text, cases[i].warning) : text[0] != '\0')
+            fail_msg("case %zu: %s", i, text);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -241,6 +267,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_advice_when_kubeadm_fails, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_kubelet_that_keeps_exiting_is_rolled_back, setup, teardown),
         cmocka_unit_test_setup_teardown(test_no_copies_are_left, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_etcd_that_needs_a_patch_first, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

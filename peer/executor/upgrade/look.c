@@ -108,5 +108,7 @@ int upgrade_look(struct exec_ctx *ctx, const struct step *step, struct step_resu
     json_auto_t *custom = NULL;
     if (rc == 0 && nodes->way_count && custom_capture(ctx, &custom, NULL) == 0)
         custom_warnings(custom, result->text, sizeof result->text);
+    if (rc == 0 && nodes->way_count)
+        upgrade_warn_of_etcd(ctx, nodes->version, nodes->way[nodes->way_count - 1], result->text);
     return rc == 0 ? nodes_encode(nodes, &result->blob, &result->blob_bytes, err) : rc;
 }

@@ -15,6 +15,11 @@
 /* On a control plane. */
 step_function upgrade_look;
 
+/* Appends a line to `out` if the masters' etcd is too old for an upgrade between these Kubernetes versions.
+ */
+void upgrade_warn_of_etcd(struct exec_ctx *ctx, const char *from, const char *to,
+                          char out[static ERR_TEXT_BYTES]);
+
 step_function upgrade_fetch;
 
 /* Ends with this host's Node verified. After a failure the packages, if they could be downloaded, and the
