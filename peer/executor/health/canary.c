@@ -13,6 +13,7 @@
 #include "peer/executor/health/probes.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/apps.h"
+#include "peer/executor/kube/access.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/network/policy.h"
 #include "protocol/base/mem.h"
@@ -34,6 +35,15 @@ static void apply_object(struct exec_ctx *ctx, const char *path, const char *kin
     json_decref(object);
 }
 
+/* The Node authorizer allows this only for GlusterFS, which Kubernetes has dropped, so it may end. */
+static void allow_endpoints(struct exec_ctx *ctx)
+{
+    if (probes_is_forbidden(ctx, BACKENDS))
+        (void)access_grant_kubelets(ctx, API_QUICK, PROBE_NAMESPACE, PROBE_NAME, "endpoints", NULL, NULL);
+    if (probes_is_forbidden(ctx, SERVERS))
+        (void)access_grant_kubelets(ctx, API_QUICK, "default", PROBE_NAME, "endpoints", "kubernetes", NULL);
+}
+
 void canary_renew(struct exec_ctx *ctx)
 {
     json_auto_t *canary = api_read(ctx, CANARY);
@@ -41,7 +51,8 @@ void canary_renew(struct exec_ctx *ctx)
 
     if (probes_port(canary, "port") == port)
         return;
-    json_auto_t *servers = api_read(ctx, SERVERS);
+    allow_endpoints(ctx);
+    json_auto_t *servers = api_read_as_admin(ctx, SERVERS);
     if (!probes_addresses(servers))
         return;
     if (!canary)
@@ -85,7 +96,7 @@ enum outcome canary_probe(struct probing *p)
             return OUTCOME_PASSED;
     }
     if (!has_current_backends(p->ctx))
-        return OUTCOME_SKIPPED;
+        return probes_is_forbidden(p->ctx, SERVERS) ? probes_report_forbidden(p) : OUTCOME_SKIPPED;
     return probes_report(p, OUTCOME_FAILED, NULL,
                          "pods cannot reach new Services: " PROBE_NAMESPACE "/" PROBE_NAME
                          " does not respond at %s, so the Service proxy is not updating its rules",

@@ -32,6 +32,21 @@ enum outcome probes_report(struct probing *p, enum outcome outcome, const char *
     return outcome;
 }
 
+bool probes_is_forbidden(struct exec_ctx *ctx, const char *path)
+{
+    return api_get(ctx, API_QUICK | API_KUBELET, path, NULL, NULL) != 0 && ctx->api_status == WEB_FORBIDDEN &&
+           !api_is_starting(ctx);
+}
+
+enum outcome probes_report_forbidden(struct probing *p)
+{
+    return probes_report(
+        p, OUTCOME_WARNED,
+        "check that the masters have this kpeer, and may create the Role and RoleBinding " PROBE_NAME
+        " in " PROBE_NAMESPACE " and default",
+        "the pod network and Services are not fully checked: the kubelet may not read Endpoints");
+}
+
 json_t *probes_addresses(const json_t *endpoints)
 {
     return json_object_get(json_array_get(json_object_get(endpoints, "subsets"), 0), "addresses");

@@ -79,6 +79,8 @@ enum outcome mtu_probe(struct probing *p)
     int bytes = 0;
     bool has_tcp = false;
 
+    if (!endpoints && probes_is_forbidden(p->ctx, PROBE_PATH "/endpoints/" PROBE_PODS))
+        return probes_report_forbidden(p);
     if (!count)
         return probes_report(p, OUTCOME_SKIPPED, NULL,
                              "skipped: the Service " PROBE_PODS " lists no pods yet");

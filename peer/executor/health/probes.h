@@ -51,6 +51,12 @@ void probes_add_finding(const struct probing *p, enum probe_id id, enum outcome 
 bool probes_run(struct exec_ctx *ctx, const struct step *step, const char *uid, const struct targets *targets,
                 struct step_result *result);
 
+/* Whether a ready API server forbids this host's kubelet to read the object. */
+bool probes_is_forbidden(struct exec_ctx *ctx, const char *path);
+
+/* The warning of a probe that may not read the Endpoints which it needs. */
+enum outcome probes_report_forbidden(struct probing *p);
+
 /* The ready addresses in an Endpoints object, which may be NULL. */
 json_t *probes_addresses(const json_t *endpoints);
 

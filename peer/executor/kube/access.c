@@ -7,7 +7,7 @@
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kube/manifest.h"
 
-#define RBAC_PATH "/apis/" API_RBAC "/v1/namespaces/" PROBE_NAMESPACE
+#define RBAC_PATH "/apis/" API_RBAC "/v1/namespaces"
 
 int access_apply(struct exec_ctx *ctx, unsigned how, const char *path, const char *kind, json_t *fields,
                  struct err *err)
@@ -20,20 +20,26 @@ int access_apply(struct exec_ctx *ctx, unsigned how, const char *path, const cha
     return api_apply(ctx, how, path, owned, err);
 }
 
-int access_allow_kubelets(struct exec_ctx *ctx, unsigned how, const char *resource, const char *name,
-                          struct err *err)
+int access_grant_kubelets(struct exec_ctx *ctx, unsigned how, const char *space, const char *role,
+                          const char *resource, const char *name, struct err *err)
 {
-    int code = access_apply(ctx, how, TEXTF(RBAC_PATH "/roles/%s", name), "Role",
-                            json_pack("{s:[{s:[s], s:[s], s:[s], s:[s]}]}", "rules", "apiGroups", "",
+    int code = access_apply(ctx, how, TEXTF(RBAC_PATH "/%s/roles/%s", space, role), "Role",
+                            json_pack("{s:[{s:[s], s:[s], s:[s*], s:[s]}]}", "rules", "apiGroups", "",
                                       "resources", resource, "resourceNames", name, "verbs", "get"),
                             err);
 
     return code ? code
-                : access_apply(ctx, how, TEXTF(RBAC_PATH "/rolebindings/%s", name), "RoleBinding",
+                : access_apply(ctx, how, TEXTF(RBAC_PATH "/%s/rolebindings/%s", space, role), "RoleBinding",
                                json_pack("{s:{s:s, s:s, s:s}, s:[{s:s, s:s, s:s}]}", "roleRef", "apiGroup",
-                                         API_RBAC, "kind", "Role", "name", name, "subjects", "apiGroup",
+                                         API_RBAC, "kind", "Role", "name", role, "subjects", "apiGroup",
                                          API_RBAC, "kind", "Group", "name", "system:nodes"),
                                err);
+}
+
+int access_allow_kubelets(struct exec_ctx *ctx, unsigned how, const char *resource, const char *name,
+                          struct err *err)
+{
+    return access_grant_kubelets(ctx, how, PROBE_NAMESPACE, name, resource, name, err);
 }
 
 int access_read_secret(struct exec_ctx *ctx, unsigned how, const char *path, const char *key, json_t **out,

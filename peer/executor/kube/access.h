@@ -14,6 +14,10 @@ int access_apply(struct exec_ctx *ctx, unsigned how, const char *path, const cha
 int access_allow_kubelets(struct exec_ctx *ctx, unsigned how, const char *resource, const char *name,
                           struct err *err);
 
+/* The same in any namespace, by a Role and RoleBinding named `role`. `name` NULL: every such object there. */
+int access_grant_kubelets(struct exec_ctx *ctx, unsigned how, const char *space, const char *role,
+                          const char *resource, const char *name, struct err *err);
+
 /* A Secret that holds a JSON object under `key`. The caller releases *out. */
 int access_read_secret(struct exec_ctx *ctx, unsigned how, const char *path, const char *key, json_t **out,
                        struct err *err);
