@@ -122,7 +122,7 @@ static int run_step(step_function *function, const char *blob)
     return function(&ctx, &step, &result, &err);
 }
 
-static void build_archive(const char *script)
+static void run_script(const char *script)
 {
     const char *const argv[] = {"sh", "-ec",
                                 TEXTF("%s own=%s; cd %s; rm -rf in; mkdir in; cd in; %s", builders,
@@ -139,7 +139,7 @@ static void sync_host(void)
 
 static void load_image(const char *script)
 {
-    build_archive(script);
+    run_script(script);
     if (run_step(loaded_add, ""))
         fail_msg("%s: %s", script, err.text);
 }
@@ -213,7 +213,7 @@ static void test_bad_archives_change_nothing(void **state)
     };
     (void)state;
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        build_archive(cases[i][0]);
+        run_script(cases[i][0]);
         if (run_step(loaded_add, "") != KPEER_EINVAL || !strstr(err.text, cases[i][1]) || !err.hint[0])
             fail_msg("%s: %s", cases[i][0], err.text);
         assert_int_equal(count_entries() + count_blobs(), 0);
@@ -271,6 +271,19 @@ static void test_a_lost_catalog_only_unpins(void **state)
     assert_true(ctr_ran("pinned=\n") && !ctr_ran("rm "));
 }
 
+static void test_layers_are_stored_once(void **state)
+{
+    (void)state;
+    load_image("docker $own one; pack");
+    run_script("mkdir -p .." PARTS_BLOBS "; cp ../executor/images/blobs/*/* .." PARTS_BLOBS);
+    sync_host();
+    run_script("test ../executor/images/blobs/sha256/$(sum one) -ef .." PARTS_BLOBS "$(sum one)");
+    loaded_forget(&ctx);
+    assert_int_equal(count_blobs(), 0);
+    sync_host(); /* no member is needed while containerd has them */
+    assert_true(count_blobs() == 3 && !is_due());
+}
+
 static void test_a_full_disk(void **state)
 {
     (void)state;
@@ -298,11 +311,11 @@ static void test_the_archives_directory(void **state)
 {
     (void)state;
     mem_copy_text(cfg.images.archives, sizeof cfg.images.archives, root);
-    build_archive("docker $own one; sed -i s,app,registry.k8s.io/pause, manifest.json; tar -cf ../k8s.tar *");
+    run_script("docker $own one; sed -i s,app,registry.k8s.io/pause, manifest.json; tar -cf ../k8s.tar *");
     sync_host();
     assert_true(count_entries() == 0 && !is_due());
 
-    build_archive("docker $own one; pack; rm .." KUBE_ADMIN);
+    run_script("docker $own one; pack; rm .." KUBE_ADMIN);
     sync_host();
     assert_int_equal(result.images, STEP_IMAGES_NEED_ADMIN);
     assert_true(is_due());
@@ -313,7 +326,7 @@ static void test_the_archives_directory(void **state)
     put_file(KUBE_ADMIN, FAKE_API_KUBECONFIG, 0600);
     load_image("docker $own two; pack");
     sync_host();
-    build_archive("docker $own three; pack -z; seq 999 > ../bad.tar");
+    run_script("docker $own three; pack -z; seq 999 > ../bad.tar");
     sync_host();
     assert_true(!ctr_ran("import") && !is_due());
     assert_non_null(strstr(result.findings[0].detail, "bad.tar: the archive is damaged"));
@@ -358,6 +371,7 @@ int main(void)
         TEST(test_replace_restore_and_remove),
         TEST(test_a_users_own_image_is_left_alone),
         TEST(test_a_lost_catalog_only_unpins),
+        TEST(test_layers_are_stored_once),
         TEST(test_a_full_disk),
         TEST(test_the_agent_cannot_load),
         TEST(test_the_archives_directory),
