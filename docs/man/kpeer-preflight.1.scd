@@ -61,6 +61,9 @@ Checks of this host that only report:
 *apparmor*
 	A warning if _kernel.apparmor_restrict_unprivileged_unconfined_ is 1, as on Ubuntu 26.04. AppArmor may then deny
 	signals between the processes of a pod. Listed only in that case.
+*runtime-version*
+	A warning if Kubernetes 1.36 or later runs on containerd 1, or if _packages.runtime_ has no effect because another
+	runtime is installed. Listed only in those cases.
 *kmsg*
 	The kubelet can read _/dev/kmsg_, which many containers lack.
 *hostname*
@@ -114,6 +117,9 @@ Checks that *--fix* repairs:
 	Higher values are kept.
 *ip-forward*, *bridge-netfilter*, *sysctl-boot*
 	IP forwarding is on for every interface, and bridged packets pass iptables, now and after a reboot.
+*runtime-package*
+	_packages.runtime_ is _containerd.io_, but the distribution's containerd is installed. Only *--fix* replaces it;
+	*kpeer up* does not. Listed only in that case.
 *containerd*, *docker*
 	The runtime has CRI enabled, the kubelet's cgroup driver, and kubeadm's pause image. Files that containerd's
 	configuration imports are fixed too. Mirrors that prevent containerd from loading its CRI plugin are moved to

@@ -214,7 +214,8 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 *packages.runtime*
 	The runtime to install if there is none: _containerd_ (the distribution's), _docker_, _cri-o_, _containerd.io_
 	(Docker's newer package) or _none_. _containerd.io_ and _cri-o_ come from their own repositories, unless apt already
-	has them. Default: _containerd_.
+	has them. With _containerd.io_, *kpeer-preflight*(1) can also replace the distribution's containerd.
+	Default: _containerd_.
 	Example: _packages: {runtime: containerd.io}_.
 
 *packages.runtime_mirror*

@@ -51,10 +51,34 @@ static void test_apparmor(void **state)
     assert_string_equal(run_check(&check_apparmor, facts), "");
 }
 
+static void test_runtime(void **state)
+{
+    struct facts facts = {.kubernetes_version = "v1.35.1", .runtime = "containerd 1.7.24~ds1"};
+    struct check_run run = check_begin(&w.ctx, STEP_ROLE_WORKER, &facts, NULL);
+    struct err err = {0};
+
+    world_tool(&w, TOOL_DPKG_QUERY,
+               "[ $4 = containerd ] && printf 'containerd\\t1.7.24\\tinstall ok installed\\n'");
+    w.cfg.packages.runtime = RUNTIME_CONTAINERD;
+    assert_string_equal(run_check(&check_runtime_version, facts), "");
+    strcpy(facts.kubernetes_version, "v1.36.2");
+    assert_non_null(strstr(run_check(&check_runtime_version, facts), "packages.runtime: containerd.io"));
+    strcpy(facts.runtime, "containerd 2.2.1");
+    assert_string_equal(run_check(&check_runtime_version, facts), "");
+    assert_string_equal(run_check(&check_runtime_package, facts), "");
+    w.cfg.packages.runtime = RUNTIME_CRIO;
+    assert_non_null(strstr(run_check(&check_runtime_version, facts), "remove that setting"));
+    w.cfg.packages.runtime = RUNTIME_CONTAINERD_IO;
+    assert_non_null(strstr(run_check(&check_runtime_package, facts), "preflight --fix"));
+    assert_int_equal(check_runtime_package.fix(&run, &err), KPEER_EREFUSED);
+    assert_non_null(strstr(err.text, "not replaced automatically"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_apparmor, begin, end),
+        cmocka_unit_test_setup_teardown(test_runtime, begin, end),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -28,7 +28,7 @@
 #define HOLD_MS       330000
 
 /* apt itself knows no certificates: over HTTPS it needs those of a package that minimal hosts lack. */
-static int install_certificates(struct apt_folder *apt, struct err *err)
+int packages_install_certificates(struct apt_folder *apt, struct err *err)
 {
     const struct packages_config *cfg = &apt->ctx->cfg->packages;
     struct transaction a = {0};
@@ -221,7 +221,7 @@ static int prepare_and_install(struct apt_folder *apt, const struct packages_nee
     if (apt->offline)
         code = sources_folder(apt, err);
     else if (needs_kube(need) || missing_runtime(need)[0])
-        missing = install_certificates(apt, &certificates);
+        missing = packages_install_certificates(apt, &certificates);
     if (code == 0)
         code = missing == KPEER_ENOTFOUND || !missing ? find_and_install(apt, need, err) : missing;
     if (code == 0 || !missing || code == KPEER_ECANCELED)

@@ -46,6 +46,17 @@ int packages_install(struct exec_ctx *ctx, struct err *err);
 void packages_look_extra(struct exec_ctx *ctx, struct packages_state *out);
 int packages_install_extra(struct exec_ctx *ctx, struct err *err);
 
+/* Replaces the distribution's containerd by containerd.io. Running containers are not stopped. If dpkg or
+ * `verify` fails, the distribution's package is installed again. `kubernetes` is this host's version. */
+int packages_swap_runtime(struct exec_ctx *ctx, const char *kubernetes,
+                          int (*verify)(void *arg, struct err *err), void *arg, struct err *err);
+
+bool packages_has(struct exec_ctx *ctx, const char *name);
+
+/* For this directory: installs ca-certificates if a repository needs them. */
+struct apt_folder;
+int packages_install_certificates(struct apt_folder *apt, struct err *err);
+
 /* A package of the distribution that only one command needs. The first only checks that kpeer may install
  * it. Errors as above. */
 int packages_check_program(const struct exec_ctx *ctx, const char *name, struct err *err);

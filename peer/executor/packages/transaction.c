@@ -23,15 +23,16 @@ void transaction_add(struct transaction *a, const char *name, const char *versio
 static int run_install(struct apt_folder *apt, const struct transaction *a, const char *const *options,
                        bool quiet, struct spawn_result *res, struct err *err)
 {
-    const char *args[NEEDED_MAX + 24] = {"-q",      "-o",          "APT::Status-Fd=1",
-                                         "install", "--no-remove", "--allow-downgrades"};
-    size_t n = 6;
+    const char *args[NEEDED_MAX + 24] = {"-q", "-o", "APT::Status-Fd=1", "install", "--allow-downgrades"};
+    size_t n = 5;
     const struct apt_call run = {.tool = TOOL_APT_GET,
                                  .sources = APT_ALL_SOURCES,
                                  .args = args,
                                  .what = apt->bare ? "downloading packages" : "installing packages",
                                  .quiet = quiet};
 
+    if (!a->swaps_runtime)
+        args[n++] = "--no-remove";
     if (a->over_hold)
         args[n++] = "--allow-change-held-packages";
     if (a->again)
@@ -112,11 +113,25 @@ static int download_packages(struct apt_folder *apt, const struct transaction *a
     return code;
 }
 
+static int check_removals(const struct apt_plan *plan, struct err *err)
+{
+    for (const struct apt_change *c = plan->changes; c < plan->changes + plan->count; c++) {
+        if (c->after[0] || strcmp(c->name, "containerd") == 0 || strcmp(c->name, "containerd.io") == 0 ||
+            strcmp(c->name, "runc") == 0)
+            continue;
+        err_set(err, KPEER_ESTATE, "apt would also remove %s", c->name);
+        return err_hint(err, "if nothing here needs it: `sudo apt-get remove %s`", c->name);
+    }
+    return 0;
+}
+
 static int plan_once(struct apt_folder *apt, const struct transaction *a, struct apt_plan *plan,
                      struct err *err)
 {
     int code = simulate_install(apt, a, plan, err);
 
+    if (code == 0)
+        code = check_removals(plan, err);
     return code || plan->count == 0 ? code : download_packages(apt, a, err);
 }
 
@@ -148,9 +163,21 @@ static int plan_and_fetch(struct apt_folder *apt, const struct transaction *a, s
     return code;
 }
 
+/* Undo must not purge the successor of a containerd that the user installed. */
+static bool replaces_users_runtime(const struct exec_ctx *ctx, const struct apt_plan *plan)
+{
+    struct journal_deed deed;
+    bool removes = false;
+
+    for (size_t i = 0; i < plan->count; i++)
+        removes |= !plan->changes[i].after[0];
+    return removes && !(journal_find_deed(ctx->journal, DEED_PACKAGE, "containerd", &deed) &&
+                        strcmp(deed.before, "absent") == 0);
+}
+
 static int note_plan(struct exec_ctx *ctx, const struct apt_plan *plan, struct err *err)
 {
-    int code = installed_note(ctx, plan, err);
+    int code = replaces_users_runtime(ctx, plan) ? 0 : installed_note(ctx, plan, err);
 
     for (size_t i = 0; i < plan->count && code == 0; i++) {
         struct journal_deed deed = {.kind = DEED_PACKAGE};

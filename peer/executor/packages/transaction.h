@@ -17,8 +17,9 @@
 struct transaction {
     char of[NEEDED_MAX][TRANSACTION_NAME_BYTES];
     size_t count;
-    bool over_hold; /* a package that kpeer itself holds changes its version */
-    bool again;     /* also what is there in this version already */
+    bool over_hold;     /* a package that kpeer itself holds changes its version */
+    bool again;         /* also what is there in this version already */
+    bool swaps_runtime; /* it may remove the packages of another containerd, and no others */
 };
 
 /* An empty version: whatever apt takes. */

@@ -219,7 +219,7 @@ static int undo_package(struct exec_ctx *ctx, const struct journal_deed *d, enum
     int code;
 
     if (strcmp(d->before, "absent") != 0) {
-        *how = was && strcmp(p.version, d->before) == 0 ? JOURNAL_SAME : JOURNAL_LEFT;
+        *how = (p.installed || p.broken) && strcmp(p.version, d->before) == 0 ? JOURNAL_SAME : JOURNAL_LEFT;
         if (*how == JOURNAL_LEFT)
             exec_say(ctx, "undo", -1, "package %s was %s before: apt-get install %s=%s", d->name, d->before,
                      d->name, d->before);

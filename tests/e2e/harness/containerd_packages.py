@@ -12,6 +12,9 @@ import re
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Callable
+
+from .debian import unpack_from
 
 DOCKER_CONFIG = 'disabled_plugins = ["cri"]\n\n#root = "/var/lib/containerd"\n#state = "/run/containerd"\n'
 
@@ -34,6 +37,22 @@ def shape_as_docker(tree, runc):
     both = "containerd, runc"
     return {"Package": "containerd.io", "Depends": "libc6, libseccomp2", "Provides": both, "Conflicts": both,
             "Replaces": both}
+
+
+def shape_as_docker_2(tree: pathlib.Path, runc: pathlib.Path) -> dict[str, str]:
+    """With the real containerd 2 of Debian 14, which also runs on Debian 12."""
+    shutil.rmtree(tree / "usr/bin")
+    shutil.copytree(unpack_from("forky", "containerd") / "usr/bin", tree / "usr/bin")
+    printed = subprocess.run([tree / "usr/bin/containerd", "--version"], check=True, capture_output=True, text=True)
+    return {**shape_as_docker(tree, runc), "Version": re.search(r"2\.\d+\.\d+", printed.stdout)[0] + "-1"}
+
+
+def add_beside(folder: pathlib.Path, shape: Callable[[pathlib.Path, pathlib.Path], dict[str, str]]) -> None:
+    """As repack, but Debian's package stays."""
+    debian, = folder.glob("containerd_*.deb")
+    content = debian.read_bytes()
+    repack(folder, shape)
+    debian.write_bytes(content)
 
 
 def repack(folder, shape):

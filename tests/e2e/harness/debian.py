@@ -10,6 +10,15 @@ import threading
 from .lab import Host, kubernetes
 
 LOCK = threading.Lock()
+UNPACK = """. /etc/os-release
+mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' "Codename: $VERSION_CODENAME" | head -1)
+echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" > sources.list
+mkdir -p lists/partial
+apt=(apt-get -qq -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=- -o Dir::Cache="$PWD"
+    -o Dir::State::Lists="$PWD/lists" -o APT::Sandbox::User=root -o Acquire::Check-Valid-Until=false)
+"${apt[@]}" -o Acquire::Languages=none update
+"${apt[@]}" download "$2/$1"
+dpkg -x ./*.deb root"""
 
 
 def download(*names: str) -> pathlib.Path:
@@ -32,6 +41,19 @@ def download_with_dependencies(*names: str) -> pathlib.Path:
                            "-o", "Dir::Cache::pkgcache=", "install", *names],
                           check=True, capture_output=True, text=True).stdout
     return download(*sorted(line.split()[1] for line in plan.splitlines() if line.startswith("Inst ")))
+
+
+def unpack_from(release: str, name: str) -> pathlib.Path:
+    """A cached directory with the files of a package of another Debian release, from this machine's mirror."""
+    directory = kubernetes.cache() / "debian" / f"{name}@{release}"
+    with LOCK:
+        if not directory.exists():
+            directory.parent.mkdir(exist_ok=True)
+            with tempfile.TemporaryDirectory(dir=directory.parent) as scratch:
+                subprocess.run(["bash", "-ec", UNPACK, "bash", release, name], check=True, cwd=scratch,
+                               capture_output=True)
+                pathlib.Path(scratch, "root").rename(directory)
+    return directory
 
 
 def offer(host: Host, *names: str) -> None:

@@ -2,8 +2,8 @@
 
 import re
 
-from harness.containerd_packages import repack, shape_as_docker, shape_as_ubuntu
-from harness.run import seldom
+from harness.containerd_packages import add_beside, repack, shape_as_docker, shape_as_ubuntu
+from harness.run import Trial, seldom
 from harness.tree import Tree, assert_same
 
 from .formation import VERSION, plug_in_stick
@@ -101,3 +101,44 @@ def test_what_the_running_containerd_reports(trial):
     assert_configured(host)
     host.sh("rm $(command -v runc)").expect(0)
     host.kpeer("preflight").expect(5, "with runc, which is not installed")
+
+
+@seldom
+def test_swap_of_kpeers_containerd_is_undone(trial: Trial) -> None:
+    host = trial.bare(1, config=CONFIG).hosts[0]
+    plug_in_stick(host)
+    add_beside(host.path("/srv/debs"), shape_as_docker)
+    before = Tree(host.root, left_out=["/etc/kpeer/kpeer.yaml"])
+    fix(host).expect(0)
+    host.configure(CONFIG + "  runtime: containerd.io\n")
+    fix(host).expect(0)
+    host.run("dpkg", "-S", "/usr/bin/containerd").expect(0, "containerd.io")
+    assert_configured(host)
+    undo(host).expect(0)
+    assert_same(before, Tree(host.root, before, before.left_out), "--undo")
+
+
+@seldom
+def test_swap_of_a_users_containerd(trial: Trial) -> None:
+    """A dependent package, a hold or runc's path prevents it. Undo does not leave the host without a runtime."""
+    host = trial.bare(1, config=CONFIG + "  runtime: containerd.io\n").hosts[0]
+    plug_in_stick(host)
+    add_beside(host.path("/srv/debs"), shape_as_docker)
+    host.put("/tmp/app/DEBIAN/control", "Package: app\nVersion: 1\nArchitecture: all\nDepends: containerd (>= 1)\n")
+    host.sh("dpkg -b /tmp/app && dpkg -i /srv/debs/runc_* /srv/debs/containerd_* /tmp/app.deb", seconds=120).expect(0)
+    fix(host).expect(0, "apt would also remove app")
+    host.sh("dpkg -P app && apt-mark hold containerd").expect(0)
+    fix(host).expect(0, "apt-mark unhold containerd")
+    assert checks(host)["runtime-package"] != "ok"
+    host.run("apt-mark", "unhold", "containerd").expect(0)
+    config = host.get("/etc/containerd/config.toml")
+    host.put("/etc/containerd/config.toml", config + 'BinaryName = "/usr/sbin/runc"\n')
+    host.run("systemctl", "restart", "containerd").expect(0)
+    fix(host).expect(0, "remove BinaryName")
+    host.put("/etc/containerd/config.toml", config)
+    host.run("systemctl", "restart", "containerd").expect(0)
+    fix(host).expect(0)
+    assert_configured(host)
+    undo(host).expect(0, "apt-get install containerd=")
+    host.run("dpkg", "-S", "/usr/bin/containerd").expect(0, "containerd.io")
+    host.run("ctr", "version").expect(0)
