@@ -39,7 +39,7 @@ def invite(member: Host, guests: list[Host], *flags: str) -> list[Job]:
 
 def wait_until_ready(jobs: list[Job]) -> None:
     for job in jobs:
-        job.wait(UP_SECONDS).expect(0, "ready: ")
+        job.wait(UP_SECONDS).expect(0, "ready: |all is well: ")
 
 
 def run_everywhere(hosts: list[Host], name: str, image: str) -> None:
