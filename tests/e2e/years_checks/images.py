@@ -2,9 +2,11 @@
 
 import json
 import os
+import shutil
 import subprocess
 import tempfile
 
+from harness import debian
 from harness.agree import all_ready, master_of
 from harness.full import CACHE, CTR
 from harness.lab import Host, wait_until
@@ -111,3 +113,23 @@ def test_loaded_images_with_an_older_master_and_garbage_collection(trial: Trial)
     all_ready(lab.hosts, 180)
     wait_until("the upgraded host has the image", lambda: has_image(old, "app:1"), 120)
     check_garbage_collection(trial, new, "app:1")
+
+
+def test_docker_save_with_each_compression(trial: Trial) -> None:
+    lab = trial.full(1)
+    host, = lab.hosts
+    debian.offer(host, "xz-utils", "zstd", "bzip2")
+    host.sh("apt-get update && apt-get install -y xz-utils zstd bzip2").expect(0)
+    lab.form("--expect", "1", "--interface", "eth1", seconds=FORM_SECONDS)
+    for program in ("sbin/dockerd", "bin/docker"):
+        shutil.copy(debian.download("docker.io") / "root/usr" / program, host.path("/root"))
+    daemon = host.start("/root/dockerd", "--host=unix:///root/socket", "--data-root=/root/data", "--bridge=none",
+                        "--iptables=false", "--storage-driver=vfs")
+    docker = "/root/docker --host=unix:///root/socket"
+    wait_until("Docker responds", lambda: host.sh(f"{docker} version").status == 0 or not daemon.running(), 60)
+    assert daemon.running(), daemon.text()
+    for program in ("cat", "xz", "zstd", "bzip2"):
+        make_archive(host, "/root/app.tar", "app:1")
+        host.sh(f"{docker} load < /root/app.tar && {docker} save app:1 | {program} | kpeer images load -",
+                seconds=120).expect(0, "1/1")
+        assert run_pod(host, host, program) == host.sh(f"{docker} images -q --no-trunc app:1").out.strip()
