@@ -254,4 +254,6 @@ def test_what_applications_need(trial):
         stop_pod(host, "coredns")
     reported(worker, r"pods cannot resolve kubernetes\.default\.svc\.cluster\.local")
     master.remove("/etc/standin/images-missing")
+    reported(worker, "coredns-local-.* cannot start")
+    worker.remove("/etc/standin/images-missing")
     well(worker)
