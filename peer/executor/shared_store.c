@@ -7,35 +7,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/space.h"
 #include "protocol/base/mem.h"
 
 #define FILES_MAX   4096
-#define SPARE_BYTES ((uint64_t)256 << 20)
 #define FRESH_BYTES (CONTENT_NAME_BYTES + 4)
-
-/* The kubelet's default eviction thresholds. Where the disk is already below one, they may have been lowered.
- */
-#define IMAGEFS_PERCENT 15
-#define NODEFS_PERCENT  10
-
-static bool crosses_threshold(const struct statvfs *fs, uint64_t bytes, unsigned percent)
-{
-    uint64_t available = (uint64_t)fs->f_bavail * fs->f_frsize;
-    uint64_t threshold = (uint64_t)fs->f_blocks * fs->f_frsize / 100 * percent;
-    return available >= threshold && available - threshold < bytes;
-}
 
 /* The agent's own state is on this disk, and usually the pods are too. */
 bool store_has_room(const struct exec_ctx *ctx, uint64_t bytes)
 {
-    struct statvfs fs;
-    return statvfs(ctx->cfg->state_dir, &fs) == 0 &&
-           (uint64_t)fs.f_bavail * fs.f_frsize >= bytes + SPARE_BYTES &&
-           !crosses_threshold(&fs, bytes, IMAGEFS_PERCENT) && !crosses_threshold(&fs, bytes, NODEFS_PERCENT);
+    const struct space_guard guard = {ctx->cfg->state_dir, space_reserve(ctx->cfg->state_dir)};
+    return space_check(&guard, bytes, NULL) == 0;
 }
 
 /* Never through a symbolic link: what is below the agent's folder is the agent's to change. */
