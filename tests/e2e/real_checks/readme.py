@@ -45,7 +45,7 @@ def install(trial):
         furnish(host)
         host.remove("/usr/bin/kpeer")
         directory = bring(host, version).rpartition("/")[0]
-        play(lab, host, f"{lines('build')[0]}; cd {directory}; yes | {lines('package')[1]}", seconds=200)
+        play(lab, host, f"cd {directory}; yes | ({lines('build')[1]})", seconds=200)
     return lab
 
 
