@@ -46,7 +46,7 @@ Checks of this host that only report:
 	There is enough free space, and there are enough inodes, for the kubelet not to evict pods. The estimated size of
 	missing packages and images counts as used.
 *clock*
-	The clock is synchronized.
+	The clock is synchronized. This is not checked in a container.
 *cgroups*
 	The controllers that the kubelet needs are enabled, mounted and writable; Kubernetes 1.35 and later need cgroup v2.
 	On a Raspberry Pi it prints what to add to which file.

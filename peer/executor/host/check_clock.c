@@ -39,9 +39,13 @@ static void tell_wrong(struct check_run *s)
 static void look_clock(struct check_run *s)
 {
     struct timex t = {.modes = 0};
+    char manager[32];
     int state = s->ctx->cfg->root[0] ? TIME_OK : adjtimex(&t);
 
-    if (state == TIME_ERROR || (state >= 0 && t.status & STA_UNSYNC))
+    /* systemd-timesyncd refuses to start in a container. */
+    if (look_line(s->ctx, "/run/systemd/container", manager, sizeof(manager)))
+        check_tell(s, FINDING_GREEN, "", "this container uses its host's clock");
+    else if (state == TIME_ERROR || (state >= 0 && t.status & STA_UNSYNC))
         tell_wrong(s);
     else
         check_tell(s, FINDING_GREEN, "",
