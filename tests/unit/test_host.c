@@ -14,8 +14,10 @@
 #include <cmocka.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/host/host.h"
 #include "peer/executor/host/parse.h"
+#include "protocol/base/mem.h"
 
 struct host {
     char root[64];
@@ -528,6 +530,24 @@ static void test_who_holds_a_port(void **state)
     expect(h, STEP_ROLE_WORKER, "ports", FINDING_GREEN);
 }
 
+static void test_all_ports_in_use_are_listed(void **state)
+{
+    static const unsigned ports[] = {10250, 10248, 6443, 10259, 10257, 2379, 2380, 2381};
+    struct host *h = *state;
+    char tcp[1024] = "  sl  local_address\n";
+
+    for (size_t i = 0; i < COUNT_OF(ports); i++)
+        text_append(tcp, sizeof(tcp), "", "0: 00000000:%04X 00000000:0000 0A 0:0 0:0 0 0 0 4711 1 0\n",
+                    ports[i]);
+    write_file(h, "/proc/net/tcp", tcp, 0444);
+    write_file(h, "/proc/42/comm", "kube-apiserver\n", 0444);
+    write_file(h, "/proc/42/fd/none", "", 0444);
+    assert_int_equal(symlink("socket:[4711]", TEXTF("%s/proc/42/fd/3", h->root)), 0);
+    expect(h, STEP_ROLE_MASTER, "ports", FINDING_RED);
+    assert_non_null(strstr(finding(h, "ports")->detail, "TCP 10250 (kube-apiserver), 10248"));
+    assert_non_null(strstr(finding(h, "ports")->detail, "10259, 10257, 2379, 2380, 2381 in use"));
+}
+
 /* It would come back at the next start if it were only stopped. */
 static void test_other_kubernetes(void **state)
 {
@@ -686,6 +706,7 @@ int main(void)
         WITH_HOST(test_ignored_names),
         WITH_HOST(test_ports),
         WITH_HOST(test_who_holds_a_port),
+        WITH_HOST(test_all_ports_in_use_are_listed),
         WITH_HOST(test_leftovers),
         WITH_HOST(test_not_root),
         cmocka_unit_test(test_parsing_odd_input),

@@ -123,7 +123,8 @@ static void look_ports(struct check_run *s)
     static const uint16_t ports[] = {KUBELET_PORT, 10248, 6443, 10259, 10257, 2379, 2380, 2381};
     size_t needed = s->role == STEP_ROLE_MASTER ? COUNT_OF(ports) : 2; /* the kubelet's */
     cleanup_free char *tcp = look_tcp(s->ctx);
-    char taken[72] = "", holder[24];
+    char taken[104] = "", holder[24];
+    int names = 2; /* of programs: more would leave no room for all port numbers */
 
     for (size_t i = 0; i < needed; i++) {
         if (!parse_tcp_listens(tcp, ports[i]))
@@ -131,7 +132,8 @@ static void look_ports(struct check_run *s)
         find_holder(s->ctx, parse_tcp_inode(tcp, ports[i]), holder, sizeof(holder));
         /* kpeer itself listens there for the seconds in which the hosts of a group test each other. */
         if (strcmp(holder, "kpeer") != 0)
-            text_append(taken, sizeof(taken), ", ", holder[0] ? "%u (%s)" : "%u", ports[i], holder);
+            text_append(taken, sizeof(taken), ", ", holder[0] && names-- > 0 ? "%u (%s)" : "%u", ports[i],
+                        holder);
     }
     if (!taken[0] && report_tunnel_port(s))
         return;
