@@ -87,6 +87,23 @@ int __wrap_kubelet_watch_look(void *watch, struct err *e)
     return err_set(e, KPEER_EIO, "the kubelet exits");
 }
 
+/* Simulated time, and the period in which the host's own API server is down. */
+static uint32_t now_ms, down_from_ms, down_until_ms;
+
+int __wrap_exec_pause(struct exec_ctx *c, uint32_t ms, struct err *e);
+int __wrap_exec_pause(struct exec_ctx *c, uint32_t ms, struct err *e)
+{
+    now_ms += ms;
+    return now_ms < exec_left_ms(c) ? 0 : err_set(e, KPEER_ETIMEOUT, "timed out");
+}
+
+int __wrap_api_check_ready(struct exec_ctx *c, const char *own_address, uint32_t ms, struct err *e);
+int __wrap_api_check_ready(struct exec_ctx *c, const char *own_address, uint32_t ms, struct err *e)
+{
+    bool is_down = own_address && now_ms >= down_from_ms && now_ms < down_until_ms;
+    return is_down ? err_set(e, KPEER_EIO, "etcd failed") : 0;
+}
+
 /* ---- the tests ---- */
 
 static int setup(void **state)
@@ -94,6 +111,7 @@ static int setup(void **state)
     static const char *const folders[] = {"/etc", "/etc/kubernetes", "/etc/kubernetes/manifests",
                                           "/etc/kubernetes/tmp", COPY};
     open_root();
+    now_ms = down_from_ms = down_until_ms = 0;
     for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
         assert_int_equal(mkdir(in_root(folders[i]), 0755), 0);
     memset(&cfg, 0, sizeof cfg);
@@ -232,6 +250,30 @@ static void test_a_kubelet_that_keeps_exiting_is_rolled_back(void **state)
     assert_string_equal(err.text, "rolled back to v1.36.2: the kubelet exits");
 }
 
+static void test_a_master_waits_for_its_restarted_control_plane(void **state)
+{
+    down_from_ms = 4000;
+    down_until_ms = 36000;
+    upgrade("kubeadm upgrade node\n");
+    assert_int_equal(now_ms, 0);
+    make_master();
+    upgrade("kubeadm upgrade apply");
+    assert_true(now_ms > down_until_ms);
+}
+
+static void test_a_control_plane_that_stays_down_gets_the_old_kubelet(void **state)
+{
+    const struct step step = {
+        .node_name = "node2", .address = "192.168.56.12", .kubernetes_version = "v1.36.2"};
+    struct step_result result = {0};
+    down_until_ms = UINT32_MAX;
+    make_master();
+    put_program(OTHER_DIR "/v1.35.1/packages", "");
+    assert_int_equal(upgrade_host(&ctx, &step, &result, &err), KPEER_ETIMEOUT);
+    assert_string_equal(
+        err.text, "rolled back to v1.35.1: the control plane is not ready with the new kubelet: etcd failed");
+}
+
 #define ETCD(tag) "{\"spec\": {\"nodeName\": \"m\", \"containers\": [{\"image\": \"r:5000/etcd" tag "\"}]}}"
 
 static void test_an_etcd_that_needs_a_patch_first(void **state)
@@ -266,6 +308,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_flannel_gets_its_plugin_back, setup, teardown),
         cmocka_unit_test_setup_teardown(test_advice_when_kubeadm_fails, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_kubelet_that_keeps_exiting_is_rolled_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_master_waits_for_its_restarted_control_plane, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_control_plane_that_stays_down_gets_the_old_kubelet, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_no_copies_are_left, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_etcd_that_needs_a_patch_first, setup, teardown),
     };

@@ -23,6 +23,8 @@
 #define LOOK_MS    500
 #define READY_MS   300000
 #define RESTART_MS 60000
+#define QUERY_MS   5000
+#define STABLE_MS  10000
 
 /* ---- kubeadm ---- */
 
@@ -190,6 +192,24 @@ static int prove_kubelet(struct exec_ctx *ctx, const struct step *step, struct s
     return rc;
 }
 
+/* A static pod's UID is a hash of the kubelet's Pod structure, so a new kubelet usually restarts the control
+ * plane, seconds after it reports. If the next master began meanwhile, etcd could lose its quorum. /readyz
+ * includes etcd. */
+static int await_control_plane(struct exec_ctx *ctx, const char *address, struct err *err)
+{
+    struct err last = {0};
+    int rc = 0;
+    patience_begin(ctx, READY_MS);
+    exec_say(ctx, "prove", -1, "waiting for the control plane");
+    for (unsigned ready_ms = 0; rc == 0 && ready_ms < STABLE_MS; rc = exec_pause(ctx, LOOK_MS, err))
+        ready_ms = api_check_ready(ctx, address, QUERY_MS, &last) == 0 ? ready_ms + LOOK_MS : 0;
+    patience_begin(ctx, 0);
+    if (rc != KPEER_ETIMEOUT)
+        return rc;
+    err_set(err, rc, "the control plane is not ready with the new kubelet: %.200s", last.text);
+    return err_hint(err, LAST_WORDS_HINT);
+}
+
 /* ---- all of it ---- */
 
 /* The outcome comes first in the error, since other hosts receive only its beginning. */
@@ -231,6 +251,8 @@ int upgrade_host(struct exec_ctx *ctx, const struct step *step, struct step_resu
         rc = change_packages(ctx, version, &own);
     if (rc == 0)
         rc = prove_kubelet(ctx, step, result, &own);
+    if (rc == 0 && files_exists(ctx, API_SERVER))
+        rc = await_control_plane(ctx, step->address, &own);
     if (rc == 0) {
         other_prune(ctx, version);
         upgrade_drop_copies(ctx);
