@@ -7,10 +7,16 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 
+/* A negated pattern matches "." and ".." in spite of FNM_PERIOD. */
+static int is_child(const struct dirent *entry)
+{
+    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+}
+
 struct file_list file_list(const char *dir, const char *pattern)
 {
     struct dirent **found = NULL;
-    int count = scandir(dir, &found, NULL, alphasort);
+    int count = scandir(dir, &found, is_child, alphasort);
     struct file_list list = {.of = count < 0 ? NULL : calloc((size_t)count + 1, sizeof *list.of)};
 
     list.error = list.of ? 0 : errno;

@@ -550,6 +550,15 @@ static void test_reset_keeps_the_users_certificates_and_credentials(void **state
     }
 }
 
+static void test_reset_of_a_plain_master_skips_no_phase(void **state)
+{
+    assert_int_equal(journal_begin(ctx.journal, STEP_INIT, NULL, &err), 0);
+    assert_int_equal(files_put(&ctx, KUBE_PKI "/etcd/ca.key", "", 0600, &err), 0);
+    assert_int_equal(kube_reset(&ctx, &step, &result, &err), 0);
+    assert_non_null(strstr(get_file("/calls"), "reset -f"));
+    assert_null(strstr(get_file("/calls"), "--skip-phases"));
+}
+
 static void test_reset_keeps_only_a_ca_that_the_user_provided(void **state)
 {
     assert_int_equal(journal_begin(ctx.journal, STEP_INIT, NULL, &err), 0);
@@ -613,6 +622,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         STEP_TEST(test_reset_keeps_the_users_certificates_and_credentials),
         STEP_TEST(test_reset_keeps_only_a_ca_that_the_user_provided),
+        STEP_TEST(test_reset_of_a_plain_master_skips_no_phase),
         STEP_TEST(test_a_dry_run_masks_the_users_secrets),
         STEP_TEST(test_prepare_leaves_services_alone),
         STEP_TEST(test_ca),
