@@ -21,7 +21,7 @@ $| = 1;
 my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1", LocalPort => 53, Proto => "udp") or die;
 while (defined $server->recv(my $question, 512)) {
     $server->send(substr($question, 0, 2) . "\x81\x80" . substr($question, 4));
-    print "asked\n";
+    print "asked\n" unless $seen{$question}++;
 }
 """
 
@@ -120,10 +120,10 @@ def fill_disk(host, folder):
 
 
 def lose_name_server(host):
-    """It gets one of its own, which ends once it was asked."""
+    """The host gets a name server that stops after kpeer has seen it work. The first query can be the cluster DNS's."""
     server = host.start("perl", "-e", NAME_SERVER)
     host.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
-    wait_until("the name server is asked", lambda: "asked" in server.text(), MINUTE)
+    wait_until("the name server is asked", lambda: server.text().count("asked") >= 2, MINUTE)
     server.end()
 
 
