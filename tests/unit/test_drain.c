@@ -149,7 +149,7 @@ static void test_force_bypasses_only_an_impossible_budget(void **state)
     assert_non_null(strstr(err.text, "cannot evict pod shop/db: the PodDisruptionBudget keep"));
     assert_null(find_call(DELETION));
     put_budget(1);
-    assert_int_equal(power_drain(begin_step(STUCK_MS), "node2", false, &err), KPEER_ETIMEOUT);
+    assert_int_equal(power_drain(begin_step(STUCK_MS), "node2", false, &err), KPEER_EIO);
     assert_null(find_call("/pods/db"));
     assert_int_equal(power_drain(begin_step(ENDS_MS), "node2", true, &err), 0);
     assert_non_null(find_call(DELETION));

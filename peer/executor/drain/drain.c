@@ -104,7 +104,10 @@ static int wait_for_blockers(struct exec_ctx *ctx, struct drain_view *view, stru
             return 0;
         rc = waiting_pause(ctx, &wait, err, "%s", json_string_value(json_array_get(blockers, 0)));
     }
-    return rc == KPEER_ETIMEOUT ? err_hint(err, DRAIN_FORCE_HINT) : rc;
+    if (rc != KPEER_ETIMEOUT)
+        return rc;
+    err->code = KPEER_EIO; /* a blocked drain has the exit status 1, as in evict_all */
+    return err_hint(err, DRAIN_FORCE_HINT);
 }
 
 /* ---- the steps ---- */
