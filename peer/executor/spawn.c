@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <sodium.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,8 +29,8 @@
 #define READ_BYTES     16384
 #define LOOK_MS        20 /* between two looks whether a program has ended, without pidfd */
 
-static volatile sig_atomic_t canceled;
-static volatile sig_atomic_t cancel_fd = -1;
+static atomic_int canceled; /* shared by threads and signal handlers */
+static atomic_int cancel_fd = -1;
 
 struct stream {
     int fd; /* -1 once it is at its end */
@@ -95,9 +96,11 @@ static int cancel_open(struct err *err)
 {
     if (cancel_fd >= 0)
         return 0;
-    cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (cancel_fd < 0)
+    int none = -1, fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (fd < 0)
         return err_errno(err, errno, "cannot create an event descriptor");
+    if (!atomic_compare_exchange_strong(&cancel_fd, &none, fd))
+        close(fd); /* another thread was first */
     return 0;
 }
 
