@@ -249,7 +249,8 @@ static enum phase phase_now(const struct node *n)
         return PHASE_LEAVING;
     if (work_failed(w) || former_is_missed(n) || health_is_lost(&n->health))
         return PHASE_FAILED;
-    if (w->ready_told && w->proved && !n->health.asked && !health_is_pending(n))
+    bool plane_moves = w->main_step && (w->main_kind == STEP_MOVE_PLANE || w->main_kind == STEP_MOVE_MEMBER);
+    if (w->ready_told && w->proved && !plane_moves && !n->health.asked && !health_is_pending(n))
         return PHASE_READY;
     if (n->committed) {
         if (node_is_master(n))

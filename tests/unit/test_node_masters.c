@@ -676,6 +676,8 @@ static void test_a_host_moves_back_after_a_restart(void **state)
         w->slow = i % 2 ? kind : STEP_NONE; /* interrupted, or not */
         readdress(w, who, "192.168.99");
         world_run(w, 10000);
+        if (w->slow == STEP_MOVE_PLANE || w->slow == STEP_MOVE_MEMBER)
+            assert_int_equal(w->peer[who].node->self->profile.phase, PHASE_INITIALISING);
         world_stop(w, who);
         w->slow = STEP_NONE;
         memcpy(w->peer[who].address, old, sizeof old);
