@@ -29,7 +29,8 @@ static bool is_able(const struct node *n)
 
 static bool is_acting(const struct node *n)
 {
-    return is_able(n) && node_is_acting(n) && n->work.ready_told && !n->master.step && !operation_suspends(n);
+    return is_able(n) && node_is_acting(n) && n->self->profile.address[0] && n->work.ready_told &&
+           !n->master.step && !operation_suspends(n);
 }
 
 static void look_in(struct apps *a, uint64_t at_ms)

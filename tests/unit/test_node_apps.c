@@ -213,11 +213,30 @@ static void test_a_host_that_did_not_answer_is_asked_again(void **state)
     world_free(w);
 }
 
+/* Its list of hosts would lack itself, and be empty in a cluster of one. */
+static void test_a_master_without_an_address_waits(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s);
+    size_t master = master_of(w), looks = s.looks[master];
+    struct node_event event = {.kind = EV_ADDRESS, .interface = "eth1"};
+    world_feed(w, master, &event);
+    world_run(w, 3000);
+    assert_int_equal(s.looks[master], looks);
+    memcpy(event.address, w->peer[master].address, sizeof event.address);
+    world_feed(w, master, &event);
+    world_run(w, 10000);
+    assert_true(s.looks[master] > looks);
+    assert_int_equal(s.hosts, 3);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_seldom_at_rest_and_soon_after_a_change),
         cmocka_unit_test(test_a_lost_host_is_out_within_two_seconds),
+        cmocka_unit_test(test_a_master_without_an_address_waits),
         cmocka_unit_test(test_hosts_get_orders_and_report),
         cmocka_unit_test(test_a_host_that_did_not_answer_is_asked_again),
     };
