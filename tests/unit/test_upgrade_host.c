@@ -97,6 +97,13 @@ int __wrap_exec_pause(struct exec_ctx *c, uint32_t ms, struct err *e)
     return now_ms < exec_left_ms(c) ? 0 : err_set(e, KPEER_ETIMEOUT, "timed out");
 }
 
+/* Waiting for the real disk would advance the simulated time. */
+int __wrap_exec_sync(struct exec_ctx *c, struct err *e);
+int __wrap_exec_sync(struct exec_ctx *c, struct err *e)
+{
+    return 0;
+}
+
 int __wrap_api_check_ready(struct exec_ctx *c, const char *own_address, uint32_t ms, struct err *e);
 int __wrap_api_check_ready(struct exec_ctx *c, const char *own_address, uint32_t ms, struct err *e)
 {
