@@ -236,7 +236,8 @@ def test_all_hosts_are_lost(trial):
     lab.form("--expect", "3", seconds=300)
     master = master_of(lab.hosts)
     deploy(master)
-    kept = objects(master)
+    local_dns = ("DaemonSet", "coredns-local")  # exists only while the cluster has several hosts
+    kept = {each for each in objects(master) if each[:2] != local_dns}
     stick = Stick(master)
     lab.power_off()
     new, other = lab.add(key=False), lab.add(key=False)
@@ -250,6 +251,7 @@ def test_all_hosts_are_lost(trial):
     invite(new, line, other, 400)
     all_ready([new, other], 120)
     assert nodes(new) == {new.name: True, other.name: True}
+    wait_until("each host has a DNS pod again", lambda: any(each[:2] == local_dns for each in objects(new)), 120)
     new.kubectl("scale", "deployment", "web", "--replicas=4").expect(0)
     wait_for_pods(new, 4)
     new.kpeer("verify", seconds=200).expect(0)
