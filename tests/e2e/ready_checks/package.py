@@ -142,3 +142,19 @@ def test_the_other_hosts_take_it_from_one(trial):
     assert other.path("/usr/bin/kpeer").read_bytes() == newer
     assert_runs(other, *(word for word in other.arguments(other.agent())[2:]))
     other.run("dpkg", "-V", "kpeer").expect(0)
+
+
+def test_removal_spares_kpeer_in_a_container(trial):
+    """A copy of `sleep` is the container's kpeer. The host's own runs outside systemd."""
+    host = trial.bare(1).hosts[0]
+    host.remove("/usr/bin/kpeer")
+    host.run("dpkg", "-i", bring(host, "7.0")).expect(0)
+    container = host.start("unshare", "--mount", "sh", "-ec", """mount -t tmpfs none /mnt; cd /mnt; mkdir usr old
+        cp -P /lib* .; mount --rbind /usr usr; mount --bind /usr/bin/sleep usr/bin/kpeer
+        pivot_root . old; echo started; exec /usr/bin/kpeer 600""")
+    wait_until("the container runs", lambda: "started" in container.text(), 20)
+    own = host.start("/usr/bin/kpeer", "agent", "--dry-run", "--expect", "2")
+    wait_until("the agent runs", host.phase, 20)
+    host.run("dpkg", "-r", "kpeer", seconds=90).expect(0)
+    own.wait(10)
+    assert container.running(), container.text()
