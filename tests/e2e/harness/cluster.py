@@ -10,6 +10,7 @@ from .lab import Host, Lab, wait_until
 Object = dict[str, Any]
 
 LONGEST_TOLERATION = 3600
+PERMANENT_MARKS = {"kpeer/images"}  # a Node of an older release gets them with its new kpeer
 
 
 def operation_of(host: Host) -> Object | None:
@@ -39,7 +40,7 @@ class Cluster:
     @staticmethod
     def marks(items: list[Object]) -> set[str]:
         return {f"{each['metadata']['name']} has {key}" for each in items for part in ("labels", "annotations")
-                for key in each["metadata"].get(part) or () if "kpeer" in key}
+                for key in each["metadata"].get(part) or () if "kpeer" in key and key not in PERMANENT_MARKS}
 
     def host_problems(self) -> list[str]:
         for host in self.hosts:
