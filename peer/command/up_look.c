@@ -1,6 +1,7 @@
 /* What the agent is asked while `kpeer up` runs, and what its answers say this host waits for. */
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/command/assess.h"
 #include "peer/command/up.h"
 #include "protocol/base/mem.h"
@@ -97,7 +98,8 @@ static void tell_waiting(struct up *up)
     }
 }
 
-/* The same for the cause, with what to do about it. Its words may count seconds; its kind lasts. */
+/* The same for the cause, with what to do about it. Its text may count seconds, so only another kind or other
+ * advice is news. */
 static void tell_cause(struct up *up)
 {
     const json_t *cause = json_array_get(up->causes, 0);
@@ -114,7 +116,8 @@ static void tell_cause(struct up *up)
         snprintf(up->cause, sizeof up->cause, "%s", kind);
         up->cause_ms = now;
     }
-    if (!*kind || now - up->cause_ms < (is_slow ? STEP_MS : CAUSE_MS) || !recent_is_new(&up->told, kind, now))
+    if (!*kind || now - up->cause_ms < (is_slow ? STEP_MS : CAUSE_MS) ||
+        !recent_is_new(&up->told, TEXTF("%s %s", kind, writer_text(cause, "next")), now))
         return;
     progress_say(&up->progress, TINT_WARN, "cause: %s", writer_text(cause, "text"));
     progress_advise(&up->progress, "  try: ", writer_text(cause, "next"));
