@@ -251,7 +251,7 @@ def test_all_hosts_are_lost(trial):
     invite(new, line, other, 400)
     all_ready([new, other], 120)
     assert nodes(new) == {new.name: True, other.name: True}
-    wait_until("each host has a DNS pod again", lambda: any(each[:2] == local_dns for each in objects(new)), 120)
+    wait_until("the DNS DaemonSet is back", lambda: any(each[:2] == local_dns for each in objects(new)), 120)
     new.kubectl("scale", "deployment", "web", "--replicas=4").expect(0)
     wait_for_pods(new, 4)
     new.kpeer("verify", seconds=200).expect(0)
