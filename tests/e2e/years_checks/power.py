@@ -4,6 +4,7 @@ import time
 
 from harness.agree import all_ready, master_of
 from harness.asker import Asker
+from harness.cluster import operation_of
 from harness.lab import kubernetes, wait_until
 from harness.outside import Outside
 from kpeerlab import state
@@ -93,7 +94,8 @@ def test_reboot(trial):
     order, _ = reboot(lab, first, 3)
     assert order == [second.name, master.name, first.name]
     all_ready(lab.hosts, BACK_SECONDS)
-    wait_until("the last host is uncordoned", lambda: not cordoned(master), 120)
+    wait_until("the reboot ends", lambda: not operation_of(master), 120)
+    assert master.status()["operation"]["state"] == "finished" and not cordoned(master), master.status()
     answers, failed = asker.answers()
     trial.note(f"3 hosts rebooted in {time.monotonic() - began:.0f} s; "
                f"{failed - failed_before} of {len(answers)} requests failed")
