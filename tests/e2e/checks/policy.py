@@ -10,7 +10,7 @@ FLAGS = ("--expect", "1", "--interface", "eth1")
 DENY_ALL = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
             "metadata": {"name": "deny-all", "namespace": "default"},
             "spec": {"podSelector": {}, "policyTypes": ["Ingress"]}}
-UNLABELED_NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "older"}, "spec": {}, "status": {}}
+UNLABELED_NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "older"}}
 
 
 def create(host, document):

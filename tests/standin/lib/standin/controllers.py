@@ -73,6 +73,9 @@ def validate(store, kind, each, before):
                 raise Invalid(
                     f'error looking up service account {space}/{account}: serviceaccount "{account}" not found'
                 )
+    elif kind == "Node":  # the real server returns both, even for a Node with only a name
+        each.setdefault("spec", {})
+        each.setdefault("status", {})
     elif kind == "Namespace":
         each.setdefault("status", {"phase": "Active"})
     elif kind == "Deployment":
