@@ -29,8 +29,9 @@ def up(host, *flags):
 
 
 def daemonsets(master):
+    """Without coredns-local, which comes and goes with the second host. dns.py tests it."""
     found = master.kubectl("get", "daemonsets", "-A", "-o", "jsonpath={.items[*].metadata.name}").expect(0)
-    return set(found.out.split())
+    return set(found.out.split()) - {"coredns-local"}
 
 
 def assert_no_flannel(host):
@@ -136,7 +137,7 @@ def test_restores_install_neither_flannel_nor_kube_proxy(trial):
         host.path(BACKUP).write_bytes(backup)
         host.kpeer("restore", "--yes", BACKUP, text=code + "\n", seconds=UP_SECONDS).expect(0)
         assert NO_NETWORK not in up(host).expect(0).text
-        assert daemonsets(host) == before
+        assert daemonsets(host) == before, (daemonsets(host), before)
         assert "flannel" not in host.sh("ip -br link; ls /etc/cni/net.d").expect(0).out
 
     lab.tool("stop", first.name)
