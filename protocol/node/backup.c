@@ -110,6 +110,23 @@ static bool somebody_joins(const struct node *n)
 
 /* ---- steps ---- */
 
+#define MOVING_TEXT "the control plane is moving to a new address"
+#define MOVING_HINT "try again when the master is ready: `sudo kpeer members`"
+
+/* The steps of a move would wait for a backup, and the backup for the etcd that they bring back. */
+static bool is_moving(const struct node *n)
+{
+    return n->work.main_step && step_has(n->work.main_kind, STEP_RESTORES_API);
+}
+
+void backup_yield(struct node *n)
+{
+    if (!n->backup.step || !is_moving(n))
+        return;
+    n->backup.canceled = true;
+    out_cancel(n, n->backup.step);
+}
+
 static uint32_t take_one(struct node *n, uint64_t request)
 {
     struct backup *b = &n->backup;
@@ -181,6 +198,8 @@ void backup_request(struct node *n, uint64_t request, bool with_key)
         out_reply(n, request, KPEER_ESTATE, "only the master can write a backup to a file", hint);
     } else if (!node_is_acting(n)) {
         forward_change(n, request, &(struct rpc){.kind = RPC_BACKUP});
+    } else if (is_moving(n)) {
+        out_reply(n, request, KPEER_ESTATE, MOVING_TEXT, MOVING_HINT);
     } else if (n->backup.step && !n->backup.request && !n->backup.queued) {
         n->backup.queued = request; /* the running one may lack the user's latest changes */
         n->backup.queued_with_key = with_key;
@@ -195,7 +214,7 @@ void backup_request(struct node *n, uint64_t request, bool with_key)
 
 void backup_now(struct node *n)
 {
-    if (!is_busy(n))
+    if (!is_busy(n) && !is_moving(n))
         (void)take_one(n, 0);
 }
 
@@ -298,8 +317,12 @@ static void end_copy(struct node *n, const struct step_result *r)
 
 static void backup_result(struct node *n, const struct running *run, const struct step_result *r)
 {
+    const struct step_result moved = {.code = KPEER_ESTATE, .text = MOVING_TEXT, .hint = MOVING_HINT};
     if (run->id != n->backup.step)
         return;
+    if (n->backup.canceled && r->code)
+        r = &moved;
+    n->backup.canceled = false;
     n->backup.step = 0;
     if (run->kind == STEP_BACKUP)
         end_backup(n, r);
@@ -317,7 +340,7 @@ static void backup_result(struct node *n, const struct running *run, const struc
 static bool is_able(const struct node *n)
 {
     return n->cfg.upkeep && !n->stopped && n->committed && n->work.ready_told && !n->keys.evicted &&
-           !n->master.step && !operation_suspends(n);
+           !n->master.step && !operation_suspends(n) && !is_moving(n);
 }
 
 /* The members have changed: the next one is taken once they are at rest. */

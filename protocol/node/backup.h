@@ -9,6 +9,7 @@
 /* Backups: the master takes them, and tells some others to keep copies. */
 struct backup {
     uint32_t step;                             /* 0: none is taken, copied or opened */
+    bool canceled;                             /* that step, because the control plane moves */
     uint64_t due_ms;                           /* the master takes the next one by itself; 0: not settled */
     uint64_t tell_ms;                          /* … and tells those who lack the last one again */
     struct step_backup last;                   /* the newest here, as far as known since the start */
@@ -44,6 +45,9 @@ bool backup_is_alone(const struct node *n); /* nobody else keeps a copy, for so 
 void backup_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
 void backup_show(const struct node *n, struct node_status *out);
 bool backup_is_kept_by(const struct node *n, const struct member *m); /* as far as it was heard */
+
+/* Cancels a running backup or copy if the main step that has just begun moves the control plane. */
+void backup_yield(struct node *n);
 
 /* Takes one now, unless one is under way. A fresh one is of this hour and opens with the present key. */
 void backup_now(struct node *n);

@@ -190,6 +190,7 @@ static void begin_step(struct node *n, enum step_kind kind)
     w->step_since_ms = w->moved_ms = n->now_ms;
     w->main_kind = kind;
     w->main_step = out_run(n, &part_work, &s, NULL, 0);
+    backup_yield(n);
 }
 
 /* ---- the tick, and what the others are told ---- */

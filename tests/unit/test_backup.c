@@ -241,6 +241,18 @@ static void test_no_room(void **state)
     free_bytes = UINT64_MAX;
 }
 
+static void test_no_snapshot_while_etcd_is_down(void **state)
+{
+    char calls[4096];
+    make_plane();
+    put("/no-etcd", "", 0, 0600);
+    put("/calls", "\n", 1, 0600);
+    ctx.api_down = true; /* no retries */
+    assert_int_equal(take_one(), KPEER_EIO);
+    get("/calls", calls, sizeof calls);
+    assert_null(strstr(calls, "snapshot save"));
+}
+
 /* The kubelet evicts pods when less than 15 % or 10 % of the disk is free. */
 static void test_a_backup_causes_no_eviction(void **state)
 {
@@ -544,6 +556,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_oldest_go, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pruned_ones_leave_the_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(test_no_room, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_no_snapshot_while_etcd_is_down, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_backup_causes_no_eviction, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_clock_that_was_ahead, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_a_master_reads_the_key, setup, teardown),

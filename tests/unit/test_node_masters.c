@@ -78,7 +78,7 @@ static void fill(struct world *w, size_t who, struct step_result *r)
         r->backup = (struct step_backup){WALL_S + w->now_ms / 1000, 5000, {1, 2}};
     if (r->kind == STEP_PROMOTE)
         r->code = s->promote_code;
-    if (r->kind == STEP_BACKUP)
+    if (r->kind == STEP_BACKUP && r->code == 0)
         r->code = s->backup_code;
     if (r->kind == STEP_ETCD_TIDY)
         r->code = s->tidy_code;
@@ -661,6 +661,50 @@ static void test_a_master_learns_of_one_that_moves_later(void **state)
     world_free(w);
 }
 
+static void test_a_move_cancels_a_backup(void **state)
+{
+    struct seen s;
+    for (uint8_t masters = 1; masters <= 3; masters += 2) {
+        struct world *w = formed(&s, HOSTS, masters);
+        world_run(w, 30000);
+        size_t who = acting(w);
+        w->slow = STEP_BACKUP;
+        world_feed(w, who, &(struct node_event){.kind = EV_BACKUP, .request = 8});
+        readdress(w, who, "192.168.99");
+        world_run(w, 3000);
+        assert_int_equal(w->peer[who].reply_code, KPEER_ESTATE);
+        assert_non_null(strstr(w->peer[who].reply, "new address"));
+        free(w->holders);
+        world_free(w);
+    }
+}
+
+static void test_no_backup_starts_during_a_move(void **state)
+{
+    static const enum step_kind kinds[] = {STEP_MOVE_PLANE, STEP_MOVE_MEMBER, STEP_ETCD_REJOIN};
+    struct seen s;
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
+        struct world *w = formed(&s, HOSTS, kinds[i] == STEP_MOVE_PLANE ? 1 : 3);
+        world_run(w, 30000);
+        size_t who = acting(w), before = runs_of(&s, STEP_BACKUP);
+        w->peer[who].node->cfg.backup_ms = 3600000;
+        w->peer[who].node->backup.due_ms = w->now_ms + 1000;
+        w->slow = kinds[i];
+        readdress(w, who, "192.168.99");
+        world_run(w, 10000);
+        world_feed(w, who, &(struct node_event){.kind = EV_BACKUP, .request = 8});
+        assert_non_null(strstr(w->peer[who].reply, "new address"));
+        assert_int_equal(runs_of(&s, STEP_BACKUP), before);
+        const struct step_result done = {.id = w->slow_step, .kind = kinds[i]};
+        w->slow = STEP_NONE;
+        world_feed(w, who, &(struct node_event){.kind = EV_STEP_DONE, .result = &done});
+        world_run(w, 10000);
+        assert_int_equal(runs_of(&s, STEP_BACKUP), before + 1);
+        free(w->holders);
+        world_free(w);
+    }
+}
+
 /* Its files name the address that it had for a moment. */
 static void test_a_host_moves_back_after_a_restart(void **state)
 {
@@ -1041,6 +1085,8 @@ int main(void)
         cmocka_unit_test(test_a_worker_leaves_a_master_whose_api_is_silent),
         cmocka_unit_test(test_masters_stay_masters_at_new_addresses),
         cmocka_unit_test(test_a_master_learns_of_one_that_moves_later),
+        cmocka_unit_test(test_a_move_cancels_a_backup),
+        cmocka_unit_test(test_no_backup_starts_during_a_move),
         cmocka_unit_test(test_a_host_moves_back_after_a_restart),
         cmocka_unit_test(test_masters_that_are_slow_to_move_stay),
         cmocka_unit_test(test_a_moved_master_with_an_older_kpeer_is_replaced),

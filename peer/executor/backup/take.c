@@ -178,6 +178,9 @@ int backup_step_take(struct exec_ctx *ctx, const struct step *step, struct step_
         rc = record_verify(step->record, step->record_bytes, &record, err);
     if (rc == 0)
         rc = check_room(ctx, err);
+    /* etcdctl waits without a limit for an etcd that is down, and repairs of this host wait for a backup. */
+    if (rc == 0)
+        rc = api_get(ctx, API_BRIEF, API_SYSTEM "/configmaps/kubeadm-config", NULL, err);
     if (rc == 0)
         rc = parts_make(ctx, &f, err);
     if (rc == 0)

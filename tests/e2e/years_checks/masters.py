@@ -268,6 +268,17 @@ def shift_with_power_cut(lab: Lab) -> None:
     lab.refresh()
 
 
+def shift_with_backup(lab: Lab) -> None:
+    """A backup is requested while etcd is down for the move. It must not wait for etcd ahead of the move."""
+    endpoint = lab.hosts[0].cluster()["endpoint"]
+    founder = next(host for host in lab.hosts if endpoint == f"{host.address}:6443")
+    shift(lab, lab.hosts)
+    wait_until("its API server has no manifest",
+               lambda: not founder.has("/etc/kubernetes/manifests/kube-apiserver.yaml"), 120)
+    refused = founder.kpeer("backup", seconds=120)
+    assert refused.status != 0 and "new address" in refused.text, refused
+
+
 def test_all_addresses_change(trial):
     lab = with_masters(trial, 4, 1)
     follow(trial, lab, "all addresses", lambda: shift(lab, lab.hosts))
@@ -277,6 +288,12 @@ def test_all_addresses_change(trial):
 def test_all_addresses_of_three_masters_change(trial):
     lab = with_masters(trial, 4, 3)
     follow(trial, lab, "all addresses", lambda: shift(lab, lab.hosts))
+
+
+def test_a_backup_does_not_block_a_move(trial: Trial) -> None:
+    lab = with_masters(trial, 3, 3)
+    follow(trial, lab, "with a backup", lambda: shift_with_backup(lab))
+    lab.hosts[0].kpeer("backup", seconds=120).expect(0)
 
 
 def test_addresses_change_in_other_ways(trial):
