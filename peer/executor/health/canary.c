@@ -44,6 +44,13 @@ static void allow_endpoints(struct exec_ctx *ctx)
         (void)access_grant_kubelets(ctx, API_QUICK, "default", PROBE_NAME, "endpoints", "kubernetes", NULL);
 }
 
+bool canary_exists(const struct exec_ctx *ctx)
+{
+    json_auto_t *canary = api_read(ctx, CANARY);
+
+    return canary != NULL;
+}
+
 void canary_renew(struct exec_ctx *ctx)
 {
     json_auto_t *canary = api_read(ctx, CANARY);

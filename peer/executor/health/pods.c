@@ -94,18 +94,28 @@ void health_pods(struct health *h)
         memcpy(h->result->pod_address, pod.ip, sizeof(h->result->pod_address));
 }
 
-void health_apps(struct health *h)
+static void probe_apps(struct health *h)
 {
     struct parse_pod pod = {0};
 
-    /* Also on a master that has a fault: the other hosts depend on it. */
-    if (files_exists(h->ctx, KUBE_ADMIN))
-        canary_renew(h->ctx);
     for (size_t i = 0; i < h->result->finding_count; i++)
         if (h->result->findings[i].level == FINDING_RED)
             return;
     if (probes_find_pod(h->ctx, h->step, &pod) && pod.running)
         (void)probes_run(h->ctx, h->step, pod.uid, NULL, h->result);
+}
+
+/* A master changes the canary last, so that a slow Service proxy has until the next check to follow. It does
+ * so also if it has a fault: the other hosts depend on it. */
+void health_apps(struct health *h)
+{
+    bool is_master = files_exists(h->ctx, KUBE_ADMIN), has_canary = is_master && canary_exists(h->ctx);
+
+    if (is_master && !has_canary)
+        canary_renew(h->ctx);
+    probe_apps(h);
+    if (has_canary)
+        canary_renew(h->ctx);
 }
 
 /* Not without an API server: the kubelet may need it to start a container again. */

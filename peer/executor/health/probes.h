@@ -79,6 +79,7 @@ int verify_publish(struct exec_ctx *ctx, const struct parse_pod *caller, const s
 
 /* On a master: creates the objects that the probes need, and changes the port of the canary Service. */
 void canary_renew(struct exec_ctx *ctx);
+bool canary_exists(const struct exec_ctx *ctx);
 
 /* The value that POLICY_LABEL should have on this host's Node, which has `pods`. `present`: "" for none. */
 const char *policy_choose_label(const struct exec_ctx *ctx, const char *present, const json_t *pods);
