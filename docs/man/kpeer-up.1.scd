@@ -19,8 +19,9 @@ the agent is a background process. In both cases, upgrading the package restarts
 
 *Running it again* resumes the output, retries a failed step, or reports the host's health. Flags, variables,
 _kpeer.yaml_ and the key file are read again; any change is listed and restarts the agent. Earlier flags are kept
-unless you override them. To change _name_, _role_, _kubernetes_, _pod_cidr_, _service_cidr_ or the key of a host in a
-cluster, run *kpeer leave* first.
+unless you override them. To change _name_, _role_, _pod_cidr_, _service_cidr_ or the key of a host in a
+cluster, run *kpeer leave* first. On such a host, changing _kubernetes_ installs nothing: it allows *kpeer-upgrade*(1) to
+install that version.
 
 *The key* is read from the key file. If there is none, it comes from *KPEER_KEY*, *--ask-key* or *--code*, and is
 saved there. Without any of these, *kpeer up* listens for three seconds. If it discovers no other host, it generates a

@@ -18,7 +18,7 @@ _version_ is a minor version such as _1.37_ (its newest patch) or a patch such a
 version in the repository that works with all hosts' container runtimes, up to 1.36, the newest that kpeer was tested
 with; a newer cluster gets the patches of its own minor version. A new minor version is chosen only once its
 repository is complete and has a patch release. No minor version is skipped: from 1.35 to 1.37, all hosts get 1.36
-first. If a host's *kpeer.yaml* sets _kubernetes_, change that first.
+first. If a host's *kpeer.yaml* sets _kubernetes_, change that and run *kpeer up* there first.
 
 The steps are:
 

@@ -12,6 +12,7 @@
 #include "peer/command/up_key.h"
 #include "peer/config/config_check.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/wanted.h"
 #include "protocol/trust/invite.h"
 
 /* What changes the host is not broken off for new settings. */
@@ -61,6 +62,10 @@ static int end_agent(struct up *up, json_t *runs, const struct up_change *change
     progress_say(&up->progress, TINT_NONE, "restarting the agent with the changed settings: %s%s%s",
                  change->text, change->settings && change->key ? ", " : "",
                  change->key ? "the group key" : "");
+    if (change->version)
+        progress_say(
+            &up->progress, TINT_NONE, "the installed Kubernetes stays until you run: sudo kpeer upgrade %s",
+            wanted_minor(up->call->cfg.kubernetes, &(struct version){0}) ? up->call->cfg.kubernetes : "");
     code = up_change_stop(up->status.client, err);
     if (code)
         return code;

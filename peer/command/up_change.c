@@ -43,8 +43,8 @@ static bool is_given(const char *origin)
 static bool is_fixed(const struct config_key *key, bool in_cluster)
 {
     static const char *const always[] = {"state_dir", "run_dir", "dry_run"};
-    static const char *const then[] = {"name",     "role",         "trust",      "key_file",
-                                       "pod_cidr", "service_cidr", "kubernetes", "masters"};
+    static const char *const then[] = {"name",     "role",         "trust",  "key_file",
+                                       "pod_cidr", "service_cidr", "masters"};
 
     for (size_t i = 0; i < COUNT_OF(always); i++)
         if (strcmp(key->key, always[i]) == 0)
@@ -87,13 +87,14 @@ static void compare_setting(const struct config *now, const struct config_key *k
     } else if (mine ? !json_equal(mine, theirs) : !json_is_null(theirs)) {
         config_value_text(mine, value, sizeof value);
         out->settings = true;
+        out->version |= in_cluster && *value && strcmp(key->key, "kubernetes") == 0;
         add_text(out->text, sizeof out->text, key->key, value);
         if (is_fixed(key, in_cluster) && !out->kept[0]) {
             config_value_text(theirs, value, sizeof value);
             snprintf(out->kept, sizeof out->kept, "%s stays %.100s while %s", key->key,
                      *value ? value : "as it is",
                      is_fixed(key, false) ? "this agent runs" : "this host is part of its cluster");
-            if (strcmp(key->key, "masters") == 0 && told)
+            if (strcmp(key->key, "masters") == 0)
                 snprintf(out->next, sizeof out->next, "for the existing cluster: `sudo kpeer masters %s`",
                          json_string_value(mine));
             else

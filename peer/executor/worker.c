@@ -356,6 +356,15 @@ void worker_fail(struct step_result *result, uint32_t id, enum step_kind kind, c
     plain_result(result);
 }
 
+/* On a Node, the configured version may be that of the next upgrade. A bundle is for other hosts. */
+static bool keeps_installed_version(const struct exec_ctx *ctx)
+{
+    if (!files_exists(ctx, KUBE_KUBELET))
+        return false;
+    return ctx->cfg->version_lapses ||
+           (ctx->kind != STEP_BUNDLE_CREATE && exec_has_program(exec_tool(ctx, TOOL_KUBEADM)));
+}
+
 void worker_run(const struct executor_config *cfg, const struct step *step, int agent_fd,
                 void (*progress)(void *arg, const struct step_progress *p), void *progress_arg,
                 struct step_result *result)
@@ -375,7 +384,7 @@ void worker_run(const struct executor_config *cfg, const struct step *step, int 
     struct step own = *step;
     struct err err = {0};
 
-    if (cfg->version_lapses && files_exists(&ctx, KUBE_KUBELET))
+    if (keeps_installed_version(&ctx))
         settings.kubernetes_version[0] = '\0';
     patience_begin(&ctx, step->timeout_ms ? worker_limit_ms(step) : 0);
     memset(result, 0, sizeof(*result));

@@ -171,6 +171,29 @@ static void test_other_flags_in_a_cluster(void **state)
     holds(change_of(NO_WORDS, WORDS("--state-dir=/tmp/x"), false).kept, "while this agent runs");
 }
 
+static void test_a_member_may_ask_for_another_version(void **state)
+{
+    setenv("KPEER_KUBERNETES", "1.34", 1);
+    struct up_change c = change_of(NO_WORDS, NO_WORDS, true);
+
+    assert_true(c.settings && c.version);
+    assert_string_equal(c.kept, "");
+    assert_false(change_of(NO_WORDS, NO_WORDS, false).version);
+}
+
+static void test_more_masters_in_the_file_need_no_leave(void **state)
+{
+    json_auto_t *runs = agent_of(NO_WORDS);
+    json_auto_t *members = json_pack("{s:s, s:{}}", "group", group, "cluster");
+    cleanup_free struct call *call = typed(NO_WORDS);
+    struct up_change c;
+    FILE *f = fopen(strchr(file, '/'), "w");
+
+    assert_true(f && fputs("masters: 3\n", f) >= 0 && fclose(f) == 0);
+    up_change_find(call, runs, members, &c);
+    holds(c.next, "`sudo kpeer masters 3`");
+}
+
 static void put_key(const struct secret *other)
 {
     assert_int_equal(keyfile_write(strchr(key_file, '/'), other, true, NULL), 0);
@@ -212,6 +235,8 @@ int main(void)
         TEST(test_the_same_again),
         TEST(test_other_flags),
         TEST(test_other_flags_in_a_cluster),
+        TEST(test_a_member_may_ask_for_another_version),
+        TEST(test_more_masters_in_the_file_need_no_leave),
         TEST(test_another_key),
     };
     if (sodium_init() < 0)

@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from checks.why import stop, up
 from harness.agree import all_ready, master_of, worker_of
 from harness.lab import wait_until
-from harness.run import seldom
+from harness.run import Trial, seldom
 
 MINUTE = 60
 CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"
@@ -257,3 +257,14 @@ def test_what_applications_need(trial):
     reported(worker, "coredns-local-.* cannot start")
     worker.remove("/etc/standin/images-missing")
     well(worker)
+
+
+def test_a_member_pins_the_next_version(trial: Trial) -> None:
+    """The step before an upgrade: the agent takes the setting, and the installed version is no fault."""
+    lab = formed(trial)
+    for host in lab.hosts:
+        host.put("/etc/kpeer/kpeer.yaml", "heartbeat: 250ms\nkubernetes: 1.37\n")
+        host.kpeer("up", seconds=MINUTE).expect(0, "restarting the agent", r"sudo kpeer upgrade v1\.37")
+        checks = host.kpeer("preflight", "-o", "json").json()["checks"]
+        assert [check["level"] for check in checks if check["check"] == "kubeadm"] == ["ok"], checks
+    all_ready(lab.hosts)

@@ -9,6 +9,7 @@ import time
 
 from harness.asker import Asker
 from harness.lab import SLACK, Skip, kubernetes, wait_until
+from harness.run import Trial
 
 from .masters import BACK_SECONDS, await_masters
 
@@ -187,8 +188,16 @@ def upgrade_one_minor(trial, lab):
     upgrade_while_serving(trial, lab, [NEXT])
 
 
-def test_one_minor(trial):
-    upgrade_one_minor(trial, formed(trial))
+def test_one_minor(trial: Trial) -> None:
+    """Each host pins the version. One then pins the new patch, one the new minor version, and one nothing."""
+    lab = formed(trial, before=lambda lab: [host.configure(f"kubernetes: {OWN}\n{CONFIG}") for host in lab.hosts])
+    lab.hosts[0].kpeer("upgrade", NEXT, seconds=120).expect(6, f"asks for Kubernetes v{OWN}", "sudo kpeer up;")
+    for host, pin in zip(lab.hosts, (f"kubernetes: {NEXT}\n", f"kubernetes: {NEXT_MINOR}\n", ""), strict=True):
+        host.configure(pin + CONFIG)
+        host.kpeer("up", seconds=UP_SECONDS).expect(0, "restarting the agent")
+        host.kpeer("preflight", "--fix", seconds=UP_SECONDS).expect(0)
+        assert_has(host, OWN)
+    upgrade_one_minor(trial, lab)
 
 
 def test_two_minors(trial):
