@@ -11,6 +11,10 @@ OFFLINE = f"kubernetes: {kubernetes.version()}\npackages:\n  folder: /mnt/debs\n
 MOUNT = "mount -r /dev/vdb /mnt && ip route delete default"
 SWAP = ("fallocate -l 256M /swap && chmod 600 /swap && mkswap /swap && "
         "echo '/swap none swap sw 0 0' >> /etc/fstab && swapon -a")
+# An emulated API server can miss the default deadline of 10 s for renewing a lease, and the lease's holder then exits.
+LEASE = '{extraArgs: {leader-elect-lease-duration: 75s, leader-elect-renew-deadline: 60s}}'
+SLOW_LEASES = ("apiVersion: kubeadm.k8s.io/v1beta3\nkind: ClusterConfiguration\n"
+               f"controllerManager: {LEASE}\nscheduler: {LEASE}\n")
 
 
 def offline(trial, release="trixie"):
@@ -56,4 +60,6 @@ def test_control_plane_on_debian_testing(trial):
     """With containerd 2, and a systemd that knows no control groups of version 1."""
     if not kubernetes.runs_containerd_2(kubernetes.version()):
         raise Skip(f"Kubernetes {kubernetes.version()} does not run on containerd 2")
-    found_and_boot(trial, offline(trial, "testing"))
+    machine = offline(trial, "testing")
+    machine.write("/etc/kpeer/kubeadm.yaml", SLOW_LEASES)
+    found_and_boot(trial, machine)
