@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "peer/executor/host/check.h"
+#include "peer/executor/host/host.h"
 #include "tests/unit/temp_root.h"
 
 #define MB (1024UL * 1024)
@@ -104,6 +105,23 @@ static void test_member_needs_only_the_threshold(void **state)
     assert_int_equal(level_of(STEP_ROLE_WORKER, 4800, 600), FINDING_RED);
 }
 
+static bool health_reports_disk(unsigned long available)
+{
+    struct step_result result = {0};
+    size_mb = 20000;
+    free_mb = available;
+    assert_int_equal(journal_open(NULL, &ctx.journal, NULL), 0);
+    host_watch(&ctx, false, &result);
+    journal_close(ctx.journal);
+    return result.finding_count && strcmp(result.findings[0].check, "disk") == 0;
+}
+
+static void test_health_check_reserves_no_space_for_an_installation(void **state)
+{
+    assert_false(health_reports_disk(3000));
+    assert_true(health_reports_disk(2999));
+}
+
 static void test_images_on_their_own_disk(void **state)
 {
     put_file("/var/lib/containerd/x", "", 0644);
@@ -121,6 +139,7 @@ int main(void)
         DISK_TEST(test_large_disk_near_the_threshold),
         DISK_TEST(test_what_is_installed_is_not_counted_again),
         DISK_TEST(test_member_needs_only_the_threshold),
+        DISK_TEST(test_health_check_reserves_no_space_for_an_installation),
         DISK_TEST(test_images_on_their_own_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -31,6 +31,7 @@ void host_watch(struct exec_ctx *ctx, bool mend, struct step_result *result)
     struct check_run s = check_begin(ctx, STEP_ROLE_WORKER, &facts, result->findings);
     struct err err = {0};
 
+    s.member = true; /* a health check has no journal to say so */
     s.count = result->finding_count;
     for (size_t i = 0; i < COUNT_OF(watched) && !spawn_canceled(); i++) {
         size_t at = s.count;
