@@ -9,6 +9,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/host/check.h"
+#include "peer/executor/host/host.h"
 #include "peer/executor/host/look.h"
 #include "protocol/base/mem.h"
 
@@ -145,6 +146,17 @@ static void look_disk(struct check_run *s)
             if (report_disk(s, images, &directories[i], worst_first[level]))
                 return;
     check_tell(s, FINDING_GREEN, "", "the disks have enough free space");
+}
+
+int host_check_disk(struct exec_ctx *ctx, struct err *err)
+{
+    struct finding found = {.level = FINDING_GREEN};
+
+    look_disk(&(struct check_run){.ctx = ctx, .member = true, .findings = &found, .check = &check_disk});
+    if (found.level != FINDING_RED)
+        return 0;
+    err_set(err, KPEER_EPREFLIGHT, "%s", found.detail);
+    return err_hint(err, "%s", found.next);
 }
 
 const struct check check_disk = {

@@ -71,6 +71,9 @@ bool host_has_kubelet_flags(const struct exec_ctx *ctx);
 /* KPEER_EPREFLIGHT: the kubelet of ctx->cfg refuses one of them. */
 int host_check_kubelet_flags(struct exec_ctx *ctx, struct err *err);
 
+/* KPEER_EPREFLIGHT: a disk of this member is below the kubelet's eviction threshold. */
+int host_check_disk(struct exec_ctx *ctx, struct err *err);
+
 /* Renames this host, now and for good, so that journal_undo gives it its old name back. KPEER_EREFUSED: it is
  * not the name it has with a number, "ubuntu-12" of "ubuntu". */
 int host_rename(struct exec_ctx *ctx, const char *name, struct err *err);

@@ -94,5 +94,10 @@ int upgrade_fetch(struct exec_ctx *ctx, const struct step *step, struct step_res
         rc = refuse_flags(ctx, step->kubernetes_version, err);
     if (rc == 0)
         rc = fetch_way_back(ctx, step->kubernetes_version, err);
-    return rc == 0 ? fetch_images(ctx, step, err) : rc;
+    if (rc == 0)
+        rc = fetch_images(ctx, step, err);
+    /* On a full disk the kubelet deletes unused images: the new ones, and then those for a rollback. */
+    if (rc == 0 && host_check_disk(ctx, err) != 0)
+        rc = err_wrap(err, "after the downloads");
+    return rc;
 }

@@ -141,3 +141,18 @@ def test_a_failed_apply_is_rolled_back(trial: Trial) -> None:
 def test_upgrade(trial: Trial) -> None:
     cluster = form(with_packages(trial.lab(2)))
     upgrade_to_patch(cluster, cluster.others[0], 3).run().expect(0, "all hosts have Kubernetes v1.20.3")
+
+
+def test_upgrade_stops_if_its_downloads_fill_a_disk(trial: Trial) -> None:
+    cluster = form(with_packages(trial.lab(2)))
+    master, worker = cluster.hosts
+    disk, wrapper, before = "/var/lib/etcd", "/usr/local/sbin/apt-get", web_pods(cluster)
+    worker.sh(f"mkdir -p {disk} && mount -t tmpfs -o size=1m disk {disk}").expect(0)
+    worker.put(wrapper, f'#!/bin/sh\nfallocate -l 1M {disk}/filler\nexec /usr/bin/apt-get "$@"\n', 0o755)
+    upgrade = upgrade_to_patch(cluster, master, 3)
+    master.kpeer("upgrade", upgrade.version, seconds=SECONDS).expect(
+        5, f"{worker.name}: after the downloads: 0 % of the disk", "free 1 MB")
+    assert web_pods(cluster) == before and not upgrade.has_changed_master()
+    worker.sh(f"rm {wrapper} {disk}/filler").expect(0)
+    wait_until("the worker is healthy", lambda: worker.status()["healthy"], SECONDS)
+    upgrade.run().expect(0, "all hosts have Kubernetes v1.20.3")
