@@ -111,7 +111,7 @@ static bool somebody_joins(const struct node *n)
 /* ---- steps ---- */
 
 #define MOVING_TEXT "the control plane is moving to a new address"
-#define MOVING_HINT "try again when the master is ready: `sudo kpeer members`"
+#define MOVING_HINT "run the command again when the master is ready: `sudo kpeer members`"
 
 /* The steps of a move would wait for a backup, and the backup for the etcd that they bring back. */
 static bool is_moving(const struct node *n)
@@ -204,7 +204,8 @@ void backup_request(struct node *n, uint64_t request, bool with_key)
         n->backup.queued = request; /* the running one may lack the user's latest changes */
         n->backup.queued_with_key = with_key;
     } else if (is_busy(n)) {
-        out_reply(n, request, KPEER_ESTATE, "a backup is being taken or read", "try again in a moment");
+        out_reply(n, request, KPEER_ESTATE, "a backup is being taken or read",
+                  "run the command again in a moment");
     } else {
         n->backup.with_key = with_key;
         if (!take_one(n, request))

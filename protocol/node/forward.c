@@ -14,7 +14,7 @@ static void begin_call(struct node *n, uint64_t request, const struct rpc *rpc, 
             rpc_begin(n, &n->pending[i], rpc, request, timeout_ms);
             return;
         }
-    out_reply(n, request, KPEER_ELIMIT, "too many requests are waiting", "try again in a minute");
+    out_reply(n, request, KPEER_ELIMIT, "too many requests are waiting", "run the command again in a minute");
 }
 
 void forward_change(struct node *n, uint64_t request, const struct rpc *rpc)

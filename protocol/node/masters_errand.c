@@ -27,8 +27,8 @@ static void set_wanted(struct node *n, uint8_t wanted, struct rpc_reply *out)
         return;
     }
     if (wanted != l->wanted && (!masters_wanting(l, wanted, &next) || masters_propose(n, &next) != 0)) {
-        *out =
-            rpc_done(KPEER_ESTATE, "another change of the masters is in progress", "try again in a moment");
+        *out = rpc_done(KPEER_ESTATE, "another change of the masters is in progress",
+                        "run the command again in a moment");
         return;
     }
     l = &n->masters.list;
@@ -102,7 +102,7 @@ void masters_errand_serve(struct node *n, struct member *m, const struct rpc *rp
                    "run the same command on the master");
     } else if (is_busy(n, rpc->number)) {
         rpc_finish(n, m, rpc, KPEER_ESTATE, "the master is busy with another member's request",
-                   "try again in a minute");
+                   "run the command again in a minute");
     } else if (e->number == rpc->number) {
         rpc_answer(n, m, rpc->kind, rpc->number, &e->news);
     } else {

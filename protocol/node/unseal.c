@@ -61,7 +61,7 @@ void unseal_request(struct node *n, uint64_t request, const struct step_backup *
         return;
     }
     if (o->ask.request || n->backup.step || n->master.step) {
-        out_reply(n, request, KPEER_ESTATE, "a backup is being read", "try again in a moment");
+        out_reply(n, request, KPEER_ESTATE, "a backup is being read", "run the command again in a moment");
         return;
     }
     if (key && restores) {

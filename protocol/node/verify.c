@@ -125,7 +125,7 @@ static void begin_trial(struct node *n, struct member *asker, uint64_t request, 
     }
     if (!asker->self && asker->verified_ms && n->now_ms < asker->verified_ms + GAP_MS) {
         refuse_asker(n, asker, request, KPEER_ESTATE, "this host was verified a moment ago",
-                     "try again in a second");
+                     "run the command again in a second");
         return;
     }
     memcpy(s.node_name, n->cfg.name, sizeof s.node_name);

@@ -64,7 +64,7 @@ void volumes_request(struct node *n, uint64_t request, bool recheck)
 {
     struct volumes *v = &n->volumes;
     if (v->waiting_count == VOLUMES_WAITING_MAX) {
-        out_reply(n, request, KPEER_ELIMIT, "too many users are listing volumes", "try again");
+        out_reply(n, request, KPEER_ELIMIT, "too many users are listing volumes", "run the command again");
         return;
     }
     v->waiting[v->waiting_count++] = request;
