@@ -207,7 +207,9 @@ static const struct operation_step steps[] = {
     {FOR_ALL, TASK_UPGRADE_FETCH, "downloading Kubernetes", .confirms = true, .applies = lacks_version,
      .next = next_version},
     {FOR_CLUSTER, TASK_BACKUP, "taking a backup", .applies = has_work},
-    {FOR_EACH, TASK_UPGRADE_OPEN, "draining", .makes = CORDONED, .next = next_host},
+    /* Again, because a host's turn may come hours later, and the kubelet deletes unused images. */
+    {FOR_EACH, TASK_UPGRADE_FETCH, "checking its downloads", .next = next_host},
+    {THEN_HOST, TASK_UPGRADE_OPEN, "draining", .makes = CORDONED},
     {THEN_HOST, TASK_UPGRADE_HOST, "upgrading", .makes = CHANGING, .clears = CHANGING, .judge = end_change},
     {THEN_HOST, TASK_UPGRADE_CLOSE, "waiting for its workloads", .clears = CORDONED, .judge = report_version},
     {FOR_ALL, TASK_UPGRADE_ALIGN, .applies = can_align},

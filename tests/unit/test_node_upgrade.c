@@ -256,8 +256,16 @@ static void test_two_versions_asked_for_on_a_worker(void **state)
     /* Everything is fetched and backed up before the first host is touched, and the master goes first. */
     at = strstr(c->log, "backup");
     assert_non_null(at);
-    assert_null(strstr(at, "fetch"));
-    snprintf(wanted, sizeof wanted, "backup; %s v1.21.2; ", w->peer[master].cfg.name);
+    for (size_t i = 0; i < 3; i++)
+        for (int minor = 21; minor <= 22; minor++) {
+            const char *name = w->peer[i].cfg.name;
+            snprintf(wanted, sizeof wanted, "fetch %s v1.%d.2", name, minor);
+            assert_non_null(memmem(c->log, (size_t)(at - c->log), wanted, strlen(wanted)));
+            /* Each host fetches again when its turn comes. */
+            snprintf(wanted, sizeof wanted, "fetch %s v1.%d.2; %s v1.%d.2", name, minor, name, minor);
+            assert_non_null(strstr(at, wanted));
+        }
+    snprintf(wanted, sizeof wanted, "backup; fetch %s v1.21.2; ", w->peer[master].cfg.name);
     assert_int_equal(strncmp(at, wanted, strlen(wanted)), 0);
     snprintf(wanted, sizeof wanted, "; %s v1.22.2; ", w->peer[master].cfg.name);
     assert_non_null(strstr(at, wanted));

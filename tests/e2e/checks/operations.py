@@ -143,6 +143,22 @@ def test_upgrade(trial: Trial) -> None:
     upgrade_to_patch(cluster, cluster.others[0], 3).run().expect(0, "all hosts have Kubernetes v1.20.3")
 
 
+def test_upgrade_does_not_drain_a_host_whose_disk_has_filled(trial: Trial) -> None:
+    cluster = form(with_packages(trial.lab(3)))
+    master, _, last = cluster.hosts
+    disk = "/var/lib/etcd"
+    last.sh(f"mkdir -p {disk} && mount -t tmpfs -o size=1m disk {disk}").expect(0)
+    upgrade = upgrade_to_patch(cluster, master, 3)
+    job = upgrade.run_halfway()
+    last.run("fallocate", "-l", "1M", f"{disk}/filler").expect(0)
+    upgrade.release()
+    done = job.wait(SECONDS).expect(5, f"{master.name}: draining", f"{last.name}: after the downloads: 0 % of the disk")
+    assert f"{last.name}: draining" not in done.text, done
+    last.run("rm", f"{disk}/filler").expect(0)
+    wait_until("the worker is healthy", lambda: last.status()["healthy"], SECONDS)
+    upgrade.run().expect(0, "all hosts have Kubernetes v1.20.3")
+
+
 def test_upgrade_stops_if_its_downloads_fill_a_disk(trial: Trial) -> None:
     cluster = form(with_packages(trial.lab(2)))
     master, worker = cluster.hosts

@@ -8,8 +8,9 @@ import subprocess
 import time
 
 from harness.asker import Asker
-from harness.lab import SLACK, Skip, kubernetes, wait_until
+from harness.lab import SLACK, Lab, Skip, kubernetes, wait_until
 from harness.run import Trial
+from ready_checks import images
 
 from .masters import BACK_SECONDS, await_masters
 
@@ -161,7 +162,7 @@ def assert_upgraded(lab, version):
         assert not host.has("/var/cache/kpeer-upgrade"), "the downloads are still there"
 
 
-def upgrade_while_serving(trial, lab, way):
+def upgrade_while_serving(trial, lab, way, at_first_drain=lambda lab: None):
     """One `kpeer upgrade` on a worker, with its output in a pipe, goes through these versions."""
     master = master_of(lab)
     worker = next(host for host in lab.hosts if host is not master)
@@ -172,6 +173,7 @@ def upgrade_while_serving(trial, lab, way):
     wait_until("the first drain is printed",
                lambda: f"{master.name}: draining" in job.text() or not job.running(), UPGRADE_SECONDS)
     assert job.running() and "all hosts have" not in job.text(), job.text()
+    at_first_drain(lab)
     done = job.wait(UPGRADE_SECONDS * len(way)).expect(0, f"all hosts have Kubernetes v{way[-1]}")
     counts = [stop_asking(host, job) for host, job in asking]
     trial.note(f"{len(lab.hosts)} hosts to {', '.join(way)}: {done.seconds:.0f} s; "
@@ -200,13 +202,21 @@ def test_one_minor(trial: Trial) -> None:
     upgrade_one_minor(trial, lab)
 
 
+def delete_next_images(lab: Lab) -> None:
+    """As the kubelet's garbage collection does with unused images."""
+    for host in lab.hosts:
+        unused = [name for name in images.names(host) if name.endswith(f":v{NEXT}")]
+        assert unused, f"{host.name} has downloaded no image of {NEXT}"
+        images.drop(host, *unused)
+
+
 def test_two_minors(trial):
     if not kubernetes.older():
         raise Skip(f"there is no real older version beside {kubernetes.describe()}")
     lab = formed(trial, versions=(*kubernetes.older(), OWN, NEXT))
     plan = lab.hosts[0].kpeer("upgrade", "--dry-run", "-o", "json", seconds=120).expect(0).json()
     assert plan["way"] == [f"v{OWN}", f"v{NEXT}"] and plan["hosts"][0]["name"] == master_of(lab).name, plan
-    upgrade_while_serving(trial, lab, [OWN, NEXT])
+    upgrade_while_serving(trial, lab, [OWN, NEXT], at_first_drain=delete_next_images)
 
 
 def type_upgrade(asker, has_come):
