@@ -269,7 +269,7 @@ static void send_task(struct node *n, const struct operation_step *s, struct ope
                       .task = {s->task, p->at, about->id, .data = p->data, .data_bytes = p->data_bytes}};
     /* A cleanup does not wait for workloads. */
     rpc.task.force = p->state == OPERATION_CLEANING || (p->options & OPTION_FORCE && !s->clears);
-    memcpy(rpc.task.version, s->scope < FOR_EACH ? p->cluster.version : h->version, sizeof h->version);
+    memcpy(rpc.task.version, s->scope < FOR_EACH ? p->cluster.version : about->version, sizeof h->version);
     memcpy(rpc.task.boot, h->checked.boot, sizeof rpc.task.boot);
     if (s->task == TASK_NONE)
         operation_task_reply(n, n->self, h->number, &(struct rpc_reply){.done = true});

@@ -119,6 +119,14 @@ static bool lacks_version(const struct step_context *c)
     return nodes && upgrade_lacks(nodes, c->host->name, c->plan->cluster.version);
 }
 
+/* The upgrade of a master replaces kube-proxy and CoreDNS on the workers too. */
+static bool gets_new_addons(const struct step_context *c)
+{
+    const struct operation_host *current = &c->plan->host[c->plan->current];
+    cleanup_free struct nodes *nodes = read_nodes(c);
+    return current->master && nodes && upgrade_lacks(nodes, c->host->name, current->version);
+}
+
 static bool has_work(const struct step_context *c)
 {
     cleanup_free struct nodes *nodes = read_nodes(c);
@@ -209,6 +217,7 @@ static const struct operation_step steps[] = {
     {FOR_CLUSTER, TASK_BACKUP, "taking a backup", .applies = has_work},
     /* Again, because a host's turn may come hours later, and the kubelet deletes unused images. */
     {FOR_EACH, TASK_UPGRADE_FETCH, "checking its downloads", .next = next_host},
+    {THEN_WORKERS, TASK_UPGRADE_FETCH, .applies = gets_new_addons},
     {THEN_HOST, TASK_UPGRADE_OPEN, "draining", .makes = CORDONED},
     {THEN_HOST, TASK_UPGRADE_HOST, "upgrading", .makes = CHANGING, .clears = CHANGING, .judge = end_change},
     {THEN_HOST, TASK_UPGRADE_CLOSE, "waiting for its workloads", .clears = CORDONED, .judge = report_version},

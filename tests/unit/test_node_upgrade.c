@@ -261,9 +261,13 @@ static void test_two_versions_asked_for_on_a_worker(void **state)
             const char *name = w->peer[i].cfg.name;
             snprintf(wanted, sizeof wanted, "fetch %s v1.%d.2", name, minor);
             assert_non_null(memmem(c->log, (size_t)(at - c->log), wanted, strlen(wanted)));
-            /* Each host fetches again when its turn comes. */
+            /* Each host fetches again before the master's turn, and a worker also before its own. */
+            const char *again = strstr(at, wanted);
+            assert_non_null(again);
+            snprintf(wanted, sizeof wanted, "; %s v1.%d.2", w->peer[master].cfg.name, minor);
+            assert_non_null(strstr(again, wanted));
             snprintf(wanted, sizeof wanted, "fetch %s v1.%d.2; %s v1.%d.2", name, minor, name, minor);
-            assert_non_null(strstr(at, wanted));
+            assert_true(i == master || strstr(at, wanted));
         }
     snprintf(wanted, sizeof wanted, "backup; fetch %s v1.21.2; ", w->peer[master].cfg.name);
     assert_int_equal(strncmp(at, wanted, strlen(wanted)), 0);
