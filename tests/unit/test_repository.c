@@ -136,7 +136,8 @@ static void test_credentials_as_people_write_them(void **state)
                          0600, settings),
         0);
     assert_true(json_equal(json_object_get(settings, "env"), env));
-    assert_string_equal(yamljson_text(settings, "password"), "two words");
+    assert_string_equal(json_string_value(json_array_get(json_object_get(settings, "offered"), 0)),
+                        "two words");
     assert_string_equal(yamljson_text(settings, "ssh_key"), "-----BEGIN X-----\nYQ==\n-----END X-----\n");
     assert_int_equal(read_credentials("/other", "\nLD_PRELOAD=secret\n", 0600, settings), KPEER_EINVAL);
     assert_true(strstr(err.text, "/other:2") && !strstr(err.text, "secret"));

@@ -48,7 +48,7 @@ int restore_begin(struct migrate_task *t, struct err *err)
                             "",
                             .ready_pods = m->missing ? 0 : migrate_count_ready(s.users),
                             .volumes = s.volumes};
-    if (settings_open(t->ctx, settings, false, err) || settings_write_order(t->ctx, settings, NULL, err))
+    if (settings_open_to_read(t->ctx, settings, err) || settings_write_order(t->ctx, settings, NULL, err))
         return err->code;
     return order_create(t->ctx, m->id, &o, err);
 }

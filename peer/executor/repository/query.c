@@ -11,6 +11,7 @@
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/repository/catalog.h"
 #include "peer/executor/repository/inventory.h"
+#include "peer/executor/repository/keys.h"
 #include "peer/executor/repository/repository.h"
 #include "peer/executor/repository/settings.h"
 #include "protocol/base/mem.h"
@@ -126,12 +127,10 @@ static int answer_query(struct query *q, struct err *err)
                    : 0;
     if (load_settings(q->ctx, &q->settings, err))
         return err->code;
-    json_object_update_new(q->settings, json_pack("{s:O,s:b}", "password",
-                                                  json_object_get(q->request, "password"), "shown", true));
-    if (!json_object_get(q->settings, "password"))
-        return settings_check(q->settings, err)
-                   ? err->code
-                   : err_set(err, KPEER_EAUTH, "the repository's password is unknown");
+    json_object_set_new(q->settings, "offered", json_pack("[O]", json_object_get(q->request, "password")));
+    if (!json_object_get(q->settings, "password") &&
+        (settings_check(q->settings, err) || keys_choose_password(q->ctx, q->settings, err)))
+        return err->code;
     for (size_t i = 0; i < COUNT_OF(queries); i++)
         if (yamljson_is(q->request, "query", queries[i].name))
             return queries[i].answer(q, err);

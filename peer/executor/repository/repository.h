@@ -2,7 +2,8 @@
  * Backups in a restic repository. docs/dev/backups.md has the design.
  *
  *   restic.c     runs restic
- *   settings.c   the repository's location and passwords, and its creation
+ *   settings.c   the repository's location and its creation
+ *   keys.c       its passwords
  *   server.c     serves a directory on the master to the other hosts
  *   inventory.c  the master lists the volumes, and runs the pods' commands
  *   save.c       a host backs up its volumes, with capture.c and freeze.c

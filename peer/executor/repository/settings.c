@@ -16,6 +16,7 @@
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/migrate/tunnel.h"
 #include "peer/executor/node/node_name.h"
+#include "peer/executor/repository/keys.h"
 #include "protocol/base/mem.h"
 
 #define SETTINGS          PROBE_PATH "/secrets/kpeer-backup"
@@ -40,9 +41,7 @@ static int read_variable(char *line, json_t *settings, struct err *err)
     if (length > 1 && strchr("'\"", value[0]) && value[length - 1] == value[0])
         value++ [length - 1] = '\0';
     if (length && strcmp(name, "RESTIC_PASSWORD") == 0) {
-        if (!yamljson_is(settings, "password", value))
-            json_object_del(settings, "opened");
-        json_object_update_new(settings, json_pack("{s:s,s:b}", "password", value, "shown", true));
+        json_object_set_new(settings, "offered", json_pack("[s]", value));
         return 0;
     }
     if (!length || !(text_after(name, "AWS_") || strcmp(name, "HTTPS_PROXY") == 0) ||
@@ -88,8 +87,9 @@ int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err 
     node_name_read(ctx, name);
     if (!cfg->backup_repository[0] && (cfg->staging || !yamljson_is(settings, "from", name)))
         return 0; /* a command lacks the flags of its agent */
-    if (json_object_update_new(settings, json_pack("{s:s,s:s,s:[],s:s}", "location", cfg->backup_repository,
-                                                   "from", name, "env", "ssh_key", "")))
+    if (json_object_update_new(settings,
+                               json_pack("{s:s,s:s,s:[],s:[],s:s}", "location", cfg->backup_repository,
+                                         "from", name, "env", "offered", "ssh_key", "")))
         return err_set(err, KPEER_ENOMEM, "out of memory");
     return cfg->backup_repository[0] && cfg->backup_credentials[0]
                ? read_credentials(cfg->backup_credentials, settings, err)
@@ -100,15 +100,18 @@ int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err 
 
 int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err)
 {
+    json_auto_t *copy = json_load_file(RESTIC_STATE(ctx, KEY), 0, NULL);
     int code = access_read_secret(ctx, API_BRIEF, SETTINGS, KEY, out, err);
 
-    if (code == KPEER_ENOTFOUND) {
-        json_t *copy = json_load_file(RESTIC_STATE(ctx, KEY), 0, NULL);
-        *out = copy ? copy : json_object();
-    } else if (code) {
+    if (code == KPEER_ENOTFOUND)
+        *out = copy ? json_incref(copy) : json_object();
+    else if (code)
         return code;
-    }
-    return settings_configure(ctx, *out, err);
+    keys_remember(*out, copy); /* after a recovery, the Secret may be the older one */
+    code = settings_configure(ctx, *out, err);
+    if (!code && yamljson_text(*out, "location")[0] && keys_have_choice(*out))
+        (void)keys_choose_password(ctx, *out, &(struct err){0}); /* the next use reports a failure */
+    return code;
 }
 
 int settings_store_copy(const struct exec_ctx *ctx, const json_t *settings, struct err *err)
@@ -201,10 +204,15 @@ static int check_new_directory(const struct exec_ctx *ctx, const char *location,
     return err_hint(err, "mount the drive; or to keep the backups on this disk: " CREATE);
 }
 
-/* The restic of these distributions cannot open a repository that has compression. */
-static int create_repository(struct exec_ctx *ctx, const json_t *settings, struct err *err)
+static json_t *offered_password(const json_t *settings)
 {
-    json_auto_t *nodes = json_array();
+    return json_array_get(json_object_get(settings, "offered"), 0);
+}
+
+/* The restic of these distributions cannot open a repository that has compression. */
+static int create_repository(struct exec_ctx *ctx, json_t *settings, struct err *err)
+{
+    json_auto_t *nodes = json_array(), *access = json_copy(settings);
     const char *version = NULL;
     int code = api_list(ctx, API_BRIEF, API_NODES, nodes, err);
 
@@ -215,71 +223,27 @@ static int create_repository(struct exec_ctx *ctx, const json_t *settings, struc
             version = "--repository-version=1";
     }
     exec_say(ctx, NULL, -1, "creating the repository");
-    return code ? code
-                : restic_run(ctx, settings, &(struct restic_call){.args = RESTIC_ARGS("init", version)}, NULL,
-                             err);
-}
-
-/* Without its key's ID, restic tries each key, for half a second. */
-static int find_key(struct exec_ctx *ctx, json_t *access, struct err *err)
-{
-    json_auto_t *keys = NULL;
-    int code = restic_read(ctx, access,
-                           &(struct restic_call){.args = RESTIC_ARGS("key", "list", "--json", "--no-lock")},
-                           &keys, err);
-
-    for (size_t i = 0; i < json_array_size(keys); i++)
-        if (json_is_true(json_object_get(json_array_get(keys, i), "current")))
-            json_object_set(access, "key_id", json_object_get(json_array_get(keys, i), "id"));
-    return code;
-}
-
-/* Derived, so that drives that take turns, and a restored cluster, have the same one. */
-static int add_hosts_key(struct exec_ctx *ctx, json_t *settings, struct err *err)
-{
-    static const uint8_t salt[crypto_pwhash_SALTBYTES] = "kpeer hosts key";
-    const char *password = yamljson_text(settings, "password");
-    cleanup_private struct files_private file = {0};
-    json_auto_t *access = json_copy(settings);
-    uint8_t derived[16];
-    char text[2 * sizeof derived + 1];
-
-    if (crypto_pwhash(derived, sizeof derived, password, strlen(password), salt,
-                      crypto_pwhash_OPSLIMIT_INTERACTIVE, crypto_pwhash_MEMLIMIT_INTERACTIVE,
-                      crypto_pwhash_ALG_ARGON2ID13))
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    mem_hex(text, derived, sizeof derived);
-    json_object_update_new(access, json_pack("{s:s,s:s}", "password", text, "key_id", ""));
-    int code = find_key(ctx, access, err);
-    if (code == KPEER_EAUTH) {
-        const struct restic_call add = {.args = RESTIC_ARGS("key", "add", "--new-password-file", file.path)};
-        code = files_private_write(ctx, "password", text, strlen(text), &file, err);
-        code = code ? code : restic_run(ctx, settings, &add, NULL, err);
-        code = code ? code : find_key(ctx, access, err);
-    }
-    json_object_set_new(settings, "hosts",
-                        json_pack("{s:s,s:s}", "password", text, "key_id", yamljson_text(access, "key_id")));
-    return code;
+    json_object_set(access, "password", offered_password(settings));
+    if (!code)
+        code =
+            restic_run(ctx, access, &(struct restic_call){.args = RESTIC_ARGS("init", version)}, NULL, err);
+    return code ? code : keys_choose_password(ctx, settings, err);
 }
 
 /* The password is stored before anything is encrypted with it. */
-static int set_up(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)
+static int find_or_create(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)
 {
     const char *location = yamljson_text(settings, "location");
     char password[BACKUP_CODE_BYTES];
 
     backup_lock_code(password);
-    json_object_update_missing_new(settings, json_pack("{s:s}", "password", password));
+    if (!offered_password(settings))
+        json_object_update_missing_new(settings, json_pack("{s:s}", "password", password));
     if (settings_store(ctx, settings, err) ||
         (!create && settings_check(settings, err) && check_new_directory(ctx, location, err)))
         return err->code;
-    int code = find_key(ctx, settings, err);
-    if (code == KPEER_ENOTFOUND && (code = create_repository(ctx, settings, err)) == 0)
-        code = find_key(ctx, settings, err);
-    if (!code)
-        code = add_hosts_key(ctx, settings, err);
-    json_object_set_new(settings, "opened", json_string(location));
-    return code;
+    int code = keys_choose_password(ctx, settings, err);
+    return code == KPEER_ENOTFOUND ? create_repository(ctx, settings, err) : code;
 }
 
 static int count_locks(struct exec_ctx *ctx, const json_t *settings, size_t *count, struct err *err)
@@ -311,16 +275,54 @@ static int remove_stale_locks(struct exec_ctx *ctx, const json_t *settings, stru
     return code;
 }
 
+static bool was_opened(const json_t *settings)
+{
+    return yamljson_is(settings, "opened", yamljson_text(settings, "location"));
+}
+
+static int prepare_writing(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)
+{
+    const char *location = yamljson_text(settings, "location");
+    bool is_new = create || !was_opened(settings);
+
+    if (is_new && find_or_create(ctx, settings, create, err))
+        return err->code;
+    if (location[0] == '/' && access(location, W_OK) != 0 && errno == EROFS) {
+        err_set(err, KPEER_EIO, "%s is read-only: restores work, but backups do not", location);
+        return err_hint(err, "mount its drive read-write, or change backup.repository");
+    }
+    if (remove_stale_locks(ctx, settings, err) ||
+        (is_new && (keys_admit_hosts(ctx, settings, err) || keys_find_ids(ctx, settings, err))))
+        return err->code;
+    json_object_set_new(settings, "opened", json_string(location));
+    return 0;
+}
+
+const char *settings_warning(const json_t *settings)
+{
+    if (offered_password(settings) &&
+        !json_equal(offered_password(settings), json_object_get(settings, "password")))
+        return "the password in backup.credentials_file does not open the repository, so the previous one "
+               "stays in use: see \"Change the password\" in backup.md";
+    return NULL;
+}
+
 int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)
 {
-    bool known = yamljson_is(settings, "opened", yamljson_text(settings, "location"));
-    int code = known && !create ? 0 : set_up(ctx, settings, create, err);
+    int code = prepare_writing(ctx, settings, create, err);
 
-    if (!code)
-        code = remove_stale_locks(ctx, settings, err);
     if (code == KPEER_EAUTH)
         err_hint(err, "add RESTIC_PASSWORD=PASSWORD to backup.credentials_file, or choose an empty location");
     if (code == KPEER_ENOTFOUND)
         err_hint(err, "check the server and the credentials; if the repository is lost: " CREATE);
+    if (!code && settings_warning(settings))
+        exec_say(ctx, NULL, -1, "warning: %s", settings_warning(settings));
     return code ? code : settings_store(ctx, settings, err);
+}
+
+int settings_open_to_read(struct exec_ctx *ctx, json_t *settings, struct err *err)
+{
+    if (settings_check(settings, err) || (!was_opened(settings) && keys_admit_hosts(ctx, settings, err)))
+        return err->code;
+    return settings_store(ctx, settings, err);
 }

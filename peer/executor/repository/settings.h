@@ -5,6 +5,8 @@
  *
  *   location, env, ssh_key   from backup.repository and backup.credentials_file of the master `from`
  *   password, key_id         the user's key of the repository; the password also locks the cluster's backup
+ *   offered                  [PASSWORD]: from the credentials file or a prompt, and not verified
+ *   known                    {PASSWORD: shown}: earlier passwords, for their locations and backups
  *   hosts                    {password, key_id}: a second key, for the other hosts
  *   opened                   the location that has both keys
  *   shown                    the user has the password
@@ -33,6 +35,12 @@ int settings_store_copy(const struct exec_ctx *ctx, const json_t *settings, stru
 
 /* Creates the repository at a new location, or with `create` at any, and removes stale locks. */
 int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err);
+
+/* For a restore: the repository may be read-only or locked. */
+int settings_open_to_read(struct exec_ctx *ctx, json_t *settings, struct err *err);
+
+/* What the user should correct although the repository has opened; NULL: nothing. */
+const char *settings_warning(const json_t *settings);
 
 /* On the master. If backups are off, it deletes the order. `claims` may be NULL. */
 int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *claims, struct err *err);

@@ -1,0 +1,132 @@
+/* Opening a repository, with the real restic. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/kube/access.h"
+#include "peer/executor/repository/repository.h"
+#include "peer/executor/repository/settings.h"
+#include "protocol/base/mem.h"
+#include "tests/unit/fake_api.h"
+#include "tests/unit/temp_root.h"
+
+#define SECRET     "/secrets/kpeer-backup"
+#define MUST(call) assert_string_equal((call) ? err.text : "", "")
+
+static struct executor_config cfg;
+static struct exec_ctx ctx;
+static struct err err;
+static json_t *settings;
+
+/* A later GET returns what was applied. */
+static void keep_objects(const struct web_request *request, struct web_answer *out)
+{
+    if (request->body)
+        put_file(strrchr(TEXTF("%.*s", (int)strcspn(request->path, "?"), request->path), '/'), request->body,
+                 0600);
+    fake_api_serve_files(request, out);
+}
+
+static int set_up(void **state)
+{
+    open_root();
+    fake_api_open();
+    fake_api_handler = keep_objects;
+    put_file("/nodes", "{\"items\": []}", 0600);
+    put_file("/run/.keep", "", 0600);
+    cfg = (struct executor_config){0};
+    ctx = (struct exec_ctx){.cfg = &cfg, .deadline_ms = UINT64_MAX};
+    mem_clip_text(cfg.root, sizeof cfg.root, root);
+    mem_clip_text(cfg.state_dir, sizeof cfg.state_dir, root);
+    mem_clip_text(cfg.backup_credentials, sizeof cfg.backup_credentials, in_root("/credentials"));
+    return 0;
+}
+
+static void run_shell(const char *line)
+{
+    MUST(spawn_do(&(struct spawn_request){.program = "sh",
+                                          .argv = RESTIC_ARGS("sh", "-ec", TEXTF("cd %s; %s", root, line))},
+                  &err));
+}
+
+static void load(const char *location, const char *credentials)
+{
+    mem_clip_text(cfg.backup_repository, sizeof cfg.backup_repository,
+                  location[0] == '/' ? in_root(location) : location);
+    put_file("/credentials", credentials, 0600);
+    json_decref(settings);
+    MUST(settings_load(&ctx, &settings, &err));
+}
+
+static void expect_stored(const char *password, bool shown)
+{
+    json_auto_t *secret = NULL, *copy = json_load_file(RESTIC_STATE(&ctx, "backup.json"), 0, NULL);
+
+    MUST(access_read_secret(&ctx, 0, SECRET, "backup.json", &secret, &err));
+    assert_true(json_equal(secret, copy));
+    assert_string_equal(yamljson_text(secret, "password"), password);
+    assert_int_equal(json_is_true(json_object_get(secret, "shown")), shown);
+}
+
+static int run_query(const char *request)
+{
+    const struct step step = {.blob = (uint8_t *)TEXTF("%s", request), .blob_bytes = strlen(request)};
+    struct step_result result = {0};
+
+    cfg.staging = &(struct executor_staging){0};
+    ctx.kubeconfig = TEXTF("%s", in_root("/etc/kubernetes/admin.conf"));
+    int code = repository_query(&ctx, &step, &result, &err);
+    free(result.blob);
+    cfg.staging = NULL;
+    ctx.kubeconfig = NULL;
+    return code;
+}
+
+static void test_only_a_working_password_replaces_the_stored_one(void **state)
+{
+    load("/a", "");
+    MUST(settings_open(&ctx, settings, true, &err));
+    const char *first = TEXTF("%s", yamljson_text(settings, "password"));
+
+    load("/a", "RESTIC_PASSWORD=mine");
+    MUST(settings_open(&ctx, settings, false, &err));
+    assert_non_null(settings_warning(settings));
+    expect_stored(first, false);
+
+    load("/b", "RESTIC_PASSWORD=mine");
+    assert_int_equal(settings_open(&ctx, settings, false, &err), KPEER_EREFUSED);
+    expect_stored(first, false);
+    MUST(settings_open(&ctx, settings, true, &err));
+    assert_null(settings_warning(settings));
+    expect_stored("mine", true);
+
+    load("/a", "");
+    MUST(settings_store(&ctx, settings, &err));
+    expect_stored(first, false);
+    MUST(run_query("{\"query\": \"password\", \"shown\": true, \"password\": \"typed\"}"));
+    expect_stored(first, true);
+
+    /* A restore from another path creates no file, not even a lock. */
+    run_shell("mv a moved; find moved -exec touch -d 2001-01-01 {} +");
+    load("/moved", "");
+    MUST(settings_open_to_read(&ctx, settings, &err));
+    run_shell("test -z \"$(find moved -newermt 2002-01-01)\"");
+    run_shell(TEXTF("RESTIC_PASSWORD=%s restic -r moved --no-cache cat config",
+                    yamljson_text(settings, "hosts.password")));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_only_a_working_password_replaces_the_stored_one, set_up,
+                                        remove_root),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
