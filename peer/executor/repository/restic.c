@@ -126,7 +126,7 @@ static int check_process(void *arg, pid_t pid, uint64_t *end_ms, struct err *err
     for (size_t i = 0; i < COUNT_OF(w->disks); i++)
         if (space_check(&w->disks[i], 0, err))
             return KPEER_ENOSPC;
-    return 0;
+    return w->call->watch ? w->call->watch(w->call->watch_arg, written, err) : 0;
 }
 
 /* Before 0.17, restic has the same exit status for all of these. */

@@ -150,6 +150,7 @@ int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *c
                   json_object_get(settings, "env"), "ssh_key", yamljson_text(settings, "ssh_key"), "server",
                   name, "address", tunnel_address_of(node), "port", port, "claims", claims);
     json_object_update(order, json_object_get(settings, "hosts"));
+    json_object_set_new(order, "interval_ms", json_integer(ctx->cfg->backup_keep ? ctx->cfg->backup_ms : 0));
     return access_write_secret(ctx, API_BRIEF, ORDER, KEY, order, err);
 }
 
