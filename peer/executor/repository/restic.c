@@ -238,7 +238,8 @@ int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_c
     if (code && text_after(err->text, "nice ")) /* which has become restic */
         err_set(err, code, "%s", TEXTF("restic %s", text_after(err->text, "nice ")));
     patience_begin(ctx, 0); /* its time does not count against the step's limit */
-    if (!code && call->lacks_files && res->exit_status == INCOMPLETE && strstr(res->errout, "no such file"))
+    if (!code && call->lacks_files && res->exit_status == INCOMPLETE &&
+        (strstr(res->errout, "no such file") || strstr(res->errout, "\"Err\":2}"))) /* 0.14 with --json */
         return 0;
     return (code ? w.full : res->exit_status != 0) ? explain_failure(&w, res, err) : code;
 }
