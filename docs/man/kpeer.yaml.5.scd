@@ -380,13 +380,14 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	Example: _failover_delay: 1m_.
 
 *backup.repository*
-	On the master: where the cluster and its volumes are backed up with restic. A directory, _sftp:USER@HOST:PATH_ or
-	_s3:URL_. Flag: *--backup-repository*.
+	On the master: where the cluster and its volumes are backed up with restic. A directory, _sftp:USER@HOST:PATH_,
+	_s3:URL_, or a _rest:_, _b2:_, _azure:_, _gs:_, _swift:_ or _rclone:_ location, without a password. Flag: *--backup-repository*.
 	Example: _backup: {repository: /mnt/usb/kpeer}_.
 
 *backup.credentials_file*
 	A file that only root can read, with an SSH private key, or lines such as AWS_ACCESS_KEY_ID=... and
-	RESTIC_PASSWORD=... Flag: *--backup-credentials*.
+	RESTIC_PASSWORD=... It may be an environment file for restic, or an AWS credentials file. Shell syntax is not
+	expanded. *kpeer config validate* checks it. Flag: *--backup-credentials*.
 	Example: _backup: {credentials_file: /etc/kpeer/backup-credentials}_.
 
 *backup.pause*

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "discovery/pin.h"
+#include "peer/base/credentials.h"
 #include "peer/command/command.h"
 #include "peer/command/config_apply.h"
 #include "peer/config/config_check.h"
@@ -100,6 +101,24 @@ static int validate_kubeadm_files(struct call *call, size_t *warnings, struct er
     return code;
 }
 
+/* A missing file is only a warning, as for the other settings. */
+static int validate_repository(const struct executor_config *cfg, size_t *warnings, struct err *err)
+{
+    const char *file = cfg->backup_credentials;
+    json_auto_t *settings = json_object();
+
+    if (file[0] && (!cfg->backup_repository[0] || access(file, R_OK) != 0)) {
+        fprintf(stderr, "kpeer: warning: %s was not checked: %s\n", file,
+                cfg->backup_repository[0] ? strerror(errno) : "backup.repository is not set");
+        ++*warnings;
+        return 0;
+    }
+    if (credentials_read(cfg->backup_repository, file, settings, err))
+        return err->code;
+    const char *doubt = writer_text(settings, "doubt");
+    return doubt[0] ? err_set(err, KPEER_EINVAL, "%s", doubt) : 0;
+}
+
 /* Each value was looked at when the configuration was read, before a command runs. */
 static int validate_config(struct call *call, const char *kubeadm_file, struct err *err)
 {
@@ -110,6 +129,8 @@ static int validate_config(struct call *call, const char *kubeadm_file, struct e
     if (code)
         return code;
     missing = warn_missing(call);
+    if (validate_repository(&call->cfg.executor, &missing, err))
+        return err->code;
     if (kubeadm_file) {
         file = kubeadm_file;
         code = config_apply_validate(call, file, &missing, err);

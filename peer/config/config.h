@@ -129,7 +129,7 @@ enum config_type {
     CONFIG_HOST_IP,     /* an IPv4 address that a host can have */
     CONFIG_POOL_LIST,   /* parts of protocol/base/ipset.h */
     CONFIG_DEB_LIST,    /* names of Debian packages */
-    CONFIG_REPOSITORY,  /* an absolute path, sftp:… or s3:…, as restic takes them */
+    CONFIG_REPOSITORY,  /* peer/base/location.h */
     CONFIG_REGISTRIES,  /* a map of maps (config_registries.h); outside a file in YAML's flow style */
 };
 

@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "peer/base/location.h"
 #include "peer/base/reference.h"
 #include "peer/base/text.h"
 #include "peer/config/config_near.h"
@@ -122,18 +123,11 @@ int place_set_source(void *field, const struct config_key *key, const char *text
     return config_set_text(field, key, url, err);
 }
 
-/* The server's name goes into a command line for ssh, and the location into every member's status. */
 int place_set_repository(void *field, const struct config_key *key, const char *text, struct err *err)
 {
-    const char *url = text_after(text, "sftp://"), *server = url ? url : text_after(text, "sftp:");
-    size_t length = server ? strcspn(server, url ? "/ '\"\\" : ": '\"\\") : 0;
+    int code = location_check(text, err);
 
-    if (text[0] == '/' || (length && server[length] == (url ? '/' : ':') && server[length + 1]) ||
-        (text_after(text, "s3:") && strchr(text, '/') && !strchr(text, '@')))
-        return config_set_text(field, key, text, err);
-    return err_set(
-        err, KPEER_EINVAL,
-        "expected an absolute path, sftp:USER@HOST:PATH or s3:https://HOST/BUCKET, without credentials");
+    return code ? code : config_set_text(field, key, text, err);
 }
 
 /* ---- registries and images ---- */

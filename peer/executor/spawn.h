@@ -18,7 +18,7 @@
 #include "protocol/base/err.h"
 
 #define SPAWN_PATH       "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-#define SPAWN_ENV_MAX    16
+#define SPAWN_ENV_MAX    48
 #define SPAWN_LINE_BYTES 256 /* a line as told to on_line, with its NUL; the rest of a line is cut */
 #define SPAWN_KEEP_BYTES (8 * 1024 * 1024) /* the most that is kept of each stream */
 #define SPAWN_GRACE_MS   5000              /* from TERM to KILL, where a request says nothing else */

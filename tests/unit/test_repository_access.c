@@ -121,11 +121,27 @@ static void test_only_a_working_password_replaces_the_stored_one(void **state)
                     yamljson_text(settings, "hosts.password")));
 }
 
+/* An older kpeer took the rest of the line as the password. */
+static void test_a_misread_password_stays_usable(void **state)
+{
+    load("/a", "RESTIC_PASSWORD=\"$pw\" # mine");
+    assert_int_not_equal(settings_open(&ctx, settings, true, &err), 0);
+    assert_non_null(strstr(err.text, "credentials:1: kpeer does not expand"));
+    assert_int_not_equal(access(in_root("/a"), F_OK), 0);
+
+    run_shell("RESTIC_PASSWORD='\"$pw\" # mine' restic -r a init");
+    load("/a", "RESTIC_PASSWORD=\"$pw\" # mine");
+    MUST(settings_store(&ctx, settings, &err));
+    assert_non_null(settings_warning(settings));
+    expect_stored("\"$pw\" # mine", true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_only_a_working_password_replaces_the_stored_one, set_up,
                                         remove_root),
+        cmocka_unit_test_setup_teardown(test_a_misread_password_stays_usable, set_up, remove_root),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -34,7 +34,7 @@ int repository_install_restic(struct exec_ctx *ctx, const struct step *step, str
                               struct err *err)
 {
     json_auto_t *settings = NULL;
-    int code = exec_has_program("restic") && exec_has_program("ssh") ? 0 : load_settings(ctx, &settings, err);
+    int code = load_settings(ctx, &settings, err);
     const char *location = yamljson_text(settings, "location");
 
     (void)step, (void)result;
@@ -42,6 +42,8 @@ int repository_install_restic(struct exec_ctx *ctx, const struct step *step, str
         code = packages_install_program(ctx, "restic", err);
     if (!code && text_after(location, "sftp:") && !exec_has_program("ssh"))
         code = packages_install_program(ctx, "openssh-client", err);
+    if (!code && text_after(location, "rclone:") && !exec_has_program("rclone"))
+        code = packages_install_program(ctx, "rclone", err);
     return code;
 }
 

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/credentials.h"
 #include "peer/base/file.h"
 #include "peer/base/volumes.h"
 #include "peer/executor/api/api.h"
@@ -17,6 +18,7 @@
 #define PROGRESS_BYTES 65536                /* retries and lock refreshes stay below this */
 #define PRUNE_BYTES    ((uint64_t)32 << 20) /* deleting old backups needs space too */
 #define PROC_BYTES     4096
+#define SSH_KEY        "KPEER_SSH_KEY"
 #define INCOMPLETE     3 /* exit status: some files could not be read */
 #define SSH                                                                                                  \
     "ssh -o BatchMode=yes -o ConnectTimeout=20 -o ServerAliveInterval=20 -o LogLevel=ERROR "                 \
@@ -177,34 +179,90 @@ static const char *ssh_option(char out[static PATH_MAX + 1], const struct exec_c
                       url ? "ssh://" : "", (int)strcspn(server, url ? "/" : ":"), server);
 }
 
-static int spawn_restic(struct watch *w, const json_t *access, const char *ssh_key, struct spawn_result *res,
+/* The credentials that restic reads from files, for one run. */
+struct private_files {
+    struct files_private of[CREDENTIALS_FILES_MAX + 1];
+    json_t *paths; /* by the name of the variable */
+};
+
+static void remove_files(struct private_files *files)
+{
+    for (size_t i = 0; i < COUNT_OF(files->of); i++)
+        files_private_remove(&files->of[i]);
+    json_decref(files->paths);
+}
+
+static int write_files(const struct exec_ctx *ctx, const json_t *access, struct private_files *files,
+                       struct err *err)
+{
+    json_auto_t *contents = json_pack("{s:s}", SSH_KEY, yamljson_text(access, "ssh_key"));
+    const char *name;
+    json_t *text;
+    size_t count = 0;
+
+    json_object_update(contents, json_object_get(access, "files"));
+    json_object_foreach(contents, name, text)
+    {
+        if (!json_string_length(text) || count == COUNT_OF(files->of))
+            continue;
+        struct files_private *file = &files->of[count++];
+        if (files_private_write(ctx, TEXTF("restic-%zu", count), json_string_value(text),
+                                json_string_length(text), file, err))
+            return err->code;
+        json_object_set_new(files->paths, name, json_string(file->path));
+    }
+    if (json_object_get(access, "via_master")) {
+        json_object_set_new(files->paths, "RESTIC_CACERT", json_string(exec_at(ctx, KUBE_PKI "/ca.crt")));
+        json_object_set_new(files->paths, "RESTIC_TLS_CLIENT_CERT",
+                            json_string(exec_at(ctx, API_CERTIFICATE)));
+    }
+    return 0;
+}
+
+/* The location is a variable, because any user can read the arguments of a process. */
+static json_t *list_environment(const struct exec_ctx *ctx, const json_t *access, json_t *paths)
+{
+    const char *location = yamljson_text(access, "location"), *name;
+    const char *slashes = text_after(location, "rest:") ? strstr(location, "//") : NULL;
+    int scheme = slashes ? (int)(slashes - location) + 2 : 0;
+    json_t *value;
+    json_t *list = json_pack("[s,s,s,s,s,s,s]", "GOGC=20", "GOMAXPROCS=2", "RESTIC_PROGRESS_FPS=0.01",
+                             TEXTF("GOMEMLIMIT=%llu", (unsigned long long)memory_limit() * 3 / 4),
+                             TEXTF("RESTIC_CACHE_DIR=%s", RESTIC_STATE(ctx, "cache")),
+                             TEXTF("RESTIC_KEY_HINT=%s", yamljson_text(access, "key_id")),
+                             TEXTF("RESTIC_REPOSITORY=%.*s%s%s", scheme, location,
+                                   scheme ? yamljson_text(access, "login") : "", location + scheme));
+
+    json_object_foreach(paths, name, value)
+    {
+        json_array_append_new(list, json_sprintf("%s=%s", name, json_string_value(value)));
+    }
+    json_array_extend(list, json_object_get(access, "env")); /* of two with one name, Go uses the first */
+    return list;
+}
+
+static int spawn_restic(struct watch *w, const json_t *access, json_t *paths, struct spawn_result *res,
                         struct err *err)
 {
     const char *location = yamljson_text(access, "location"), *password = yamljson_text(access, "password");
-    const char *env[SPAWN_ENV_MAX + 1] = {
-        "GOGC=20",
-        "GOMAXPROCS=2",
-        "RESTIC_PROGRESS_FPS=0.01",
-        TEXTF("GOMEMLIMIT=%llu", (unsigned long long)memory_limit() * 3 / 4),
-        TEXTF("RESTIC_CACHE_DIR=%s", RESTIC_STATE(w->ctx, "cache")),
-        TEXTF("RESTIC_KEY_HINT=%s", yamljson_text(access, "key_id"))};
-    const char *argv[EXEC_ARGV_MAX] = {0};
+    const char *ca = yamljson_text(paths, "RESTIC_CACERT"),
+               *client = yamljson_text(paths, "RESTIC_TLS_CLIENT_CERT");
+    const char *env[SPAWN_ENV_MAX + 1] = {0}, *argv[EXEC_ARGV_MAX] = {0};
+    json_auto_t *variables = list_environment(w->ctx, access, paths);
     char ssh[PATH_MAX + 1];
-    size_t count = 0;
 
-    while (env[count])
-        count++;
-    for (size_t i = 0; i < RESTIC_ENV_MAX; i++)
-        env[count++] = json_string_value(json_array_get(json_object_get(access, "env"), i));
-    count = append_words(argv, 0,
-                         RESTIC_ARGS("nice", "-n10", "ionice", "-t", "-c2", "-n7", "choom", "-n1000", "--",
-                                     "restic", "--repo", location, "--password-file", "/dev/stdin"));
+    for (size_t i = 0; i < SPAWN_ENV_MAX; i++)
+        env[i] = json_string_value(json_array_get(variables, i));
+    size_t count = append_words(argv, 0,
+                                RESTIC_ARGS("nice", "-n10", "ionice", "-t", "-c2", "-n7", "choom", "-n1000",
+                                            "--", "restic", "--password-file", "/dev/stdin"));
     if (text_after(location, "sftp:"))
-        count = append_words(argv, count, RESTIC_ARGS("-o", ssh_option(ssh, w->ctx, location, ssh_key)));
-    if (text_after(location, "rest:"))
-        count = append_words(argv, count,
-                             RESTIC_ARGS("--cacert", exec_at(w->ctx, KUBE_PKI "/ca.crt"), "--tls-client-cert",
-                                         exec_at(w->ctx, API_CERTIFICATE)));
+        count = append_words(
+            argv, count, RESTIC_ARGS("-o", ssh_option(ssh, w->ctx, location, yamljson_text(paths, SSH_KEY))));
+    if (ca[0]) /* older versions do not read these two variables */
+        count = append_words(argv, count, RESTIC_ARGS("--cacert", ca));
+    if (client[0])
+        count = append_words(argv, count, RESTIC_ARGS("--tls-client-cert", client));
     append_words(argv, count, w->call->args);
     /* restic 0.14 removes its lock on SIGINT, but not on SIGTERM. It needs its ssh for that. */
     return spawn_run(&(struct spawn_request){argv[0], argv, password, strlen(password), .env = env,
@@ -217,8 +275,7 @@ int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_c
                struct spawn_result *res, struct err *err)
 {
     struct watch w = {ctx, call, .moved_ms = clock_ms(), .reported_ms = clock_ms()};
-    const char *ssh_key = yamljson_text(access, "ssh_key");
-    cleanup_private struct files_private key = {0};
+    __attribute__((cleanup(remove_files))) struct private_files files = {.paths = json_object()};
     cleanup_result struct spawn_result own = {0};
     int code = file_make_dirs(FILES_STATE(ctx, "repository"), S_IRWXU, err);
 
@@ -231,10 +288,10 @@ int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_c
         (struct space_guard){ctx->cfg->state_dir, space_reserve(ctx->cfg->state_dir)}; /* its cache */
     if (!code)
         code = space_check(&w.disks[0], 0, err);
-    if (!code && ssh_key[0])
-        code = files_private_write(ctx, "ssh", ssh_key, strlen(ssh_key), &key, err);
     if (!code)
-        code = spawn_restic(&w, access, key.path, res, err);
+        code = write_files(ctx, access, &files, err);
+    if (!code)
+        code = spawn_restic(&w, access, files.paths, res, err);
     if (code && text_after(err->text, "nice ")) /* which has become restic */
         err_set(err, code, "%s", TEXTF("restic %s", text_after(err->text, "nice ")));
     patience_begin(ctx, 0); /* its time does not count against the step's limit */

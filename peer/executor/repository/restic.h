@@ -12,7 +12,6 @@
 #define RESTIC_VOLUMES          "/run/kpeer-backup" /* in a snapshot, a volume is below this, as NAMESPACE/CLAIM */
 #define RESTIC_VOLUME_TAG       "kpeer-volume"
 #define RESTIC_CLUSTER_TAG      "kpeer-cluster"
-#define RESTIC_ENV_MAX          8
 
 struct restic_call {
     const char *const *args;
@@ -25,7 +24,7 @@ struct restic_call {
     void *watch_arg;
 };
 
-/* `access` has location, password, key_id, env and ssh_key (settings.h). `res` may be NULL. KPEER_ENOTFOUND:
+/* `access` has location, password, key_id and credentials (settings.h). `res` may be NULL. KPEER_ENOTFOUND:
  * there may be no repository; KPEER_EAUTH: wrong password; KPEER_ELIMIT: this call's data is the cause, not
  * the repository. */
 int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_call *call,

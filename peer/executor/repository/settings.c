@@ -1,6 +1,5 @@
 #include "peer/executor/repository/settings.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <libgen.h>
 #include <sodium.h>
@@ -8,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/backup_lock.h"
+#include "peer/base/credentials.h"
 #include "peer/base/file.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/custom/yamljson.h"
@@ -23,61 +23,11 @@
 #define ORDER_NAME        "kpeer-backup-order"
 #define ORDER             PROBE_PATH "/secrets/" ORDER_NAME
 #define KEY               "backup.json"
-#define CREDENTIALS_BYTES 16384
 #define COMPRESSION_MINOR 14
 #define SERVER_MS         30000
 #define CREATE            "`sudo kpeer backup --init`"
 
 /* ---- this host's configuration ---- */
-
-static int read_variable(char *line, json_t *settings, struct err *err)
-{
-    char *name = line + (text_after(line, "export ") ? strlen("export ") : 0), *value = text_split(name, '=');
-    size_t length = value ? strlen(value) : 0;
-    json_t *env = json_object_get(settings, "env");
-
-    for (char *at = name; *at; at++) /* as in ~/.aws/credentials */
-        *at = (char)toupper((unsigned char)*at);
-    if (length > 1 && strchr("'\"", value[0]) && value[length - 1] == value[0])
-        value++ [length - 1] = '\0';
-    if (length && strcmp(name, "RESTIC_PASSWORD") == 0) {
-        json_object_set_new(settings, "offered", json_pack("[s]", value));
-        return 0;
-    }
-    if (!length || !(text_after(name, "AWS_") || strcmp(name, "HTTPS_PROXY") == 0) ||
-        json_array_size(env) == RESTIC_ENV_MAX ||
-        json_array_append_new(env, json_sprintf("%s=%s", name, value)))
-        return err_set(err, KPEER_EINVAL,
-                       "expected AWS_ACCESS_KEY_ID=VALUE, a similar variable, or an SSH private key");
-    return 0;
-}
-
-static int read_credentials(const char *path, json_t *settings, struct err *err)
-{
-    cleanup_text char *text = NULL, *key = calloc(1, CREDENTIALS_BYTES + 2);
-    struct stat st;
-    size_t size, number = 0;
-    bool in_key = false;
-
-    if (!key || file_read(path, CREDENTIALS_BYTES, &text, &size, err))
-        return key ? err_wrap(err, "backup.credentials_file") : err_set(err, KPEER_ENOMEM, "out of memory");
-    if (stat(path, &st) || st.st_uid != geteuid() || st.st_mode & (S_IRWXG | S_IRWXO)) {
-        err_set(err, KPEER_EINVAL, "users other than root have access to %s", path);
-        return err_hint(err, "`sudo chown root %s && sudo chmod 600 %s`", path, path);
-    }
-    const char *after_bom = text_after(text, "\xEF\xBB\xBF");
-    for (struct text_lines l = {.rest = after_bom ? after_bom : text}; text_next_line(&l); number++) {
-        in_key |= text_after(l.line, "-----BEGIN") != NULL;
-        if (in_key)
-            text_append(key, CREDENTIALS_BYTES + 2, "", "%s\n", l.line);
-        else if (l.line[0] && l.line[0] != '#' && strcmp(l.line, "[default]") != 0 &&
-                 read_variable(l.line, settings, err))
-            return err_wrap(err, "%s:%zu", path, number + 1);
-        in_key &= !text_after(l.line, "-----END");
-    }
-    json_object_set_new(settings, "ssh_key", json_string(key));
-    return 0;
-}
 
 int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err *err)
 {
@@ -88,12 +38,10 @@ int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err 
     if (!cfg->backup_repository[0] && (cfg->staging || !yamljson_is(settings, "from", name)))
         return 0; /* a command lacks the flags of its agent */
     if (json_object_update_new(settings,
-                               json_pack("{s:s,s:s,s:[],s:[],s:s}", "location", cfg->backup_repository,
-                                         "from", name, "env", "offered", "ssh_key", "")))
+                               json_pack("{s:s,s:s}", "location", cfg->backup_repository, "from", name)))
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    return cfg->backup_repository[0] && cfg->backup_credentials[0]
-               ? read_credentials(cfg->backup_credentials, settings, err)
-               : 0;
+    return credentials_read(cfg->backup_repository, cfg->backup_repository[0] ? cfg->backup_credentials : "",
+                            settings, err);
 }
 
 /* ---- the Secrets ---- */
@@ -149,6 +97,8 @@ int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *c
         json_pack("{s:s,s:O*,s:s,s:s,s:s,s:i,s:O*}", "location", location, "env",
                   json_object_get(settings, "env"), "ssh_key", yamljson_text(settings, "ssh_key"), "server",
                   name, "address", tunnel_address_of(node), "port", port, "claims", claims);
+    json_object_set(order, "files", json_object_get(settings, "files"));
+    json_object_set(order, "login", json_object_get(settings, "login"));
     json_object_update(order, json_object_get(settings, "hosts"));
     json_object_set_new(order, "interval_ms", json_integer(ctx->cfg->backup_keep ? ctx->cfg->backup_ms : 0));
     return access_write_secret(ctx, API_BRIEF, ORDER, KEY, order, err);
@@ -172,10 +122,16 @@ int settings_connect(struct exec_ctx *ctx, json_t **out, struct err *err)
         (uint16_t)json_integer_value(json_object_get(*out, "port")), SERVER_MS};
     json_object_set_new(*out, "location",
                         json_sprintf("rest:https://%s:%u/", route.peer_address, route.port));
+    json_object_set_new(*out, "via_master", json_true());
     return tunnel_await_listener(&route, err);
 }
 
 /* ---- the repository ---- */
+
+static const char *doubt_of(const json_t *settings)
+{
+    return yamljson_text(settings, "doubt")[0] ? yamljson_text(settings, "doubt") : NULL;
+}
 
 int settings_check(const json_t *settings, struct err *err)
 {
@@ -244,7 +200,7 @@ static int find_or_create(struct exec_ctx *ctx, json_t *settings, bool create, s
         (!create && settings_check(settings, err) && check_new_directory(ctx, location, err)))
         return err->code;
     int code = keys_choose_password(ctx, settings, err);
-    return code == KPEER_ENOTFOUND ? create_repository(ctx, settings, err) : code;
+    return code == KPEER_ENOTFOUND && !doubt_of(settings) ? create_repository(ctx, settings, err) : code;
 }
 
 static int count_locks(struct exec_ctx *ctx, const json_t *settings, size_t *count, struct err *err)
@@ -305,7 +261,7 @@ const char *settings_warning(const json_t *settings)
         !json_equal(offered_password(settings), json_object_get(settings, "password")))
         return "the password in backup.credentials_file does not open the repository, so the previous one "
                "stays in use: see \"Change the password\" in backup.md";
-    return NULL;
+    return doubt_of(settings);
 }
 
 int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)
@@ -316,6 +272,10 @@ int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct er
         err_hint(err, "add RESTIC_PASSWORD=PASSWORD to backup.credentials_file, or choose an empty location");
     if (code == KPEER_ENOTFOUND)
         err_hint(err, "check the server and the credentials; if the repository is lost: " CREATE);
+    if (code && doubt_of(settings) && (create || !was_opened(settings))) {
+        err_set(err, code, "%s", TEXTF("%s (%s)", doubt_of(settings), err->text));
+        err_hint(err, "correct that on the master, then: `sudo kpeer config validate && sudo kpeer up`");
+    }
     if (!code && settings_warning(settings))
         exec_say(ctx, NULL, -1, "warning: %s", settings_warning(settings));
     return code ? code : settings_store(ctx, settings, err);

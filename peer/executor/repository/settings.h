@@ -3,7 +3,7 @@
  *
  * The settings are for masters, which also keep a copy, because a restore rolls the Secret back:
  *
- *   location, env, ssh_key   from backup.repository and backup.credentials_file of the master `from`
+ *   location                 backup.repository of the master `from`, with the fields of credentials.h
  *   password, key_id         the user's key of the repository; the password also locks the cluster's backup
  *   offered                  [PASSWORD]: from the credentials file or a prompt, and not verified
  *   known                    {PASSWORD: shown}: earlier passwords, for their locations and backups
@@ -12,8 +12,8 @@
  *   shown                    the user has the password
  *   pruned                   when and by which policy old backups were last deleted
  *
- * Kubelets may read the order: location, env, ssh_key, the second key, `server` (the master), its `address`
- * and `port`, and `claims` (catalog.h).
+ * Kubelets may read the order: the location, its credentials, the second key, `server` (the master), its
+ * `address` and `port`, and `claims` (catalog.h).
  */
 #ifndef KPEER_REPOSITORY_SETTINGS_H
 #define KPEER_REPOSITORY_SETTINGS_H
