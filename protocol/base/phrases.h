@@ -20,4 +20,7 @@
 #define PHRASE_USED_BY " is used by "
 #define PHRASE_HOST    "the host "
 
+/* In the error of a claim whose time for this backup is over. */
+#define PHRASE_UPLOADING "its upload continues with the next backup"
+
 #endif

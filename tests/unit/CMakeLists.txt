@@ -141,6 +141,11 @@ target_link_options(test_disk_check PRIVATE -Wl,--wrap=statvfs)
 
 target_link_options(test_filter PRIVATE -Wl,--wrap=seccomp_load)
 
+# Pods, a disk and a line that are made up.
+foreach(function clock_gettime restic_read space_check syncfs freeze_begin settings_connect look_text)
+  target_link_options(test_save PRIVATE -Wl,--wrap=${function})
+endforeach()
+
 # A clock that skips.
 target_link_options(test_kube_prove PRIVATE -Wl,--wrap=clock_gettime)
 

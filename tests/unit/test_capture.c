@@ -42,7 +42,7 @@ static void create_source(const char *line)
         skip();
     put_file("/source/log", "1", 0640);
     run_shell(TEXTF("mkdir ../view; %s", line));
-    c = (struct capture){0};
+    c = (struct capture){.spare_bytes = UINT64_MAX};
     snprintf(c.source, sizeof c.source, "%s/source", root);
     snprintf(c.scratch, sizeof c.scratch, "%s/scratch", root);
 }
@@ -60,6 +60,7 @@ static void begin_capture(const char *line)
 static void end_capture(const char *after_the_pause)
 {
     assert_int_equal(capture_copy(&c, UINT64_MAX - 1, &err), 0);
+    assert_int_equal(capture_seal(&c, in_root("/view"), &err), 0);
     run_shell(after_the_pause);
     assert_int_equal(capture_mount(&c, in_root("/view"), &err), 0);
 }
@@ -136,6 +137,28 @@ static void test_cold_data_is_not_copied_but_verified(void **state)
     assert_false(capture_is_intact(&c));
 }
 
+static void test_an_overlay_keeps_the_names_of_the_pause(void **state)
+{
+    create_source("mkdir a b; echo a > a/f; echo b > b/f; ln a/f twin; ln -s /etc link; chown 7 b");
+    c.spare_bytes = 0;
+    begin_capture("echo 2 >> log; touch b/journal; (" LISTING ") > ../expected");
+    end_capture("echo 3 >> log; rm b/journal; touch late b/late; mv b c; ln -s /etc b");
+    run_shell("cd ../view; [ ! -e ../scratch/tree/b/f ]; (" LISTING ") | cmp - ../expected >&2");
+    assert_true(capture_is_intact(&c));
+    run_shell("echo x > new; mv new c/f");
+    assert_false(capture_is_intact(&c));
+}
+
+static void test_a_quiet_volume_needs_no_copy(void **state)
+{
+    create_source(":");
+    c.quiet_ns = c.synced_ns = capture_clock() + 1;
+    assert_int_equal(capture_survey(&c, 0, &err) || capture_copy(&c, UINT64_MAX, &err), 0);
+    assert_int_equal(c.copy_bytes + json_object_size(c.copied), 0);
+    run_shell("echo 2 >> log");
+    assert_false(capture_is_intact(&c));
+}
+
 static void test_limits_stop_a_copy(void **state)
 {
     create_source(":");
@@ -192,6 +215,8 @@ int main(void)
         cmocka_unit_test_teardown(test_one_pass_copies_data_between_holes, remove_view),
         cmocka_unit_test_teardown(test_a_mapped_write_without_a_timestamp_is_copied, remove_view),
         cmocka_unit_test_teardown(test_cold_data_is_not_copied_but_verified, remove_view),
+        cmocka_unit_test_teardown(test_an_overlay_keeps_the_names_of_the_pause, remove_view),
+        cmocka_unit_test_teardown(test_a_quiet_volume_needs_no_copy, remove_view),
         cmocka_unit_test_teardown(test_limits_stop_a_copy, remove_view),
         cmocka_unit_test_teardown(test_a_pause_ends_when_kpeer_is_killed, remove_view),
         cmocka_unit_test_teardown(test_a_pause_ends_when_kpeer_hangs, remove_view),

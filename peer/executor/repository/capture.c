@@ -6,6 +6,7 @@
 #include <sodium.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -15,9 +16,7 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
 
-#define SECOND_NS   INT64_C(1000000000)
-#define TICK_NS     (SECOND_NS + SECOND_NS / 10) /* the coarsest timestamps have whole seconds */
-#define COLD_WEIGHT ((uint64_t)32 << 20)         /* above PostgreSQL's WAL segments, which it reuses */
+#define COLD_WEIGHT ((uint64_t)32 << 20) /* above PostgreSQL's WAL segments, which it reuses */
 #define FILE_WEIGHT 65536
 #define INODE_BYTES 4096
 #define CHUNK_BYTES 65536
@@ -25,18 +24,21 @@
 #define DEPTH_MAX   128
 #define KEY_BYTES   48
 #define REFLINK     _IOW(0x94, 9, int) /* FICLONE: linux/fs.h conflicts with sys/mount.h */
+#define CANARY      "/.kpeer-canary"
 #define BY_FD(fd)   TEXTF("/proc/self/fd/%d", fd)
 
 struct capture_entry {
     char *path; /* in the view */
     char key[KEY_BYTES];
     bool is_directory;
-    int cold_fd; /* -1: it is copied */
+    int cold_fd;  /* -1: it is copied */
+    DIR *listing; /* of the overlay */
     struct timespec modified;
 };
 
 struct subtree {
-    uint64_t digest, weight, copy_bytes;
+    uint64_t digest, weight, disk_bytes, copy_bytes, hot_bytes;
+    dev_t device;
     int64_t newest_ns;
 };
 
@@ -45,12 +47,22 @@ int64_t capture_clock(void)
     struct timespec now;
 
     clock_gettime(CLOCK_REALTIME, &now);
-    return now.tv_sec * SECOND_NS + now.tv_nsec;
+    return now.tv_sec * CAPTURE_SECOND_NS + now.tv_nsec;
 }
 
 static int64_t changed_at(const struct stat *st)
 {
-    return st->st_ctim.tv_sec * SECOND_NS + st->st_ctim.tv_nsec;
+    return st->st_ctim.tv_sec * CAPTURE_SECOND_NS + st->st_ctim.tv_nsec;
+}
+
+static uint64_t digest_inode(const struct stat *st)
+{
+    static const uint8_t no_key[crypto_shorthash_KEYBYTES];
+    const int64_t stamp[] = {changed_at(st), st->st_size};
+    uint64_t digest;
+
+    crypto_shorthash((uint8_t *)&digest, (const uint8_t *)stamp, sizeof stamp, no_key);
+    return digest;
 }
 
 /* Copies are kept by inode, so a rename costs nothing and hard links stay. */
@@ -90,18 +102,33 @@ static int report_error(int error, struct err *err)
 
 /* ---- what is cold; the functions from here on return an errno ---- */
 
+static void record_cold(struct capture *c, const struct stat *st, bool is_root, struct subtree *own)
+{
+    json_auto_t *digest = json_integer((json_int_t)own->digest);
+    char key[KEY_BYTES];
+
+    if (is_root && own->newest_ns < c->quiet_ns && c->since_ns < c->quiet_ns)
+        c->since_ns = c->quiet_ns;
+    if (own->newest_ns >= c->since_ns)
+        return;
+    own->hot_bytes = 0;
+    if (S_ISDIR(st->st_mode))
+        json_object_set(c->unchanged, name_inode(key, st), digest);
+    if ((own->weight >= COLD_WEIGHT || is_root) && !json_object_set(c->cold, name_inode(key, st), digest))
+        own->copy_bytes = 0;
+}
+
 /* Adds to *total. `c` NULL: it records nothing. */
 static int survey_tree(struct capture *c, int parent, const char *name, unsigned depth, struct subtree *total)
 {
-    static const uint8_t no_key[crypto_shorthash_KEYBYTES];
     struct stat st;
 
     if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH))
         return errno;
-    const int64_t stamp[] = {changed_at(&st), st.st_size};
     const uint64_t bytes = (uint64_t)st.st_blocks * S_BLKSIZE;
-    struct subtree own = {0, bytes + FILE_WEIGHT, bytes + INODE_BYTES, changed_at(&st)};
-    crypto_shorthash((uint8_t *)&own.digest, (const uint8_t *)stamp, sizeof stamp, no_key);
+    const uint64_t share = S_ISDIR(st.st_mode) || !st.st_nlink ? bytes : bytes / st.st_nlink;
+    struct subtree own = {digest_inode(&st),   bytes + FILE_WEIGHT, share,          share + INODE_BYTES,
+                          share + INODE_BYTES, st.st_dev,           changed_at(&st)};
     if (S_ISDIR(st.st_mode)) {
         cleanup_dir DIR *directory = open_directory(parent, name, depth);
         for (const char *child; directory && (child = next_name(directory)) != NULL;) {
@@ -113,13 +140,16 @@ static int survey_tree(struct capture *c, int parent, const char *name, unsigned
         if (errno)
             return errno;
     }
-    if (c && own.newest_ns < c->since_ns && (own.weight >= COLD_WEIGHT || depth == 0) &&
-        !json_object_set_new(c->cold, name_inode((char[KEY_BYTES]){0}, &st),
-                             json_integer((json_int_t)own.digest)))
-        own.copy_bytes = 0;
-    *total = (struct subtree){total->digest + own.digest, total->weight + own.weight,
-                              total->copy_bytes + own.copy_bytes,
-                              own.newest_ns > total->newest_ns ? own.newest_ns : total->newest_ns};
+    if (c) {
+        c->has_mounts |= depth > 0 && S_ISDIR(st.st_mode) && own.device != total->device;
+        record_cold(c, &st, depth == 0, &own);
+    }
+    total->digest += own.digest;
+    total->weight += own.weight;
+    total->disk_bytes += own.disk_bytes;
+    total->copy_bytes += own.copy_bytes;
+    total->hot_bytes += own.hot_bytes;
+    total->newest_ns = MAX(total->newest_ns, own.newest_ns);
     return 0;
 }
 
@@ -127,16 +157,34 @@ int capture_survey(struct capture *c, int64_t since_ns, struct err *err)
 {
     struct subtree all = {0};
 
-    c->since_ns = since_ns < c->synced_ns - TICK_NS ? since_ns : c->synced_ns - TICK_NS;
+    c->since_ns = MIN(since_ns, c->synced_ns - CAPTURE_TICK_NS);
+    c->unchanged = json_object();
     c->cold = json_object();
     c->copied = json_object();
     int error = survey_tree(c, AT_FDCWD, c->source, 0, &all);
-    c->copy_bytes = all.copy_bytes;
+    c->overlays =
+        !c->has_mounts && all.copy_bytes > all.hot_bytes &&
+        (all.copy_bytes - all.hot_bytes > c->spare_bytes || space_check(&c->space, all.copy_bytes, NULL));
+    c->copy_bytes = c->overlays ? all.hot_bytes : all.copy_bytes;
+    c->disk_bytes = all.disk_bytes;
     return report_error(error, err);
+}
+
+/* The overlay must show all of both layers, except for the canary. */
+static bool is_overlay_intact(const struct capture *c)
+{
+    struct subtree found = {0}, layers = {.digest = c->lower_digest};
+
+    return !survey_tree(NULL, dirfd(c->entry[0].listing), "", 0, &found) &&
+           !survey_tree(NULL, AT_FDCWD, TEXTF("%s/tree" CANARY, c->scratch), 0, &found) &&
+           !survey_tree(NULL, AT_FDCWD, TEXTF("%s/tree", c->scratch), 0, &layers) &&
+           found.digest == layers.digest;
 }
 
 bool capture_is_intact(const struct capture *c)
 {
+    if (c->overlays)
+        return is_overlay_intact(c);
     for (size_t i = 0; i < c->count; i++) {
         const struct capture_entry *e = &c->entry[i];
         struct subtree now = {0};
@@ -225,7 +273,7 @@ static int copy_attributes(const char *from, const char *to, const struct stat *
 static int copy_inode(struct capture *c, int fd, const struct stat *st, const char *key)
 {
     const char *from = BY_FD(fd), *to = TEXTF("%s/inodes/%s", c->scratch, key);
-    bool trusted = c->until_ms == UINT64_MAX && changed_at(st) < capture_clock() - TICK_NS;
+    bool trusted = c->until_ms == UINT64_MAX && changed_at(st) < capture_clock() - CAPTURE_TICK_NS;
     char target[PATH_MAX + 1] = "";
     int error = 0;
 
@@ -234,7 +282,8 @@ static int copy_inode(struct capture *c, int fd, const struct stat *st, const ch
         cleanup_fd int copy = source < 0 ? -1 : open(to, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
         if (copy < 0)
             return errno;
-        if (changed_at(st) >= c->synced_ns - TICK_NS) /* comparing a small file is cheaper than a sync */
+        if (changed_at(st) >=
+            c->synced_ns - CAPTURE_TICK_NS) /* comparing a small file is cheaper than a sync */
             trusted = trusted && st->st_size >= CHECK_BYTES && fdatasync(source) == 0;
         error = copy_content(c, source, copy, st->st_size);
     } else {
@@ -249,6 +298,22 @@ static int copy_inode(struct capture *c, int fd, const struct stat *st, const ch
     return error;
 }
 
+/* True: it is cold, so the overlay shows the original. */
+static bool leave_in_place(struct capture *c, int parent, const char *name)
+{
+    struct stat st;
+
+    if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) || changed_at(&st) >= c->since_ns)
+        return false;
+    if (!S_ISDIR(st.st_mode)) {
+        c->lower_digest += digest_inode(&st);
+        return true;
+    }
+    const json_t *digest = json_object_get(c->unchanged, name_inode((char[KEY_BYTES]){0}, &st));
+    c->lower_digest += (uint64_t)json_integer_value(digest);
+    return digest != NULL;
+}
+
 static int copy_tree(struct capture *c, int parent, const char *name, const char *path, unsigned depth)
 {
     cleanup_fd int fd = openat(parent, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
@@ -261,7 +326,7 @@ static int copy_tree(struct capture *c, int parent, const char *name, const char
         return ENOMEM;
     c->entry = e;
     e += c->count++;
-    *e = (struct capture_entry){strdup(path), "", S_ISDIR(st.st_mode), -1, st.st_mtim};
+    *e = (struct capture_entry){strdup(path), "", S_ISDIR(st.st_mode), -1, NULL, st.st_mtim};
     if (changed_at(&st) > c->newest_ns && changed_at(&st) <= capture_clock())
         c->newest_ns = changed_at(&st);
     int error = e->path ? check_limits(c, false) : ENOMEM;
@@ -276,7 +341,8 @@ static int copy_tree(struct capture *c, int parent, const char *name, const char
         return error;
     cleanup_dir DIR *directory = open_directory(fd, "", depth);
     for (const char *child; directory && !error && (child = next_name(directory)) != NULL;)
-        error = copy_tree(c, fd, child, TEXTF("%s/%s", path, child), depth + 1);
+        if (!c->overlays || !leave_in_place(c, fd, child))
+            error = copy_tree(c, fd, child, TEXTF("%s/%s", path, child), depth + 1);
     return error ? error : errno == ENOENT ? 0 : errno;
 }
 
@@ -285,6 +351,8 @@ static void drop_entries(struct capture *c)
     while (c->count) {
         free(c->entry[--c->count].path);
         file_close(&c->entry[c->count].cold_fd);
+        if (c->entry[c->count].listing)
+            closedir(c->entry[c->count].listing);
     }
 }
 
@@ -292,6 +360,7 @@ int capture_copy(struct capture *c, uint64_t until_ms, struct err *err)
 {
     drop_entries(c);
     c->until_ms = until_ms;
+    c->lower_digest = 0;
     int code = file_make_dirs(TEXTF("%s/inodes", c->scratch), S_IRWXU, err);
     return code ? code : report_error(copy_tree(c, AT_FDCWD, c->source, "", 0), err);
 }
@@ -308,18 +377,44 @@ static int place_entry(const struct capture *c, const struct capture_entry *e)
     return e->is_directory ? renameat2(AT_FDCWD, copy, AT_FDCWD, place, RENAME_NOREPLACE) : link(copy, place);
 }
 
-int capture_mount(struct capture *c, const char *view, struct err *err)
+static int mount_copies(const struct capture *c, const char *view, struct err *err)
 {
     for (size_t i = 0; i < c->count; i++)
         if (place_entry(c, &c->entry[i]))
             return report_error(errno, err);
-    if (mount(TEXTF("%s/tree", c->scratch), view, NULL, MS_BIND, NULL))
-        return err_errno(err, errno, "cannot mount %s", view);
+    const char *tree = TEXTF("%s/tree", c->scratch);
+    if (c->overlays
+            ? mount("view", view, "overlay", MS_RDONLY, TEXTF("lowerdir=%s:%s,xino=off", tree, c->source))
+            : mount(tree, view, NULL, MS_BIND, NULL))
+        return err_set(err, KPEER_ESTATE, "cannot mount its files: %s", strerror(errno));
+    return 0;
+}
+
+/* While a merged directory is open, overlayfs gives every reader the same listing (ovl_cache_get). Linux does
+ * not promise that, so a file that is created afterwards, the canary, verifies it. */
+int capture_seal(struct capture *c, const char *view, struct err *err)
+{
+    if (!c->overlays)
+        return 0;
+    if (mount_copies(c, view, err))
+        return err->code;
+    for (struct capture_entry *e = c->entry; e < c->entry + c->count; e++)
+        if (e->is_directory &&
+            (!(e->listing = opendir(TEXTF("%s%s", view, e->path))) || !readdir(e->listing)))
+            return err_set(err, KPEER_ESTATE, "cannot list its files: %s", strerror(errno));
+    return report_error(mknod(TEXTF("%s/tree" CANARY, c->scratch), S_IFREG, 0) ? errno : 0, err);
+}
+
+int capture_mount(struct capture *c, const char *view, struct err *err)
+{
+    if (!c->overlays && mount_copies(c, view, err))
+        return err->code;
     for (size_t i = 0; i < c->count; i++) {
         const struct capture_entry *e = &c->entry[i];
         const char *place = TEXTF("%s%s", view, e->path);
         if (e->is_directory)
-            (void)utimensat(AT_FDCWD, place, (struct timespec[]){e->modified, e->modified}, 0);
+            (void)utimensat(AT_FDCWD, TEXTF("%s/tree%s", c->scratch, e->path),
+                            (struct timespec[]){e->modified, e->modified}, 0);
         if (e->cold_fd >= 0 && mount(BY_FD(e->cold_fd), place, NULL, MS_BIND | MS_REC, NULL))
             return errno == ENOENT ? err_set(err, KPEER_ESTATE, "files were deleted during the backup")
                                    : err_errno(err, errno, "cannot mount its files");
@@ -332,8 +427,9 @@ void capture_fini(struct capture *c)
     drop_entries(c);
     free(c->entry);
     json_decref(c->cold);
+    json_decref(c->unchanged);
     json_decref(c->copied);
     c->entry = NULL;
-    c->cold = c->copied = NULL;
+    c->cold = c->unchanged = c->copied = NULL;
     c->room = 0;
 }

@@ -102,7 +102,7 @@ int freeze_begin(struct freeze *f, const struct exec_ctx *ctx, json_t *pods, uin
             text_append(files, sizeof files, " ", "'%s/%s'", f->cgroups.gl_pathv[i], f->kind->control);
     if (!code && files[0])
         code = limit_ms ? start_guard(f, ctx, files, limit_ms, err)
-                        : err_set(err, KPEER_ESTATE, "backup.pause or a liveness probe allows no pause");
+                        : err_set(err, KPEER_EREFUSED, "backup.pause or a liveness probe allows no pause");
     while (!code && !freeze_holds(f))
         code = clock_ms() < f->began_ms + limit_ms
                    ? spawn_pause(POLL_MS, err)

@@ -6,7 +6,7 @@
  *   keys.c       its passwords
  *   server.c     serves a directory on the master to the other hosts
  *   inventory.c  the master lists the volumes, and runs the pods' commands
- *   save.c       a host backs up its volumes, with capture.c and freeze.c
+ *   save.c       a host backs up its volumes, with capture.c, freeze.c and upload.c
  *   catalog.c    the master completes a backup, finds one, and deletes old ones
  *   query.c      answers commands
  *
