@@ -18,6 +18,9 @@ from the backup; see *kpeer-restore*(1).
 With the setting _backup.repository_ and without _file_, it then stores that backup and the data of kpeer's volumes in
 the repository. The first run shows the repository's password, once. Images are not backed up.
 
+If the cluster's backup fails, the volumes are still stored, and the command fails. During a long upload, the command
+stores a backup of everything else about once per _backup.interval_.
+
 Run it on any member; the master takes the backup, after any that is in progress. With _file_, which works only on the
 master, the backup is also written there, for example to a USB drive. The command then prints a code that decrypts the
 file. The code is shown only once: write it down and store it separately. With both, *kpeer restore* _file_ on a new

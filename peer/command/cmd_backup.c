@@ -16,6 +16,7 @@
 #include "peer/command/passphrase.h"
 #include "peer/config/keysource.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/phrases.h"
 
 #define LIMIT_MS 900000
 
@@ -110,11 +111,43 @@ static int back_up(struct call *call, const char *file, struct words *w, json_t 
     return 0;
 }
 
+/* Whether the backup after the status `before` has left an upload to the next one. */
+static bool is_uploading(const json_t *before, const json_t *saved)
+{
+    const json_t *claim;
+
+    for (size_t i = 0; (claim = json_array_get(json_object_get(saved, "claims"), i)) != NULL; i++)
+        if (strstr(writer_text(claim, "error"), PHRASE_UPLOADING))
+            return !writer_is(before, "made", writer_text(saved, "made"));
+    return false;
+}
+
+/* Volumes are backed up even if the cluster's backup fails. Both repeat until every upload is complete. */
+static int back_up_all(struct call *call, struct words *w, json_t **out, struct err *err)
+{
+    for (;;) {
+        json_auto_t *previous = *out, *saved = NULL;
+        struct err why = {0};
+        int code = back_up(call, NULL, w, out, err);
+        json_auto_t *status = backup_repository_status(call); /* the master has just updated it */
+        bool asked = call->cfg.executor.backup_repository[0] || command_flag(call, "init");
+        if (code == KPEER_ECANCELED || code == KPEER_EREFUSED || (!status && (code || !asked)))
+            return code;
+        int failure = backup_repository_save(call, &saved, code ? &why : err);
+        json_object_update_missing(saved, json_object_get(previous, "repository")); /* a new password */
+        *out = *out ? *out : json_object();
+        json_object_set(*out, "repository", saved);
+        if (failure == KPEER_ECANCELED || !is_uploading(status, saved))
+            return code ? err_wrap(err, "%s%sthe cluster's backup failed", why.text, failure ? "; " : "")
+                        : failure;
+    }
+}
+
 int cmd_backup(struct call *call, struct err *err)
 {
     const char *file = call->arg_count ? call->args[0] : NULL;
     struct words w = {.lock = BACKUP_UNLOCKED};
-    json_auto_t *answer = NULL, *saved = NULL;
+    json_auto_t *answer = NULL;
     int code = 0;
 
     if (file && (command_flag(call, "list") || command_flag(call, "init")))
@@ -128,14 +161,10 @@ int cmd_backup(struct call *call, struct err *err)
     if (file)
         code = choose_words(call, &w, err);
     if (!code)
-        code = back_up(call, file, &w, &answer, err);
+        code = file ? back_up(call, file, &w, &answer, err) : back_up_all(call, &w, &answer, err);
     secret_release(w.text);
-    if (code)
+    if (code && !json_object_get(answer, "repository"))
         return code;
-    json_auto_t *repository = backup_repository_status(call); /* the master has just updated it */
-    if (!file && (repository || call->cfg.executor.backup_repository[0] || command_flag(call, "init")))
-        code = backup_repository_save(call, &saved, err);
-    json_object_set(answer, "repository", saved);
     int written = writer_is_data(&call->out) ? writer_value(&call->out, answer, err) : 0;
     return code ? code : written;
 }

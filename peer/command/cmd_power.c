@@ -35,6 +35,7 @@ static int confirm_hosts(struct operating *op, struct err *err)
     json_auto_t *hosts = list_hosts(op, true);
 
     operate_show_notes(op);
+    *(size_t *)op->ctx = strlen(writer_text(op->plan, "notes"));
     if (!(op->order.options & OPTION_ASK) || !json_array_size(hosts))
         return 0;
     return command_confirm(op->call,
@@ -46,8 +47,9 @@ static int confirm_hosts(struct operating *op, struct err *err)
 static int run_power(struct call *call, enum operation_kind kind, struct err *err)
 {
     bool dry_run = command_flag(call, "dry-run");
+    size_t shown_bytes = 0; /* of the notes */
     cleanup_operating struct operating op = {
-        call, {.kind = kind, .options = operate_options(call)}, .review = confirm_hosts};
+        call, {.kind = kind, .options = operate_options(call)}, .review = confirm_hosts, .ctx = &shown_bytes};
 
     op.order.options |= dry_run || command_flag(call, "yes") ? 0U : OPTION_ASK;
     if (command_duration(call, "timeout", &op.order.timeout_ms, err) || operate_need_root(call, err) ||
@@ -59,6 +61,8 @@ static int run_power(struct call *call, enum operation_kind kind, struct err *er
                                 json_pack("{s:O, s:b, s:s}", "hosts", hosts, "dry_run", dry_run, "message",
                                           writer_text(op.plan, "notes")),
                                 err);
+    if (!is_reboot(&op) && strlen(writer_text(op.plan, "notes")) > shown_bytes)
+        operate_show_notes(&op);
     operate_say(&op, !json_array_size(hosts) ? "no host needs a reboot"
                      : dry_run               ? "nothing was changed; repeat it without --dry-run"
                      : !is_reboot(&op) ? "the hosts switch off in a few seconds; switch them on in any order"

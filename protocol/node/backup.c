@@ -293,10 +293,13 @@ static void end_backup(struct node *n, const struct step_result *r)
     if (r->code == 0)
         b->key = b->taking_key;
     b->taking_key = NULL;
+    if (!r->code || (!b->request && n->now_ms >= b->unsent_ms)) { /* volumes do not depend on etcd's backup */
+        b->unsent = !b->request;
+        b->unsent_ms = n->now_ms + n->cfg.backup_ms;
+    }
     if (r->code)
         return;
     b->last = r->backup;
-    b->unsent = !b->request;
     b->holder_count = b->taking_count;
     memcpy(b->holder, b->taking, sizeof b->holder);
     b->tell_ms = n->now_ms;

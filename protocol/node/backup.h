@@ -33,6 +33,7 @@ struct backup {
     bool queued_with_key;       /* its with_key */
     uint64_t copied_ms;         /* when a copy was there last, or nobody who could have one */
     bool unsent;                /* the last one was automatic, and has not gone to the repository */
+    uint64_t unsent_ms;         /* until then, one that fails does not set `unsent` */
     char error[160];            /* why the last one was not taken; empty: it was */
 };
 

@@ -27,6 +27,7 @@ struct running_task {
     uint64_t term; /* of the plan when it began, like `state`; 0: it is not canceled */
     enum operation_state state;
     uint32_t plan;
+    bool yields; /* it is of a scheduled backup */
     bool busy;
     uint32_t step;
     struct rpc_reply reply;
@@ -50,13 +51,14 @@ struct operation {
     uint64_t term;      /* 0: it has not taken the plan over yet */
     uint64_t step_ms;   /* when the step began, or when a stuck cleanup is retried */
     uint32_t cleanup_failures;
+    struct operation_plan *parked;    /* a scheduled backup that is the plan again after a dry run */
     struct rpc_reply stopped_upgrade; /* reported as this host's error until the next upgrade */
 
     struct rpc_call order; /* of this host's user */
     uint8_t *order_data;
-    uint64_t attendant; /* the request of a command that has yet to confirm … */
-    uint32_t attended;  /* … this plan */
-    struct running_task task;
+    uint64_t attendant;                    /* the request of a command that has yet to confirm … */
+    uint32_t attended;                     /* … this plan */
+    struct running_task task, parked_task; /* the second runs on during a dry run */
 
     struct rpc_call probe; /* of an older member */
     struct peer_id probed;

@@ -87,7 +87,7 @@ static const struct operation_step steps[] = {
     {FOR_CLUSTER, TASK_RESTIC_ON_MASTER, .doing = "opening the repository"},
     {FOR_CLUSTER, TASK_SAVE_BEGIN, .judge = choose_hosts},
     {FOR_ALL, TASK_RESTIC_ON_HOST, .confirms = true, .judge = keep_failure},
-    {FOR_ALL, TASK_SAVE_VOLUMES, "backing up the volumes", .judge = keep_results},
+    {FOR_ALL, TASK_SAVE_VOLUMES, "backing up the volumes", .optional = true, .judge = keep_results},
     {FOR_CLUSTER, TASK_SAVE_END, "storing the cluster's backup", .tolerant = true, .applies = has_no_report,
      .judge = keep_answer},
     {FOR_CLUSTER, .task = TASK_SAVE_PRUNE},

@@ -74,7 +74,12 @@ static int start_plan(struct node *n, const struct member *from, const struct op
     }
     if (last && last->stuck)
         inherit_changes(p, last);
-    free(last);
+    if (last && last->state != OPERATION_ENDED && operation_yields(last)) {
+        free(n->operation.parked);
+        n->operation.parked = last;
+    } else {
+        free(last);
+    }
     n->operation.plan = p;
     operation_proceed(n);
     return 0;
@@ -201,6 +206,7 @@ static uint64_t order_wake(struct node *n)
 static void order_free(struct node *n)
 {
     free(n->operation.order_data);
+    free(n->operation.parked);
 }
 
 const struct part part_operation_order = {

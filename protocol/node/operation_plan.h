@@ -130,6 +130,12 @@ static inline bool operation_yields(const struct operation_plan *p)
     return p->kind == OPERATION_BACKUP && p->options & OPTION_SCHEDULED;
 }
 
+/* It only runs its checks, so a scheduled backup continues beside it. */
+static inline bool operation_only_checks(const struct operation_plan *p)
+{
+    return p->options & (OPTION_DRY_RUN | OPTION_EXPORT);
+}
+
 int plan_version_compare(struct plan_version a, struct plan_version b);
 
 /* A plan that made no progress for this long has lost its driver. */

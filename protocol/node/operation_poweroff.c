@@ -46,6 +46,14 @@ static int advise_manual(const struct step_context *c, const struct rpc_reply *r
     return reply->code ? err_hint(err, "on that host: `sudo systemctl poweroff`") : 0;
 }
 
+/* The power may be about to fail, and a clean stop protects the data better than none. */
+static int note_failure(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
+{
+    if (reply->code)
+        operation_add_notes(c, err->text, strlen(err->text));
+    return 0;
+}
+
 /* The pods have stopped by then, so one host that fails does not keep the others on. */
 #define SWITCH_OFF(which)                                                                                    \
     FOR_ALL, TASK_POWER_OFF, .done = "switching off", .clears = HELD | STOPPED, .silence_ms = OFF_MS,        \
@@ -54,7 +62,7 @@ static int advise_manual(const struct step_context *c, const struct rpc_reply *r
 static const struct operation_step steps[] = {
     {FOR_ALL, TASK_POWER_CHECK, .judge = operation_keep_result},
 
-    {FOR_CLUSTER, TASK_BACKUP, "taking a backup", .confirms = true},
+    {FOR_CLUSTER, TASK_BACKUP, "taking a backup", .confirms = true, .optional = true, .judge = note_failure},
     {FOR_EACH, TASK_POWER_HOLD, "extending the tolerations of its pods", .makes = HELD},
     {FOR_ALL, TASK_POWER_STOP_APPLICATIONS, "stopping its pods", .makes = STOPPED, .applies = has_stages},
     {FOR_ALL, TASK_POWER_STOP, "stopping its pods", .makes = STOPPED, .applies = is_older_worker},

@@ -220,12 +220,14 @@ static void finish_task(struct node *n, const struct operation_step *s, struct o
         err_set(&err, reply->code, "%s: %s", h->name[0] ? h->name : n->acting.name, reply->text);
         err_hint(&err, "%s", reply->hint);
     }
-    int rc = reply->code == KPEER_ECANCELED ? OPERATION_AGAIN /* its agent stopped, or lost its lease */
-             : s->judge                     ? s->judge(&(struct step_context){n, p, h}, reply, &err)
-                                            : reply->code;
+    bool in_time = n->now_ms < n->operation.step_ms + p->timeout_ms;
+    bool interrupted = reply->code == KPEER_ECANCELED; /* its agent stopped, or lost its lease */
+    int rc = interrupted && (in_time || !s->optional) ? OPERATION_AGAIN
+             : s->judge                               ? s->judge(&(struct step_context){n, p, h}, reply, &err)
+                                                      : reply->code;
     h->number = 0;
     h->again_ms = n->now_ms + RPC_REPEAT_MS;
-    if (rc == OPERATION_AGAIN && n->now_ms < n->operation.step_ms + p->timeout_ms)
+    if (rc == OPERATION_AGAIN && in_time)
         return;
     h->pending = false;
     rc = rc == OPERATION_AGAIN ? err.code : rc;

@@ -47,6 +47,7 @@ struct operation_step {
     uint32_t silence_ms; /* a host that does not respond for this long fails it; 0: the default */
     bool confirms;       /* it is the first step after the checks */
     bool tolerant;       /* a failure stops the operation only at the confirmation or at the end */
+    bool optional;       /* `judge` also gets a task that is interrupted after the plan's timeout */
 
     /* The following may be NULL. FOR_EACH: `applies` decides about the whole round. */
     bool (*applies)(const struct step_context *c);

@@ -104,12 +104,35 @@ static bool is_due(const struct node *n)
     return n->backup.unsent && is_in_use(n) && !n->stopped && node_is_acting(n);
 }
 
+/* A scheduled backup continues after a dry run, and starts again after any other operation. */
+static void resume_parked(struct node *n)
+{
+    struct operation *o = &n->operation;
+    struct operation_plan *p = o->parked;
+    if (p->at.term != o->term || !operation_only_checks(o->plan)) {
+        n->backup.unsent |= o->plan->kind != OPERATION_BACKUP;
+        free(p);
+        o->parked = NULL;
+    } else if (o->plan->state == OPERATION_ENDED && node_operation_idle_ms(n, n->now_ms) >= RESULT_MS) {
+        p->at = o->plan->at;
+        o->step_ms = p->cluster.heard_ms = n->now_ms;
+        for (size_t i = 0; i < p->host_count; i++)
+            p->host[i].heard_ms = n->now_ms;
+        free(o->plan);
+        o->plan = p;
+        o->parked = NULL;
+        operation_store(n);
+    }
+}
+
 static void repository_tick(struct node *n)
 {
+    if (n->operation.parked)
+        resume_parked(n);
     const struct operation_plan *p = n->operation.plan;
     if (p && !n->stopped) {
         keep_status(n, p);
-        run_server(n, p);
+        run_server(n, n->operation.parked ? n->operation.parked : p);
     }
     if (!is_due(n) || n->now_ms < n->repository.start_ms)
         return;
@@ -124,6 +147,8 @@ static void repository_tick(struct node *n)
 
 static uint64_t repository_wake(struct node *n)
 {
+    if (n->operation.parked)
+        return n->now_ms + RETRY_MS;
     return is_due(n) ? n->repository.start_ms : UINT64_MAX;
 }
 

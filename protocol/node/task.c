@@ -24,9 +24,9 @@ static void send_reply(struct node *n)
     rpc_answer(n, node_member(n, &t->caller), RPC_TASK, t->number, &t->reply);
 }
 
-static void set_result(struct node *n, struct rpc_reply reply, const uint8_t *blob, size_t blob_bytes)
+static void set_result(struct node *n, struct running_task *t, struct rpc_reply reply, const uint8_t *blob,
+                       size_t blob_bytes)
 {
-    struct running_task *t = &n->operation.task;
     t->busy = false;
     t->step = 0;
     t->reply = reply;
@@ -110,10 +110,22 @@ static void start_task(struct node *n, const struct task_order *order)
         backup_request(n, out_request(n, &part_task), false);
     } else if (order->kind == TASK_UPGRADE_CHECK) {
         const struct task_result can = {.can_align = true};
-        set_result(n, check_health(n), result,
+        set_result(n, t, check_health(n), result,
                    schema_encode_into(&task_result_schema, &can, result, sizeof result));
     } else if (order->kind == TASK_CONFIG_AVOID && strcmp(about->profile.address, n->way.led) == 0) {
         masters_way_avoid(n);
+    }
+}
+
+/* Moves the task of a scheduled backup aside for a dry run, and back afterwards. */
+static void swap_parked(struct operation *o)
+{
+    const struct running_task t = o->task, parked = o->parked_task;
+    if ((t.yields && t.plan != o->plan->id && operation_only_checks(o->plan) && !parked.busy) ||
+        (parked.yields && parked.plan == o->plan->id && !t.busy)) {
+        o->task = parked;
+        o->task.yields &= parked.plan == o->plan->id;
+        o->parked_task = t;
     }
 }
 
@@ -122,6 +134,7 @@ void task_serve(struct node *n, struct member *from, const struct rpc *rpc)
     struct running_task *t = &n->operation.task;
     const struct operation_plan *p = n->operation.plan;
     const struct task_order *order = &rpc->task;
+    swap_parked(&n->operation);
     bool repeated = t->number == rpc->number && peer_id_equal(&t->caller, &from->id);
 
     if (order->at.term && (!p || plan_version_compare(p->at, order->at) != 0 || from != operation_driver(n)))
@@ -138,38 +151,46 @@ void task_serve(struct node *n, struct member *from, const struct rpc *rpc)
                                    order->kind,
                                    order->at.term,
                                    .state = p ? p->state : OPERATION_ENDED,
-                                   .plan = p ? p->id : 0};
+                                   .plan = p ? p->id : 0,
+                                   .yields = p && operation_yields(p)};
         start_task(n, order);
     }
     send_reply(n);
 }
 
-static void task_tick(struct node *n)
+static void cancel_outdated(struct node *n, struct running_task *t)
 {
-    struct running_task *t = &n->operation.task;
     const struct operation_plan *p = n->operation.plan;
     if (!t->step || !t->term || !task_has(t->kind, TASK_CANCELABLE))
         return;
-    if (p->at.term != t->term || p->state != t->state || p->id != t->plan ||
-        (task_has(t->kind, TASK_ON_MASTER) && !node_is_acting(n))) {
+    bool wanted = p->id == t->plan ? p->state == t->state : t->yields && operation_only_checks(p);
+    if (p->at.term != t->term || !wanted || (task_has(t->kind, TASK_ON_MASTER) && !node_is_acting(n))) {
         out_cancel(n, t->step);
         t->term = 0;
     }
 }
 
+static void task_tick(struct node *n)
+{
+    cancel_outdated(n, &n->operation.task);
+    cancel_outdated(n, &n->operation.parked_task);
+}
+
 static void task_progress(struct node *n, uint32_t step, const char *text)
 {
-    (void)step;
+    if (step == n->operation.parked_task.step)
+        return;
     n->operation.task.reply = rpc_progress(text);
     send_reply(n);
 }
 
 static void task_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    (void)run;
+    struct operation *o = &n->operation;
     if (r->have_facts) /* others learn which version is here */
         memcpy(n->facts.kubernetes_version, r->facts.kubernetes_version, sizeof n->facts.kubernetes_version);
-    set_result(n, rpc_done(r->code, r->text, r->hint), r->blob, r->blob_bytes);
+    set_result(n, run->id == o->parked_task.step ? &o->parked_task : &o->task,
+               rpc_done(r->code, r->text, r->hint), r->blob, r->blob_bytes);
     send_reply(n);
 }
 
@@ -178,13 +199,15 @@ static void backup_done(struct node *n, int code, const char *text, const char *
     struct err err = {0};
     err_set(&err, code, "the backup failed: %s", text);
     /* With another backup running, the driver repeats the task. */
-    set_result(n, rpc_done(code == KPEER_ESTATE ? KPEER_ECANCELED : code, err.text, hint), NULL, 0);
+    set_result(n, &n->operation.task, rpc_done(code == KPEER_ESTATE ? KPEER_ECANCELED : code, err.text, hint),
+               NULL, 0);
     send_reply(n);
 }
 
 static void task_free(struct node *n)
 {
     free(n->operation.task.blob);
+    free(n->operation.parked_task.blob);
 }
 
 const struct part part_task = {.tick = task_tick,

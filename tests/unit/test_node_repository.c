@@ -14,12 +14,14 @@
 
 static struct world *world;
 static char results[256], hosts[64], report[] = "{\"claims\":[]}", saved[] = "{}";
-static unsigned cancels;
-static int failure;
+static unsigned cancels, runs[STEP_KIND_COUNT];
+static int failure, etcd_failure;
 
 static void note_action(struct world *w, size_t who, const struct action *a)
 {
     cancels += a->kind == ACT_CANCEL && who == 1;
+    if (a->kind == ACT_RUN)
+        runs[a->step->kind]++;
     if (a->kind == ACT_RUN && a->step->kind == STEP_REPOSITORY_END)
         snprintf(results, sizeof results, "%.*s", (int)a->step->blob_bytes, a->step->blob);
 }
@@ -30,6 +32,15 @@ static void answer_step(struct world *w, size_t who, struct step_result *r)
                  : r->kind == STEP_REPOSITORY_SAVE ? saved
                  : r->kind == STEP_REPOSITORY_END  ? report
                                                    : NULL;
+    if (r->kind == STEP_BACKUP && (r->code = etcd_failure) != 0)
+        strcpy(r->text, "no snapshot");
+    if (w->peer[who].node->operation.task.kind == TASK_POWER_CHECK &&
+        w->peer[who].node->operation.task.step == r->id) {
+        static uint8_t checked[TASK_RESULT_BYTES];
+        r->blob = checked;
+        r->blob_bytes =
+            schema_encode_into(&task_result_schema, &(struct task_result){0}, checked, sizeof checked);
+    }
     if (!text)
         return;
     r->blob = (uint8_t *)text;
@@ -41,6 +52,9 @@ static void answer_step(struct world *w, size_t who, struct step_result *r)
 static int start_cluster(void **state)
 {
     strcpy(hosts, "[{\"node2\":true,\"node3\":true}]");
+    memset(runs, 0, sizeof runs);
+    etcd_failure = results[0] = 0;
+    cancels = 0;
     world = world_new(HOSTS, HOSTS);
     world->on_action = note_action;
     world->on_result = answer_step;
@@ -94,11 +108,97 @@ static void test_a_scheduled_backup_gives_way(void **state)
     assert_int_equal(operation_active(master)->id, order.id);
 }
 
+static const struct operation_plan *start_operation(enum operation_kind kind, uint32_t options)
+{
+    static uint32_t id;
+    const struct operation_order order = {ORDER_START, id += 2, kind, .options = options};
+
+    world_feed(world, 2, &(struct node_event){.kind = EV_OPERATE, .request = 1, .operation = &order});
+    world_run(world, 4000);
+    const struct operation_plan *plan = world->peer[2].node->operation.plan;
+    assert_int_equal(plan->id, id);
+    return plan;
+}
+
+static void begin_upload(void)
+{
+    strcpy(hosts, "[{\"node2\":true}]");
+    world->peer[0].node->cfg.backup_ms = 60 * MINUTE_MS;
+    world->slow = STEP_REPOSITORY_SAVE;
+    world_run(world, 8 * MINUTE_MS);
+    assert_int_equal(runs[STEP_REPOSITORY_SAVE], 1);
+}
+
+static void end_upload(int code)
+{
+    const struct step_result result = {.id = world->slow_step,
+                                       .kind = STEP_REPOSITORY_SAVE,
+                                       .code = code,
+                                       .text = "stopped",
+                                       .blob = (uint8_t *)saved,
+                                       .blob_bytes = strlen(saved)};
+
+    world_feed(world, 1, &(struct node_event){.kind = EV_STEP_DONE, .result = &result});
+    world_run(world, MINUTE_MS);
+}
+
+static void test_a_backup_continues_beside_dry_runs(void **state)
+{
+    begin_upload();
+    for (unsigned i = 0; i < 3; i++) {
+        world_run(world, i % 2 * MINUTE_MS);
+        const struct operation_plan *plan = start_operation(OPERATION_POWEROFF, OPTION_DRY_RUN);
+        assert_true(plan->state == OPERATION_ENDED && plan->code == 0);
+    }
+    end_upload(0);
+    assert_non_null(strstr(results, "\nnode2 {}"));
+    assert_int_equal(runs[STEP_REPOSITORY_SAVE], 1);
+    assert_int_equal(runs[STEP_REPOSITORY_SERVE], 1);
+    assert_int_equal(cancels, 0);
+}
+
+static void test_a_backup_starts_again_after_an_operation(void **state)
+{
+    begin_upload();
+    start_operation(OPERATION_POWEROFF, OPTION_DRY_RUN);
+    start_operation(OPERATION_REBOOT, OPTION_NEEDED);
+    world_run(world, MINUTE_MS);
+    assert_int_equal(cancels, 1);
+    assert_int_equal(runs[STEP_REPOSITORY_SAVE], 2);
+}
+
+static void test_an_agent_that_stops_fails_only_its_own_claims(void **state)
+{
+    begin_upload();
+    end_upload(KPEER_ECANCELED);
+    assert_non_null(strstr(results, "\nnode2 stopped"));
+}
+
+static void test_nothing_waits_for_the_backup_of_etcd(void **state)
+{
+    etcd_failure = KPEER_EIO;
+    world->peer[0].node->cfg.backup_ms = 60 * MINUTE_MS;
+    world_run(world, 90 * MINUTE_MS);
+    assert_int_equal(runs[STEP_REPOSITORY_END], 2);
+    assert_string_equal(world->peer[0].node->backup.error, "no snapshot");
+
+    const struct operation_plan *plan = start_operation(OPERATION_POWEROFF, 0);
+    assert_string_equal(plan->notes, "node1: the backup failed: no snapshot");
+    assert_true(plan->code == 0 && plan->host[HOSTS - 1].finished);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_every_member_keeps_the_last_report, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_scheduled_backup_gives_way, start_cluster, stop_cluster),
+        cmocka_unit_test_setup_teardown(test_a_backup_continues_beside_dry_runs, start_cluster, stop_cluster),
+        cmocka_unit_test_setup_teardown(test_a_backup_starts_again_after_an_operation, start_cluster,
+                                        stop_cluster),
+        cmocka_unit_test_setup_teardown(test_an_agent_that_stops_fails_only_its_own_claims, start_cluster,
+                                        stop_cluster),
+        cmocka_unit_test_setup_teardown(test_nothing_waits_for_the_backup_of_etcd, start_cluster,
+                                        stop_cluster),
     };
 
     return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
