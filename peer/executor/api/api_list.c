@@ -29,7 +29,7 @@ static void trim_item(json_t *item)
     json_object_del(metadata, "managedFields");
     json_object_foreach_safe(annotations, next, key, value)
     {
-        if (json_string_length(value) > API_ANNOTATION_MAX)
+        if (json_string_length(value) > API_ANNOTATION_MAX && !text_after(key, "kpeer/backup"))
             json_object_del(annotations, key);
     }
 }
