@@ -1,4 +1,6 @@
 /* Runs one task at a time for an operation, and keeps its reply for a repeated call. */
+#include <stdio.h>
+
 #include "protocol/node/state.h"
 
 #define START_MS 60000  /* after a start of the agent, how long a check waits for the host to be ready … */
@@ -73,6 +75,21 @@ static struct rpc_reply check_start(const struct node *n, const struct task_orde
     return verdict;
 }
 
+/* " NAME NAME ". The Nodes do not say who is a member: an evicted host can register its Node again. */
+static void list_members(struct node *n, struct step *s)
+{
+    char *names = out_alloc(n, STEP_BLOB_MAX);
+    size_t used = 0;
+    if (!names)
+        return;
+    for (size_t i = 0; i < n->member_count && used + STEP_NAME_BYTES + 1 < STEP_BLOB_MAX; i++)
+        if (node_in_cluster(n, n->member[i]))
+            used += (size_t)snprintf(names + used, STEP_BLOB_MAX - used, " %s", n->member[i]->profile.name);
+    names[used] = ' ';
+    s->blob = (uint8_t *)names;
+    s->blob_bytes = used + 1;
+}
+
 static void run_step(struct node *n, const struct task_order *order, const struct member *about)
 {
     struct running_task *t = &n->operation.task;
@@ -83,6 +100,8 @@ static void run_step(struct node *n, const struct task_order *order, const struc
     s.minor = version_newest(n);
     s.blob = order->data;
     s.blob_bytes = order->data_bytes;
+    if (order->kind == TASK_SAVE_BEGIN)
+        list_members(n, &s);
     memcpy(s.boot, order->boot, sizeof s.boot);
     memcpy(s.wanted, order->version, sizeof s.wanted);
     memcpy(s.kubernetes_version, order->version, sizeof s.kubernetes_version);
