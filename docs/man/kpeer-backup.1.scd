@@ -8,7 +8,9 @@ kpeer-backup - back up the cluster now
 
 *kpeer backup* [*--passphrase*] [_file_] [_flags_]
 
-*kpeer backup* [*--init*] [*--list*] [_flags_]
+*kpeer backup* [*--init*] [*--check*] [*--adopt*] [_flags_]
+
+*kpeer backup* *--list* [_backup_ | _namespace_/_claim_] [_flags_]
 
 # DESCRIPTION
 
@@ -36,16 +38,25 @@ be running to restore it. A new member gets a share with the next backup. A sing
 decrypt a backup: write a _file_, or add a host.
 
 With *-o json* it prints one object: _made_, _age\_s_, _bytes_, _digest_, _file_ and, with _file_, _code_. On other
-members than the master it prints a _message_. _repository_ has _location_, _made_, _error_, _claims_ and, once,
-_password_. Each claim has _claim_, _made_, _bytes_, _pause_ms_, _warning_ (why it may be inconsistent) and _error_.
+members than the master it prints a _message_. _repository_ has _location_, _made_, _error_, _claims_, _checked_,
+_damage_, _inherited_ (backups that *--adopt* would take) and, once, _password_.
+Each claim has _claim_, _made_, _bytes_, _pause_ms_, _warning_ (why it may be inconsistent) and _error_.
 
 # FLAGS
+
+*--adopt*
+	After a recovery on new hosts: let the original cluster's backups expire like this cluster's own. It is refused while
+	the original takes backups. The JSON output has their number, _adopted_.
+
+*--check*
+	Read all data of the repository, and fail if it is damaged. It takes no backup, and continues after ^C.
 
 *--init*
 	Create the repository even if the location had one before, or is on the host's own disk.
 
 *--list*
-	List the backups on this host and in the repository. A directory is listed only where it is mounted.
+	List the backups on this host and in the repository. A directory is listed only where it is mounted. With
+	_backup_, list its claims with their UIDs and sizes; with a claim, the backups that have its data.
 
 *--passphrase*
 	Protect _file_ with your own passphrase instead of a code. It is prompted for or read from standard input, and must

@@ -69,6 +69,10 @@ The group:
 	Unix time of the newest backup on this host; absent if none is known.
 *kpeer_repository_backup_failed*
 	1 if the last backup to the repository failed, also if only for one claim.
+*kpeer_repository_damaged*
+	1 if a check has found damage in the repository.
+*kpeer_repository_check_timestamp_seconds*
+	Unix time of the last check that passed; 0 if there was none.
 *kpeer_volume_backup_timestamp_seconds*
 	By _claim_: Unix time of its last backup in the repository; 0 if it has none.
 *kpeer_volume_backup_consistent*

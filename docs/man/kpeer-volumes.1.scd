@@ -69,10 +69,11 @@ reason. Run *give* and *remove* on the volume's host. Both refuse a volume that 
 # FLAGS
 
 *--all*, *--missing*
-	*restore*: every claim of the cluster, or every claim whose data no host has.
+	*restore*: every claim of the backup, or every one that is deleted or whose data no host has.
 
 *--from* _backup_
-	*restore*: the newest backup whose time starts with this, such as _2026-12-27_.
+	*restore*: the newest backup whose name starts with this, such as _2026-12-27_; or _latest_. It is required if the
+	newest backup is probably not the one wanted.
 
 *--only*
 	*restore*: not the other claims of the same pod.

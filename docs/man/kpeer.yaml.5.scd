@@ -399,16 +399,24 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	Example: _backup: {interval: 15m}_.
 
 *backup.keep*
-	Number of backups kept on this host: the master's own, or copies on other members. 0 disables automatic backups.
-	Default: _5_.
+	Number of backups kept on this host, and by a master also in the repository. 0 disables automatic backups. Unless it is
+	set, the number stored with the backups holds. Default: _5_.
 	Example: _backup: {keep: 24}_.
 
 *backup.keep_daily*
-	Number of daily backups kept beside those, up to 366: the first backup of each day (UTC). They are deleted, the
-	oldest first, when a new backup needs their disk space. With _auto_, the master keeps 7 if the ConfigMap
-	_kube-system/kpeer-daily-backups_ exists, as in new clusters, and otherwise none; other members follow the master.
-	Default: _auto_.
+	Number of daily backups kept beside those, up to 366: the last backup of each day (UTC). On a host, they are deleted,
+	the oldest first, when a new backup needs their disk space. _auto_ is the number stored with the backups. That starts
+	at 7; on hosts only if the ConfigMap _kube-system/kpeer-daily-backups_ exists, as in new clusters. Default: _auto_.
 	Example: _backup: {keep_daily: 14}_.
+
+*backup.keep_weekly*
+	On the master: number of weekly backups kept in the repository. _auto_ is the number stored there, which starts at 4
+	in new clusters. Default: _auto_.
+	Example: _backup: {keep_weekly: 8}_.
+
+*backup.keep_monthly*
+	The same for monthly backups, starting at 6. Default: _auto_.
+	Example: _backup: {keep_monthly: 12}_.
 
 *share.disk*
 	MB of downloaded packages and images that this host caches for other members, in _STATE_DIR/shared_; the oldest are

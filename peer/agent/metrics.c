@@ -10,6 +10,7 @@
 
 #include "discovery/discovery.h"
 #include "peer/agent/store.h"
+#include "peer/base/backup_name.h"
 #include "peer/report/backups.h"
 #include "peer/report/writer.h"
 #include "protocol/trust/keyring.h"
@@ -268,6 +269,11 @@ static void put_repository(struct page *p)
 
     put_gauge(p, "kpeer_repository_backup_failed", "1 if the last backup to the repository failed.",
               status.error[0] != '\0');
+    put_gauge(p, "kpeer_repository_damaged", "1 if a check has found damage in the repository.",
+              *writer_text(report, "damage") != '\0');
+    put_gauge(p, "kpeer_repository_check_timestamp_seconds",
+              "When a check of the repository last passed; 0: never.",
+              (uint64_t)backup_name_time(writer_text(report, "checked")));
     begin_metric(p, "gauge", "kpeer_volume_backup_timestamp_seconds",
                  "When a claim was last backed up; 0: never.");
     put_claims(p, json_object_get(report, "claims"), true);

@@ -1,5 +1,9 @@
 #include "peer/command/backup_repository.h"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/command/kubeconfig.h"
 #include "peer/command/local.h"
@@ -44,18 +48,20 @@ static int run_step(const struct call *call, struct step *step, const struct exe
     return local_step(&cfg, step, staging, res, err);
 }
 
-static int run_query(const struct call *call, const struct executor_staging *staging, const json_t *request,
+static int run_query(const struct call *call, struct executor_staging staging, const json_t *request,
                      json_t **out, struct err *err)
 {
     cleanup_step struct step_result res = {0};
     char *text = json_dumps(request, JSON_COMPACT);
     struct step step = {
         .kind = STEP_REPOSITORY_QUERY, .blob = (uint8_t *)text, .blob_bytes = text ? strlen(text) : 0};
-    int code = run_step(call, &step, staging, &res, err);
+    cleanup_fd int answer = memfd_create("answer", MFD_CLOEXEC);
 
+    staging.file = TEXTF("/proc/%d/fd/%d", getpid(), answer);
+    int code = run_step(call, &step, &staging, &res, err);
     mem_free_secret(text, step.blob_bytes);
     if (!code)
-        *out = json_loadb((const char *)res.blob, res.blob_bytes, 0, NULL);
+        *out = json_load_file(staging.file, 0, NULL);
     return code;
 }
 
@@ -75,33 +81,55 @@ int backup_repository_ask(const struct call *call, json_t *request, json_t **out
 {
     json_auto_t *owned = request, *admin = NULL;
     cleanup_step struct step_result installed = {0};
+
+    if (writer_is(owned, "query", "local"))
+        return run_query(call, (struct executor_staging){0}, owned, out, err);
     int code = command_ask(call, "kubeconfig", NULL, ANSWER_MS, &admin, err);
     const struct executor_staging staging = {.kubeconfig = code ? NULL : writer_text(admin, "kubeconfig"),
                                              .dry_run = call->cfg.dry_run};
 
     if (code ? code != KPEER_ENOAGENT : kubeconfig_check(staging.kubeconfig, err) != 0)
         return err->code;
-    if (!writer_is(owned, "query", "password") &&
+    if (!writer_is(owned, "query", "password") && !writer_is(owned, "query", "hold") &&
         run_step(call, &(struct step){.kind = STEP_REPOSITORY_INSTALL}, &staging, &installed, err))
         return err->code;
-    code = run_query(call, &staging, owned, out, err);
+    code = run_query(call, staging, owned, out, err);
     if (code == KPEER_EAUTH && !admin && (code = ask_password(owned, err)) == 0)
-        code = run_query(call, &staging, owned, out, err);
+        code = run_query(call, staging, owned, out, err);
     return code;
 }
 
-bool backup_repository_is_needed(const struct call *call, const char *made)
+/* Replaces `name` with that of this cluster's newest backup that it matches in one of the two lists. */
+static bool complete_name(const struct call *call, const char *query, char name[static BACKUP_NAME_BYTES])
 {
-    json_auto_t *request = json_pack("{s:s}", "query", "local"), *status = backup_repository_status(call),
-                *local = NULL;
+    json_auto_t *list = NULL;
     const json_t *backup;
 
-    if (!status || run_query(call, &(struct executor_staging){0}, request, &local, &(struct err){0}))
-        return false;
-    for (size_t i = 0; (backup = json_array_get(json_object_get(local, "backups"), i)) != NULL; i++)
-        if (strcmp(made, "latest") == 0 || text_after(writer_text(backup, "made"), made))
-            return false;
-    return true;
+    (void)backup_repository_ask(call, json_pack("{s:s}", "query", query), &list, &(struct err){0});
+    for (size_t i = 0; (backup = json_array_get(json_object_get(list, "backups"), i)) != NULL; i++)
+        if (!json_is_false(json_object_get(backup, "past")) &&
+            backup_name_matches(writer_text(backup, "made"), name))
+            return mem_copy_text(name, BACKUP_NAME_BYTES, writer_text(backup, "made")) == 0;
+    return false;
+}
+
+bool backup_repository_resolve(const struct call *call, char name[static BACKUP_NAME_BYTES])
+{
+    json_auto_t *status = backup_repository_status(call);
+
+    if (status && !backup_name_time(name) && strcmp(name, BACKUP_LATEST) != 0)
+        complete_name(call, "backups", name);
+    return status && !complete_name(call, "local", TEXTF("%s", name));
+}
+
+void backup_repository_hold(const struct call *call, const char *made, bool held)
+{
+    json_auto_t *answer = NULL;
+
+    if (backup_name_time(made) && !call->cfg.dry_run && !command_flag(call, "dry-run"))
+        (void)backup_repository_ask(call,
+                                    json_pack("{s:s,s:s,s:b}", "query", "hold", "made", made, "held", held),
+                                    &answer, &(struct err){0});
 }
 
 /* ---- kpeer backup ---- */
@@ -179,69 +207,35 @@ int backup_repository_save(struct call *call, json_t **out, struct err *err)
     return code;
 }
 
-/* ---- kpeer backup --list ---- */
-
-/* The rows stay sorted, newest first. */
-static json_t *row_for(json_t *rows, const char *made)
+int backup_repository_check(struct call *call, struct err *err)
 {
-    size_t at = 0;
+    cleanup_operating struct operating op = {call, {.kind = OPERATION_CHECK_BACKUPS}, .only_detaches = true};
+    int code = operate_run(&op, err);
 
-    while (at < json_array_size(rows) && strcmp(writer_text(json_array_get(rows, at), "made"), made) > 0)
-        at++;
-    if (!writer_is(json_array_get(rows, at), "made", made))
-        json_array_insert_new(rows, at,
-                              json_pack("{s:s,s:b,s:b,s:n,s:n,s:n}", "made", made, "local", false,
-                                        "repository", false, "claims", "failed", "inconsistent"));
-    return json_array_get(rows, at);
+    if (code)
+        return code;
+    operate_say(&op, "the repository is intact: all of its data was read");
+    return writer_is_data(&call->out)
+               ? writer_value_new(&call->out,
+                                  json_pack("{s:o?}", "repository", backup_repository_status(call)), err)
+               : 0;
 }
 
-static void add_rows(json_t *rows, const json_t *answer, const char *place)
+int backup_repository_adopt(struct call *call, struct err *err)
 {
-    for (size_t i = json_array_size(json_object_get(answer, "backups")); i-- > 0;) {
-        json_t *backup = json_array_get(json_object_get(answer, "backups"), i);
-        json_t *row = row_for(rows, writer_text(backup, "made"));
-        json_object_update_existing(row, backup);
-        json_object_set_new(row, place, json_true());
-    }
-}
+    json_auto_t *answer = NULL;
 
-static int print_rows(const struct call *call, const json_t *rows, struct err *err)
-{
-    static const struct writer_column columns[] = {{"BACKUP", false},        {"ON THIS HOST", false},
-                                                   {"IN REPOSITORY", false}, {"CLAIMS", false},
-                                                   {"FAILED", false},        {"INCONSISTENT", false}};
-    static const char *const fields[] = {"made", "local", "repository", "claims", "failed", "inconsistent"};
-    size_t count = json_array_size(rows) * COUNT_OF(fields);
-    cleanup_free struct writer_cell *cells = calloc(count + 1, sizeof *cells);
-
-    for (size_t i = 0; cells && i < count; i++) {
-        const json_t *value =
-            json_object_get(json_array_get(rows, i / COUNT_OF(fields)), fields[i % COUNT_OF(fields)]);
-        writer_safe(cells[i].text, sizeof cells[i].text,
-                    json_is_string(value)    ? json_string_value(value)
-                    : json_is_integer(value) ? TEXTF("%lld", json_integer_value(value))
-                    : json_is_true(value)    ? "yes"
-                                             : "-");
-    }
-    return cells ? writer_table(&call->out, columns, COUNT_OF(columns), cells, json_array_size(rows), err)
-                 : err_set(err, KPEER_ENOMEM, "out of memory");
-}
-
-/* This host's backups are listed even if the repository cannot be read. */
-int backup_repository_list(struct call *call, struct err *err)
-{
-    json_auto_t *request = json_pack("{s:s}", "query", "local"), *status = backup_repository_status(call);
-    json_auto_t *local = NULL, *remote = NULL, *rows = json_array();
-
-    if (operate_need_root(call, err) || run_query(call, &(struct executor_staging){0}, request, &local, err))
+    if (operate_need_root(call, err) ||
+        backup_repository_ask(call, json_pack("{s:s}", "query", "adopt"), &answer, err))
         return err->code;
-    int code = status || call->cfg.executor.backup_repository[0]
-                   ? backup_repository_ask(call, json_pack("{s:s}", "query", "backups"), &remote, err)
-                   : 0;
-    add_rows(rows, local, "local");
-    add_rows(rows, remote, "repository");
-    int written = writer_is_data(&call->out)
-                      ? writer_value_new(&call->out, json_pack("{s:O}", "backups", rows), err)
-                      : print_rows(call, rows, err);
-    return code ? code : written;
+    if (writer_is_data(&call->out))
+        return writer_value(&call->out, answer, err);
+    if (writer_number(answer, "adopted"))
+        fprintf(call->out.to,
+                "adopted %lld backups: from the next backup on, they expire like this cluster's own\n",
+                writer_number(answer, "adopted"));
+    else
+        fputs("there is nothing to adopt: no other cluster in the repository is this one's original\n",
+              call->out.to);
+    return 0;
 }

@@ -2,6 +2,7 @@
 #ifndef KPEER_COMMAND_BACKUP_REPOSITORY_H
 #define KPEER_COMMAND_BACKUP_REPOSITORY_H
 
+#include "peer/base/backup_name.h"
 #include "peer/command/command.h"
 
 /* The field `repository` of the agent's status (report_backups); NULL if the cluster has none. */
@@ -11,14 +12,20 @@ json_t *backup_repository_status(const struct call *call);
  */
 int backup_repository_ask(const struct call *call, json_t *request, json_t **out, struct err *err);
 
-/* Whether the cluster has a repository, and this host no backup whose time starts with `made`. */
-bool backup_repository_is_needed(const struct call *call, const char *made);
+/* Completes a partial name from the repository, so that objects and data are of one backup. True: this host
+ * lacks that backup, and the repository may have it. */
+bool backup_repository_resolve(const struct call *call, char name[static BACKUP_NAME_BYTES]);
+
+/* Protects a backup from deletion until its restore has succeeded, or for a month. */
+void backup_repository_hold(const struct call *call, const char *made, bool held);
 
 /* Stores the volumes and the cluster's newest backup. *out is the status, with a new password; the caller
  * releases it, also after a failure. */
 int backup_repository_save(struct call *call, json_t **out, struct err *err);
 
-/* kpeer backup --list */
+/* kpeer backup --check, --adopt and --list */
+int backup_repository_check(struct call *call, struct err *err);
+int backup_repository_adopt(struct call *call, struct err *err);
 int backup_repository_list(struct call *call, struct err *err);
 
 /* "2 min 5 s ago", "never"; `claim` is an entry of the status, or NULL. */

@@ -102,8 +102,9 @@ static int back_up(struct call *call, const char *file, struct words *w, json_t 
         json_object_set_new(b, "code", json_string(w->text));
     if (code || writer_is_data(&call->out))
         return code;
-    fprintf(call->out.to, "backed up: %.1f MB in %s\n",
-            (double)json_integer_value(json_object_get(b, "bytes")) / 1e6, writer_text(b, "file"));
+    fprintf(call->out.to, "backed up: %.1f MB in %s (backup %.19sZ)\n",
+            (double)json_integer_value(json_object_get(b, "bytes")) / 1e6, writer_text(b, "file"),
+            writer_text(b, "made"));
     if (*writer_text(b, "warning"))
         fprintf(call->out.to, "warning: %s\n", writer_text(b, "warning"));
     if (file)
@@ -150,10 +151,17 @@ int cmd_backup(struct call *call, struct err *err)
     json_auto_t *answer = NULL;
     int code = 0;
 
-    if (file && (command_flag(call, "list") || command_flag(call, "init")))
-        return err_set(err, KPEER_EINVAL, "--list and --init take no file");
+    if ((file && command_flag(call, "init")) ||
+        (file || command_flag(call, "list") || command_flag(call, "init")) + !!command_flag(call, "check") +
+                !!command_flag(call, "adopt") >
+            1)
+        return err_set(err, KPEER_EINVAL, "give only one of a file, --list, --init, --check and --adopt");
     if (command_flag(call, "list"))
         return backup_repository_list(call, err);
+    if (command_flag(call, "check"))
+        return backup_repository_check(call, err);
+    if (command_flag(call, "adopt"))
+        return backup_repository_adopt(call, err);
     if (!file && command_flag(call, "passphrase")) {
         err_set(err, KPEER_EINVAL, "--passphrase encrypts a file, but no file was given");
         return err_hint(err, "`sudo kpeer backup --passphrase FILE`");

@@ -153,11 +153,8 @@ static int look_at_agent(struct call *call, bool *runs, bool *lost, struct err *
 
 static int report_dry_run(struct call *call, uint64_t made_s, struct err *err)
 {
-    char made[32] = "";
-    struct tm tm;
+    const char *made = BACKUP_NAME(made_s);
 
-    if (gmtime_r(&(time_t){(time_t)made_s}, &tm))
-        strftime(made, sizeof made, "%Y-%m-%dT%H:%M:%SZ", &tm);
     if (writer_is_data(&call->out))
         return writer_value_new(&call->out, json_pack("{s:s,s:b}", "made", made, "dry_run", true), err);
     fprintf(call->out.to, "the backup %s can be restored; nothing was changed\n", made);
@@ -189,19 +186,17 @@ static int open_locally(const struct call *call, struct step step, struct source
 /* What the backup holds, and what is lost with it. */
 static int ask_user(const struct call *call, int64_t made_s, const char *question, struct err *err)
 {
-    char age[32], made[32] = "";
+    const char *made = BACKUP_NAME(made_s);
     time_t at = (time_t)made_s, now = time(NULL);
-    struct tm tm;
+    char age[32];
 
-    if (gmtime_r(&at, &tm))
-        strftime(made, sizeof made, "%Y-%m-%dT%H:%M", &tm);
     writer_duration(age, sizeof age, (json_int_t)(now > at ? now - at : 0) * 1000);
     if (at > now)
         fprintf(stderr,
-                "The backup is from %sZ, by a clock that was ahead. Later changes to the cluster are lost.\n",
+                "The backup is from %s, by a clock that was ahead. Later changes to the cluster are lost.\n",
                 made);
     else
-        fprintf(stderr, "The backup is %s old (%sZ). Later changes to the cluster are lost.\n", age, made);
+        fprintf(stderr, "The backup is %s old (%s). Later changes to the cluster are lost.\n", age, made);
     fputs("Data on the remaining hosts stays bound to its claims. Lost volumes need a backup repository.\n",
           stderr);
     if (call->cfg.dry_run)
@@ -229,8 +224,12 @@ static int found_anew(struct call *call, struct source *s, struct err *err)
     sodium_hex2bin(key, sizeof key, s->key, strlen(s->key), NULL, NULL, NULL);
     code = restore_anew(call, digest, key, *s->fetched, err);
     sodium_memzero(key, sizeof key);
-    if (!code && *s->fetched)
+    if (!code && *s->fetched) {
+        fputs("The original cluster's backups are all kept. If it is gone, let them expire: sudo kpeer "
+              "backup --adopt\n",
+              stderr);
         code = volumes_restore_missing(call, s->fetched, true, err);
+    }
     if (!code)
         json_decref(volumes_after_restore(call, true, stderr));
     return code;
@@ -306,6 +305,8 @@ static int review_rollback(struct operating *op, struct err *err)
         return code;
     fputs("The API stops during the rollback. Pods that are newer than the backup are stopped.\n", stderr);
     code = ask_user(op->call, (int64_t)s->made_s, "Roll the cluster back to this backup?", err);
+    if (!code)
+        backup_repository_hold(op->call, *s->fetched ? s->fetched : BACKUP_NAME(s->made_s), true);
     return code || op->order.options & OPTION_DRY_RUN ? code : open_locally(op->call, stage, s, false, err);
 }
 
@@ -355,22 +356,19 @@ static int restore_running(struct call *call, const char *name, struct source *s
         return report_dry_run(call, s->made_s, err);
     json_auto_t *repository = backup_repository_status(call);
     if (*writer_text(repository, "made") &&
-        volumes_restore_missing(call, writer_text(result, "made"), false, err))
+        volumes_restore_missing(call, *s->fetched ? s->fetched : writer_text(result, "made"), false, err))
         return err->code;
     json_t *volumes = volumes_after_restore(call, false, is_data ? stderr : call->out.to);
     json_object_set_new(result, "volumes", volumes ? volumes : json_null());
     return is_data ? writer_value(&call->out, result, err) : 0;
 }
 
-static bool names_a_file(const char *backup)
-{
-    return strcmp(backup, "latest") != 0 && backup[strspn(backup, "0123456789-:TZ")] != '\0';
-}
-
 int cmd_restore(struct call *call, struct err *err)
 {
+    char name[BACKUP_NAME_BYTES];
     const char *to = command_flag(call, "to");
-    const char *file = call->arg_count ? call->args[0] : to && names_a_file(to) ? to : NULL;
+    to = to && backup_name_parse(to, name) ? name : to;
+    const char *file = call->arg_count ? call->args[0] : to == name ? NULL : to;
     struct source s = {.digest = ""};
     char kept[CONFIG_PATH_BYTES + 100];
     bool runs = true, lost = false;
@@ -385,7 +383,7 @@ int cmd_restore(struct call *call, struct err *err)
     int code = file ? copy_in(call, file, &s, err) : 0;
     if (!code && (file ? !to && backup_lock_of(s.lock) : call->cfg.executor.backup_repository[0] != '\0'))
         code = look_at_agent(call, &runs, &lost, err);
-    if (!code && !file && (!runs || (to && backup_repository_is_needed(call, to))))
+    if (!code && !file && (!runs || (to && backup_repository_resolve(call, name))))
         code = operate_need_root(call, err) ? err->code : fetch_source(call, to ? to : "latest", &s, err);
     if (!code)
         code = to && runs ? restore_running(call, to, &s, err)

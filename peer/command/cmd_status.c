@@ -86,7 +86,7 @@ static void show_backup(struct call *call, const json_t *b)
     long long copies = json_integer_value(json_object_get(b, "copies"));
 
     if (*writer_text(b, "made")) {
-        snprintf(text, sizeof text, "%.16sZ, stored here and on %lld other host%s", writer_text(b, "made"),
+        snprintf(text, sizeof text, "%.19sZ, stored here and on %lld other host%s", writer_text(b, "made"),
                  copies, copies == 1 ? "" : "s");
         print_line(call, "backup", TINT_NONE, text);
     }
@@ -104,8 +104,13 @@ static void show_repository(struct call *call, const json_t *r)
 
     if (*writer_text(r, "made"))
         print_line(call, "repository", TINT_NONE,
-                   TEXTF("%s: last backup %s; claims: %zu", writer_text(r, "location"),
-                         backup_repository_age(age, r), json_array_size(claims)));
+                   TEXTF("%s: last backup %s (%s); claims: %zu", writer_text(r, "location"),
+                         backup_repository_age(age, r), writer_text(r, "made"), json_array_size(claims)));
+    if (writer_number(r, "inherited")) {
+        print_line(call, "repository", TINT_NONE,
+                   TEXTF("keeps the %lld backups of the original cluster", writer_number(r, "inherited")));
+        put_hint(call, "if that cluster is gone, let them expire: `sudo kpeer backup --adopt`");
+    }
     for (size_t i = 0; (c = json_array_get(claims, i)) != NULL; i++) {
         const char *problem = writer_text(c, *writer_text(c, "error") ? "error" : "warning");
         if (*problem)

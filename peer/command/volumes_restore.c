@@ -8,6 +8,7 @@
 #include "peer/command/progress.h"
 #include "peer/command/volumes_list.h"
 #include "peer/command/volumes_move.h"
+#include "protocol/base/phrases.h"
 #include "protocol/wire/field.h"
 
 #define ANSWER_MS 10000
@@ -19,7 +20,10 @@ struct restoring {
     struct migration request;
     uint32_t options;
     bool awaits_hosts;
-    json_t *done; /* for -o json; may be NULL */
+    bool follows_cluster; /* whose objects are restored from the same backup */
+    const char *space;    /* NULL: all namespaces */
+    struct err failure;   /* of a claim; the others are restored all the same */
+    json_t *done;         /* for -o json; may be NULL */
 };
 
 static void say_line(const struct restoring *r, const char *text)
@@ -33,7 +37,7 @@ static bool is_same_claim(const struct operating *op)
 
     return strcmp(running.claim, wanted->claim) == 0 &&
            (!wanted->target[0] || strcmp(running.target, wanted->target) == 0) &&
-           (strcmp(wanted->from, "latest") == 0 || text_after(running.from, wanted->from));
+           backup_name_matches(running.from, wanted->from);
 }
 
 static int confirm_restore(struct operating *op, struct err *err)
@@ -58,9 +62,16 @@ static int run_restore(const struct restoring *r, struct migration m, struct err
     m.id = randombytes_random();
     op.order.data_bytes = schema_encode_into(&migration_schema, &m, data, sizeof data);
     int code = operate_run(&op, err);
+    size_t wanted = m.volume_count;
+    m = volumes_planned(&op);
+    if (code && code != KPEER_EREFUSED)
+        backup_repository_hold(r->call, m.from, true); /* for the next attempt */
     if (code)
         return code;
-    m = volumes_planned(&op);
+    if (m.volume_count < wanted) /* kpeer 0.3 on the master creates one deleted claim at a time */
+        return err_set(err, KPEER_ESTATE,
+                       "the master has selected only %zu of %zu claims: repeat this command", m.volume_count,
+                       wanted);
     json_array_append_new(r->done,
                           json_pack("{s:s,s:i,s:s,s:s,s:I}", "claim", m.claim, "volumes", (int)m.volume_count,
                                     "backup", m.from, "host", m.target, "bytes", (json_int_t)m.used_bytes));
@@ -87,25 +98,53 @@ static const json_t *find_row(const json_t *report, const char *list, const char
     return row;
 }
 
-/* Removes the claims that need no restore or cannot get one. A host that is down may still have the data. */
-static void drop_settled(const struct restoring *r, json_t *claims, const json_t *volumes)
+static bool has_flag(const json_t *claim, const char *name)
+{
+    return json_is_true(json_object_get(claim, name));
+}
+
+/* Whether the claim is restored. If the user may expect that and it is not, prints why. */
+static bool select_claim(struct restoring *r, const json_t *claim, const json_t *volumes)
+{
+    const char *name = writer_text(claim, "claim"), *host = writer_text(claim, "host");
+    bool deleted = has_flag(claim, "deleted"), checks_data = r->request.missing && !deleted;
+
+    if (r->space ? !text_after(name, TEXTF("%s/", r->space)) : deleted && r->follows_cluster)
+        return false;
+    if (checks_data && find_row(volumes, "volumes", TEXTF("local-%s", writer_text(claim, "id")), "missing")) {
+        if (has_flag(claim, "recreated"))
+            say_line(r, TEXTF("claim %s was recreated, and keeps its data; to replace that: sudo kpeer "
+                              "volumes restore %s --from %s",
+                              name, name, r->request.from));
+        return false;
+    }
+    if (checks_data && !r->awaits_hosts && find_row(volumes, "hosts", host, "listed")) {
+        say_line(r, TEXTF("%s may still have the data of %s; if it is lost: sudo kpeer volumes restore %s",
+                          host, name, name));
+        return false;
+    }
+    if (has_flag(claim, "saved"))
+        return true;
+    say_line(r, TEXTF("claim %s is not in this backup", name));
+    if (r->request.missing) {
+        err_set(&r->failure, KPEER_ENOTFOUND, "the backup has no data of claim %s", name);
+        err_hint(&r->failure, "to list its backups: `sudo kpeer backup --list %s`", name);
+    }
+    return false;
+}
+
+static int select_claims(struct restoring *r, json_t *claims, const json_t *volumes, struct err *err)
 {
     for (size_t i = json_array_size(claims); i-- > 0;) {
         const json_t *claim = json_array_get(claims, i);
-        const char *name = writer_text(claim, "claim"), *host = writer_text(claim, "host");
-        bool present = r->request.missing &&
-                       find_row(volumes, "volumes", TEXTF("local-%s", writer_text(claim, "id")), "missing");
-        if (!present && !json_is_true(json_object_get(claim, "saved")))
-            say_line(r, TEXTF("claim %s is not in this backup", name));
-        else if (!present && r->request.missing && !r->awaits_hosts &&
-                 find_row(volumes, "hosts", host, "listed"))
-            say_line(r,
-                     TEXTF("%s may still have the data of %s; if it is lost: sudo kpeer volumes restore %s",
-                           host, name, name));
-        else if (!present)
-            continue;
-        json_array_remove(claims, i);
+        if (!select_claim(r, claim, volumes)) {
+            json_array_remove(claims, i);
+        } else if (*writer_text(claim, "doubt")) {
+            err_set(err, KPEER_EREFUSED, "%s", writer_text(claim, "doubt"));
+            return err_hint(err, "%s", writer_text(claim, "hint"));
+        }
     }
+    return 0;
 }
 
 static bool can_place(const json_t *members, const char *host, long long hosts_before)
@@ -119,17 +158,17 @@ static bool can_place(const json_t *members, const char *host, long long hosts_b
     return false;
 }
 
-/* Takes the claims of one host out of the answer. The request has no volumes if all are waiting. */
-static int take_batch(const struct restoring *r, const json_t *answer, struct migration *m, struct err *err)
+/* Moves the claims of one host from the answer into `batch`. The request has no volumes if all are waiting.
+ */
+static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, struct migration *m,
+                      struct err *err)
 {
     json_t *claims = json_object_get(answer, "claims");
     json_auto_t *members = NULL, *volumes = NULL;
 
     if (command_ask(r->call, "members", NULL, ANSWER_MS, &members, err) ||
-        volumes_ask(r->call, false, &volumes, err))
+        volumes_ask(r->call, false, &volumes, err) || select_claims(r, claims, volumes, err))
         return err->code;
-    drop_settled(r, claims, volumes);
-    mem_clip_text(m->from, sizeof m->from, writer_text(answer, "made"));
     for (size_t i = json_array_size(claims); i-- > 0 && m->volume_count < MIGRATION_VOLUMES_MAX;) {
         const json_t *claim = json_array_get(claims, i);
         if (m->source[0] ? !writer_is(claim, "host", m->source)
@@ -139,28 +178,42 @@ static int take_batch(const struct restoring *r, const json_t *answer, struct mi
         mem_clip_text(m->source, sizeof m->source, writer_text(claim, "host"));
         mem_clip_text(m->claim, sizeof m->claim, writer_text(claim, "claim"));
         mem_clip_text(m->volume[m->volume_count++], APPS_VOLUME_BYTES, writer_text(claim, "id"));
+        json_array_append(batch, json_array_get(claims, i));
         json_array_remove(claims, i);
     }
     return 0;
 }
 
-static int restore_many(struct restoring *r, bool or_earlier, struct err *err)
+/* If one claim's backup is damaged, the others return to `claims`. */
+static int run_batch(struct restoring *r, const struct migration *m, json_t *batch, json_t *claims,
+                     struct err *err)
 {
-    json_auto_t *answer = NULL;
-    long long until_ms = 0;
-    int code = backup_repository_ask(
-        r->call,
-        json_pack("{s:s,s:s,s:b}", "query", "claims", "made", r->request.from, "or_earlier", or_earlier),
-        &answer, err);
-    const json_t *claims = json_object_get(answer, "claims");
+    int code = run_restore(r, *m, err);
 
-    r->request.only = true;
+    for (size_t i = 0; code && i < json_array_size(batch); i++)
+        if (strstr(err->text,
+                   TEXTF(" %s" PHRASE_UNREADABLE, writer_text(json_array_get(batch, i), "claim")))) {
+            say_line(r, err->text);
+            r->failure = *err;
+            json_array_remove(batch, i);
+            return json_array_extend(claims, batch) ? code : 0;
+        }
+    return code;
+}
+
+static int run_batches(struct restoring *r, const json_t *answer, struct err *err)
+{
+    json_t *claims = json_object_get(answer, "claims");
+    long long until_ms = 0;
+    int code = 0;
+
     command_stop_by_signals();
     while (!code && json_array_size(claims)) {
+        json_auto_t *batch = json_array();
         struct migration m = r->request;
-        code = take_batch(r, answer, &m, err);
+        code = take_batch(r, answer, batch, &m, err);
         if (code || m.volume_count || !json_array_size(claims)) {
-            code = code || !m.volume_count ? code : run_restore(r, m, err);
+            code = code || !m.volume_count ? code : run_batch(r, &m, batch, claims, err);
             until_ms = 0;
             continue;
         }
@@ -175,17 +228,52 @@ static int restore_many(struct restoring *r, bool or_earlier, struct err *err)
             code = err_set(err, command_stopped() ? KPEER_ECANCELED : KPEER_ETIMEOUT,
                            "not all hosts have joined");
     }
-    return code == KPEER_ENOTFOUND && or_earlier && !answer ? 0 : code;
+    return code || !r->failure.code ? code : (*err = r->failure).code;
+}
+
+static int restore_many(struct restoring *r, const char *made, struct err *err)
+{
+    json_auto_t *answer = NULL;
+    const json_t *older;
+
+    if (backup_repository_ask(
+            r->call,
+            json_pack("{s:s,s:s,s:b}", "query", "claims", "made", made, "or_earlier", r->follows_cluster),
+            &answer, err))
+        return err->code;
+    for (size_t i = 0; (older = json_array_get(json_object_get(answer, "older"), i)) != NULL; i++)
+        say_line(r, TEXTF("the newest backup lacks a deleted claim; to restore it: sudo kpeer volumes "
+                          "restore %s --from %s",
+                          writer_text(older, "claim"), writer_text(older, "backup")));
+    r->request.only = true;
+    mem_clip_text(r->request.from, sizeof r->request.from, writer_text(answer, "made"));
+    backup_repository_hold(r->call, r->request.from, true);
+    if (run_batches(r, answer, err))
+        return err->code;
+    backup_repository_hold(r->call, r->request.from, false);
+    return 0;
+}
+
+int volumes_restore_namespace(struct call *call, const char *made, const char *space, struct err *err)
+{
+    struct restoring r = {call,
+                          {.missing = true},
+                          call->cfg.dry_run ? OPTION_DRY_RUN : 0,
+                          .follows_cluster = true,
+                          .space = space};
+
+    return restore_many(&r, made, err);
 }
 
 int volumes_restore_missing(struct call *call, const char *made, bool awaits_hosts, struct err *err)
 {
-    struct restoring r = {call, {.missing = true}, .awaits_hosts = awaits_hosts};
+    struct restoring r = {call, {.missing = true}, .awaits_hosts = awaits_hosts, .follows_cluster = true};
 
-    mem_clip_text(r.request.from, sizeof r.request.from, made);
-    if (restore_many(&r, true, err) == 0)
+    if (restore_many(&r, made, err) == 0)
         return 0;
     err_wrap(err, "the cluster is restored, but not all of its volumes");
+    if (err->code == r.failure.code)
+        return err->code;
     return err_hint(
         err, "to restore them on the hosts that are there: `sudo kpeer volumes restore --missing --from %s`",
         made);
@@ -204,10 +292,13 @@ int volumes_restore(struct call *call, const char *claim, const char *target, st
     if (mem_copy_text(r.request.target, sizeof r.request.target, target) ||
         (target[0] && !field_name(target)))
         return err_set(err, KPEER_EINVAL, "invalid host name \"%.100s\"", target);
-    mem_clip_text(r.request.from, sizeof r.request.from, from ? from : "latest");
+    if (from && !backup_name_parse(from, r.request.from)) {
+        err_set(err, KPEER_ENOTFOUND, "\"%.100s\" is not the name of a backup", from);
+        return err_hint(err, "to list the backups: `sudo kpeer backup --list`");
+    }
     mem_clip_text(r.request.claim, sizeof r.request.claim, claim ? claim : "");
     if (operate_need_root(call, err) ||
-        (claim ? run_restore(&r, r.request, err) : restore_many(&r, false, err)))
+        (claim ? run_restore(&r, r.request, err) : restore_many(&r, r.request.from, err)))
         return err->code;
     if (dry_run || !json_array_size(done))
         say_line(&r, json_array_size(done) ? "nothing was changed; repeat it without --dry-run"

@@ -4,7 +4,9 @@
 #include "peer/command/why_state.h"
 #include "peer/executor/executor.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/phrases.h"
 #include "protocol/check/probe.h"
+#include "protocol/node/repository.h"
 
 #define QUIET_MS    25000  /* a step that told nothing new for so long may go on for ever … */
 #define DOWNLOAD_MS 120000 /* … but for a large file on a slow line */
@@ -360,6 +362,9 @@ static void note_repository(struct why *w)
     const json_t *r = json_object_get(w->status, "repository");
     const char *next = "on the master: `sudo kpeer backup`";
 
+    if (*writer_text(r, "damage") && !strstr(writer_text(r, "error"), PHRASE_DAMAGED))
+        why_note(w, "backup", NULL, REPOSITORY_DAMAGE_HINT,
+                 TEXTF(PHRASE_DAMAGED "%s", writer_text(r, "damage")));
     if (*writer_text(r, "error"))
         why_note(w, "backup", NULL, *writer_text(r, "hint") ? writer_text(r, "hint") : next,
                  TEXTF("the last backup to the repository failed: %s", writer_text(r, "error")));

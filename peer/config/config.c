@@ -162,6 +162,7 @@ void config_for_executor(const struct config *cfg, struct executor_config *out)
     mem_copy_text(out->service_cidr, sizeof out->service_cidr, cfg->service_cidr);
     out->port = cfg->port;
     out->multicast_port = cfg->multicast_port;
+    out->backup_keep_is_default = !config_given(cfg, executor.backup_keep);
     out->alone = cfg->expect == 1;
     out->tell_firewall = cfg->firewall == FIREWALL_TELL;
 }

@@ -171,7 +171,8 @@ struct executor_config {
     char virtual_ip[ADDRESS_TEXT_BYTES];          /* empty: none */
     char pool[IPSET_PARTS_MAX][IPSET_PART_BYTES]; /* load_balancer_ips */
     size_t pool_count;
-    uint32_t backup_keep_daily; /* or EXECUTOR_AUTO; keep_days has the effective value */
+    uint32_t backup_keep_daily, backup_keep_weekly, backup_keep_monthly; /* or EXECUTOR_AUTO */
+    bool backup_keep_is_default;
 
     uint32_t backup_keep;  /* backups that are kept on this host */
     char pod_cidr[50];     /* of the cluster to be; empty: not known */

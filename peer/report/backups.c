@@ -2,6 +2,7 @@
 
 #include <time.h>
 
+#include "peer/base/backup_name.h"
 #include "peer/report/writer.h"
 
 #define OVERDUE_INTERVALS 3
@@ -11,13 +12,11 @@ enum column { CLAIM, MADE, BYTES, PAUSE, WARNING, ERROR };
 static json_t *add_time(json_t *object, json_int_t made_s)
 {
     time_t at = (time_t)made_s, now = time(NULL);
-    char made[32];
-    struct tm tm;
-    bool known = made_s > 0 && gmtime_r(&at, &tm) && strftime(made, sizeof made, "%FT%TZ", &tm);
 
-    json_object_update_new(object, known ? json_pack("{s:s,s:I,s:I}", "made", made, "made_s", made_s, "age_s",
-                                                     (json_int_t)(now > at ? now - at : 0))
-                                         : json_pack("{s:n,s:n,s:n}", "made", "made_s", "age_s"));
+    json_object_update_new(object, made_s > 0
+                                       ? json_pack("{s:s,s:I,s:I}", "made", BACKUP_NAME(made_s), "made_s",
+                                                   made_s, "age_s", (json_int_t)(now > at ? now - at : 0))
+                                       : json_pack("{s:n,s:n,s:n}", "made", "made_s", "age_s"));
     return object;
 }
 
@@ -46,5 +45,10 @@ json_t *report_backups(const struct repository_status *status)
     json_object_set_new(
         all, "overdue",
         json_boolean(interval_s && writer_number(all, "age_s") / OVERDUE_INTERVALS > interval_s));
+    json_auto_t *verdict = json_loads(status->verdict, 0, NULL);
+    long long checked_s = writer_number(verdict, "checked_s");
+    json_object_update_new(
+        all, json_pack("{s:s?,s:O?,s:I}", "checked", checked_s ? BACKUP_NAME(checked_s) : NULL, "damage",
+                       json_object_get(verdict, "damage"), "inherited", writer_number(verdict, "inherited")));
     return all;
 }

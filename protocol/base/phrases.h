@@ -16,6 +16,12 @@
 
 /* ---- also sent by older agents or stored in the cluster: these must not change ---- */
 
+/* The start of a backup's error. */
+#define PHRASE_DAMAGED "the repository is damaged: "
+
+/* Follows a claim's name in a restore's error. */
+#define PHRASE_UNREADABLE " was not restored: "
+
 /* In the annotations of a Service: "TCP port 80 is used by the host NAME". */
 #define PHRASE_USED_BY " is used by "
 #define PHRASE_HOST    "the host "

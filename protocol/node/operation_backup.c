@@ -7,6 +7,7 @@
  */
 #include <stdio.h>
 
+#include "protocol/base/phrases.h"
 #include "protocol/node/state.h"
 
 #define TIMEOUT_MS 60000
@@ -83,6 +84,17 @@ static bool has_no_report(const struct step_context *c)
     return c->plan->data[0] != '{';
 }
 
+/* The notes take the result of the verification to every member. */
+static int keep_verdict(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
+{
+    c->plan->notes[c->plan->notes_bytes = 0] = '\0';
+    operation_add_notes(c, (const char *)reply->blob, reply->blob_bytes);
+    if (reply->code || !reply->text[0])
+        return reply->code;
+    err_set(err, KPEER_EIO, PHRASE_DAMAGED "%s", reply->text);
+    return err_hint(err, REPOSITORY_DAMAGE_HINT);
+}
+
 static const struct operation_step steps[] = {
     {FOR_CLUSTER, TASK_RESTIC_ON_MASTER, .doing = "opening the repository"},
     {FOR_CLUSTER, TASK_SAVE_BEGIN, .judge = choose_hosts},
@@ -90,8 +102,17 @@ static const struct operation_step steps[] = {
     {FOR_ALL, TASK_SAVE_VOLUMES, "backing up the volumes", .optional = true, .judge = keep_results},
     {FOR_CLUSTER, TASK_SAVE_END, "storing the cluster's backup", .tolerant = true, .applies = has_no_report,
      .judge = keep_answer},
-    {FOR_CLUSTER, .task = TASK_SAVE_PRUNE},
+    {FOR_CLUSTER, TASK_SAVE_PRUNE, .judge = keep_verdict},
 };
 
 const struct operation_type operation_backup = {
     steps, .step_count = COUNT_OF(steps), .timeout_ms = TIMEOUT_MS, .expires = true, .admit = admit_host};
+
+static const struct operation_step check_steps[] = {
+    {FOR_CLUSTER, TASK_RESTIC_ON_MASTER, .doing = "opening the repository"},
+    {FOR_CLUSTER, TASK_CHECK_BACKUPS, .confirms = true, .judge = keep_verdict},
+};
+
+const struct operation_type operation_check_backups = {check_steps, .step_count = COUNT_OF(check_steps),
+                                                       .timeout_ms = TIMEOUT_MS, .expires = true,
+                                                       .admit = admit_host};

@@ -1,16 +1,19 @@
+#include "protocol/base/phrases.h"
 #include "protocol/node/state.h"
 
 #define RETRY_MS   5000
 #define RESULT_MS  30000 /* for a command to read the result of the previous operation */
-#define STORED_MAX ((size_t)STEP_BLOB_MAX + 1024)
+#define STORED_MAX ((size_t)STEP_BLOB_MAX + 2048)
 
 static const struct schema_field status_fields[] = {
     SCHEMA_VERSION(1),
     SCHEMA_BLOB(repository_status, report, report_bytes, STEP_BLOB_MAX, .optional = true),
     SCHEMA_FIELD(repository_status, error),
     SCHEMA_FIELD(repository_status, hint),
+    SCHEMA_FIELD(repository_status, verdict),
 };
-static const struct schema status_schema = SCHEMA(repository_status, status_fields, .fields_max = 16);
+static const struct schema status_schema =
+    SCHEMA(repository_status, status_fields, .fields_min = 4, .fields_max = 16);
 
 void repository_load(struct node *n, const struct stored *s)
 {
@@ -30,24 +33,33 @@ struct repository_status node_repository(const struct node *n)
     return status;
 }
 
-/* An empty report says that backups are off. */
+/* False if the plan has no result yet. An empty report says that backups are off. */
+static bool update_status(struct repository_status *s, const struct operation_plan *p)
+{
+    bool has_report = p->checked && p->data[0] == '{', has_verdict = p->notes[0] == '{';
+    if (has_report) {
+        s->report = p->data_bytes > 2 ? p->data : NULL;
+        s->report_bytes = s->report ? p->data_bytes : 0;
+    }
+    if (has_verdict || (has_report && !s->report))
+        mem_clip_text(s->verdict, sizeof s->verdict, p->notes);
+    if (p->kind == OPERATION_BACKUP || (has_verdict && strstr(s->error, PHRASE_DAMAGED))) {
+        memcpy(s->error, p->error, sizeof s->error);
+        memcpy(s->hint, p->hint, sizeof s->hint);
+    }
+    return has_report || p->state == OPERATION_ENDED;
+}
+
 static void keep_status(struct node *n, const struct operation_plan *p)
 {
     struct repository *r = &n->repository;
     struct repository_status next = r->status;
     cleanup_free uint8_t *bytes = NULL;
     size_t size = 0;
-    if (p->kind != OPERATION_BACKUP || !mem_put(&r->seen, &p->at, sizeof r->seen))
+    if ((p->kind != OPERATION_BACKUP && p->kind != OPERATION_CHECK_BACKUPS) ||
+        !mem_put(&r->seen, &p->at, sizeof r->seen) || !update_status(&next, p))
         return;
-    if (p->checked && p->data[0] == '{') {
-        next.report = p->data_bytes > 2 ? p->data : NULL;
-        next.report_bytes = next.report ? p->data_bytes : 0;
-    } else if (p->state != OPERATION_ENDED) {
-        return;
-    }
     r->on_master = false;
-    memcpy(next.error, p->error, sizeof next.error);
-    memcpy(next.hint, p->hint, sizeof next.hint);
     if (schema_encode(&status_schema, &next, STORED_MAX, &bytes, &size, NULL) ||
         (size == r->stored_bytes && memcmp(bytes, r->stored, size) == 0))
         return;

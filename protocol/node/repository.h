@@ -8,6 +8,10 @@
 #include "protocol/node/operation_plan.h"
 #include "protocol/node/part.h"
 
+#define REPOSITORY_DAMAGE_HINT                                                                               \
+    "confirm it: `sudo kpeer backup --check`; then move the repository aside or change backup.repository, "  \
+    "and start a new one: `sudo kpeer backup --init`"
+
 struct member;
 struct rpc_reply;
 
@@ -15,6 +19,7 @@ struct repository_status {
     const uint8_t *report; /* JSON, of the last backup that was completed; NULL: none */
     size_t report_bytes;
     char error[OPERATION_TEXT_BYTES], hint[ERR_HINT_BYTES]; /* of the last attempt */
+    char verdict[ERR_TEXT_BYTES];                           /* JSON, of the last verification */
     bool configured;                                        /* on this host */
 };
 

@@ -25,7 +25,7 @@ struct migration {
     size_t notes_bytes;
 
     /* For a restore, whose check also chooses the target if there is none. */
-    char from[32]; /* the start of the backup's time, or "latest" */
+    char from[32]; /* the start of the backup's name, or "latest"; empty: the latest unless it is doubtful */
     bool only;     /* the claim and the listed volumes, without the other claims of their pods */
     bool missing;  /* no host has their data */
     bool source_down;

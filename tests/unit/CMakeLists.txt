@@ -77,6 +77,10 @@ target_link_libraries(test_migrate PRIVATE fake_api)
 target_sources(test_repository PRIVATE objects.c)
 target_link_options(test_migrate PRIVATE -Wl,--wrap=node_name_read,--wrap=exec_has_program,--wrap=transfer_fetch)
 
+target_sources(test_backup_history PRIVATE objects.c)
+target_link_libraries(test_backup_history PRIVATE fake_api)
+target_link_options(test_backup_history PRIVATE -Wl,--wrap=time,--wrap=settings_load,--wrap=settings_read_order,--wrap=settings_open)
+
 # A made-up host to be mended, and power cuts at each call that changes it.
 target_sources(test_fix PRIVATE host_world.c host_programs.c)
 foreach(function fsync rename unlink mkdir rmdir spawn_check)

@@ -338,11 +338,11 @@ static void test_daily_backups(void **state)
 {
     cfg.backup_keep_daily = EXECUTOR_AUTO;
     receive_copies(40, 7);
-    assert_kept("10T18 10T12 10T00 09T00 08T00 07T00 06T00 05T00 04T00");
+    assert_kept("10T18 10T12 09T18 08T18 07T18 06T18 05T18 04T18");
     cfg.backup_keep_daily = 2;
     keep_prune(&ctx);
     assert_true(keep_make_room(&ctx, 1));
-    assert_kept("10T18 10T12 10T00 09T00");
+    assert_kept("10T18 10T12 09T18");
     free_bytes = 0;
     assert_false(keep_make_room(&ctx, 1));
     free_bytes = UINT64_MAX;
@@ -355,10 +355,36 @@ static void test_only_new_clusters_keep_daily_backups(void **state)
     make_plane();
     put("/older", "", 0, 0600);
     assert_int_equal(take_one(), 0);
-    assert_int_equal(keep_days(&ctx), 0);
+    assert_int_equal(keep_policy(&ctx).keep[KEEP_DAILY], 0);
     assert_int_equal(unlink(in_root("/older")), 0);
     assert_int_equal(take_one(), 0);
-    assert_int_equal(keep_days(&ctx), 7);
+    assert_int_equal(keep_policy(&ctx).keep[KEEP_DAILY], 7);
+}
+
+static void test_a_default_does_not_shorten_the_policy(void **state)
+{
+    make_plane();
+    cfg.backup_keep = 4;
+    cfg.backup_keep_daily = 90;
+    assert_int_equal(take_one(), 0);
+    cfg.backup_keep = 2;
+    cfg.backup_keep_is_default = true;
+    cfg.backup_keep_daily = EXECUTOR_AUTO;
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(take_one(), 0);
+    assert_int_equal(count_files("/state/backups"), 4);
+    assert_int_equal(keep_policy(&ctx).keep[KEEP_DAILY], 90);
+}
+
+static void test_a_backup_that_awaits_its_restore_is_kept(void **state)
+{
+    char path[PATH_MAX];
+    assert_int_equal(keep_path(&ctx, &(struct step_backup){KEEP_IMPORTED, .digest = {7}}, path, &err), 0);
+    put(path + strlen(root), "x", 1, 0600);
+    receive_copies(4, 0);
+    assert_int_equal(utimensat(AT_FDCWD, path, (struct timespec[2]){{0}}, 0), 0);
+    keep_prune(&ctx);
+    assert_int_not_equal(access(path, F_OK), 0);
 }
 
 static void test_a_broken_snapshot(void **state)
@@ -561,6 +587,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_clock_that_was_ahead, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_a_master_reads_the_key, setup, teardown),
         cmocka_unit_test_setup_teardown(test_daily_backups, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_default_does_not_shorten_the_policy, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_backup_that_awaits_its_restore_is_kept, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_new_clusters_keep_daily_backups, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_broken_snapshot, setup, teardown),
         cmocka_unit_test_setup_teardown(test_why_etcd_is_not_restored, setup, teardown),

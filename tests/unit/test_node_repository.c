@@ -14,6 +14,7 @@
 
 static struct world *world;
 static char results[256], hosts[64], report[] = "{\"claims\":[]}", saved[] = "{}";
+static char verdict[] = "{\"damage\":\"rot\"}";
 static unsigned cancels, runs[STEP_KIND_COUNT];
 static int failure, etcd_failure;
 
@@ -40,6 +41,11 @@ static void answer_step(struct world *w, size_t who, struct step_result *r)
         r->blob = checked;
         r->blob_bytes =
             schema_encode_into(&task_result_schema, &(struct task_result){0}, checked, sizeof checked);
+    }
+    if (r->kind == STEP_REPOSITORY_CHECK) {
+        r->blob = (uint8_t *)verdict;
+        r->blob_bytes = strlen(verdict);
+        strcpy(r->text, "rot");
     }
     if (!text)
         return;
@@ -120,6 +126,15 @@ static const struct operation_plan *start_operation(enum operation_kind kind, ui
     return plan;
 }
 
+static void test_every_member_remembers_damage(void **state)
+{
+    assert_string_equal(start_operation(OPERATION_CHECK_BACKUPS, 0)->error, "the repository is damaged: rot");
+    world_stop(world, 1);
+    world_start(world, 1);
+    const struct repository_status status = node_repository(world->peer[1].node);
+    assert_string_equal(status.verdict, verdict);
+}
+
 static void begin_upload(void)
 {
     strcpy(hosts, "[{\"node2\":true}]");
@@ -191,6 +206,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_every_member_keeps_the_last_report, start_cluster, stop_cluster),
+        cmocka_unit_test_setup_teardown(test_every_member_remembers_damage, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_scheduled_backup_gives_way, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_backup_continues_beside_dry_runs, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_backup_starts_again_after_an_operation, start_cluster,

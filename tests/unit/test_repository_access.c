@@ -79,7 +79,7 @@ static int run_query(const char *request)
     const struct step step = {.blob = (uint8_t *)TEXTF("%s", request), .blob_bytes = strlen(request)};
     struct step_result result = {0};
 
-    cfg.staging = &(struct executor_staging){0};
+    cfg.staging = &(struct executor_staging){.file = "/dev/null"};
     ctx.kubeconfig = TEXTF("%s", in_root("/etc/kubernetes/admin.conf"));
     int code = repository_query(&ctx, &step, &result, &err);
     free(result.blob);

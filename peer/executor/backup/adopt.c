@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/backup_name.h"
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/backup/backup.h"
@@ -22,9 +23,11 @@
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/apps/volumes.h"
 #include "peer/executor/kube/yamltree.h"
+#include "peer/executor/repository/ledger.h"
 #include "protocol/base/mem.h"
 
 #define CONFIG_MAX (1024 * 1024)
+#define NAME_FILE  "made" /* beside the parts */
 
 static void find_folder(struct exec_ctx *ctx, struct parts_folder *out)
 {
@@ -95,6 +98,9 @@ int adopt_step_open(struct exec_ctx *ctx, const struct step *step, struct step_r
         rc = parts_open(ctx, step, NULL, &open, &b, err);
     if (rc == 0)
         rc = read_settings(&open, result, err);
+    const char *made = BACKUP_NAME(rc ? 0 : b.made_s);
+    if (rc == 0)
+        rc = file_put(PARTS_PATH(&open, NAME_FILE), made, strlen(made), 0600, (uid_t)-1, (gid_t)-1, err);
     if (rc == 0 && has_users_network(&open))
         result->network = STEP_NETWORK_OTHER;
     if (rc == 0 && !only_checks && rename(open.path, kept.path))
@@ -187,6 +193,9 @@ int adopt_step_init(struct exec_ctx *ctx, const struct step *step, struct step_r
         rc = volumes_withdraw(ctx, err);
     if (rc == 0)
         rc = keep_network(ctx, err);
+    cleanup_free char *made = file_text(PARTS_PATH(&f, NAME_FILE), BACKUP_NAME_BYTES);
+    if (rc == 0)
+        rc = ledger_record_recovery(ctx, made ? made : "", err);
     if (rc)
         return rc;
     remove_nodes(ctx, step->node_name);

@@ -7,12 +7,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/backup_name.h"
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/backup/sealed.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/pki/ca.h"
 #include "peer/executor/shared.h"
@@ -20,7 +23,6 @@
 #include "protocol/wire/content.h"
 
 #define LIST_MAX     1024
-#define DAY_S        86400
 #define PINNED(ctx)  TEXTF("%s/executor/pinned-backup", (ctx)->cfg->state_dir)
 #define BACKUPS(ctx) TEXTF("%s/backups", (ctx)->cfg->state_dir)
 
@@ -118,17 +120,25 @@ json_t *keep_list(const struct exec_ctx *ctx)
     struct step_backup all[LIST_MAX];
     json_t *list = json_array();
     for (size_t i = 0, n = list_backups(ctx, all); i < n; i++) {
-        char made[32], digest[CONTENT_NAME_BYTES];
+        char digest[CONTENT_NAME_BYTES];
         struct sealed_head head = {0};
-        struct tm tm;
-        if (read_kept_head(ctx, &all[i], &head, NULL) || !gmtime_r(&(time_t){(time_t)head.made_s}, &tm))
+        if (read_kept_head(ctx, &all[i], &head, NULL))
             continue;
-        strftime(made, sizeof made, "%Y-%m-%dT%H:%M:%SZ", &tm);
         mem_hex(digest, all[i].digest, sizeof all[i].digest);
-        json_array_append_new(list, json_pack("{s:s,s:I,s:s}", "made", made, "bytes",
+        json_array_append_new(list, json_pack("{s:s,s:I,s:s}", "made", BACKUP_NAME(head.made_s), "bytes",
                                               (json_int_t)all[i].bytes, "digest", digest));
     }
     return list;
+}
+
+struct step_backup keep_backup_of(const json_t *item)
+{
+    struct step_backup backup = {KEEP_IMPORTED,
+                                 .bytes = (uint64_t)json_integer_value(json_object_get(item, "bytes"))};
+    const char *digest = yamljson_text(item, "digest");
+
+    sodium_hex2bin(backup.digest, sizeof backup.digest, digest, strlen(digest), NULL, NULL, NULL);
+    return backup;
 }
 
 static struct content_item item_of(const struct step_backup *b)
@@ -175,62 +185,80 @@ int keep_pin(struct exec_ctx *ctx, const struct step_backup *b, struct err *err)
     return file_put(PINNED(ctx), hex, strlen(hex), 0600, (uid_t)-1, (gid_t)-1, err);
 }
 
-uint32_t keep_days(struct exec_ctx *ctx)
+void keep_apply_settings(const struct executor_config *cfg, struct retention_policy *policy)
+{
+    const uint32_t given[KEEP_PERIODS] = {cfg->backup_keep_is_default ? EXECUTOR_AUTO : cfg->backup_keep,
+                                          cfg->backup_keep_daily, cfg->backup_keep_weekly,
+                                          cfg->backup_keep_monthly};
+    for (size_t i = 0; i < KEEP_PERIODS; i++)
+        policy->keep[i] = given[i] == EXECUTOR_AUTO ? policy->keep[i] : given[i];
+}
+
+struct retention_policy keep_policy(const struct exec_ctx *ctx)
 {
     struct step_backup all[LIST_MAX];
     struct sealed_head head = {0};
-    if (ctx->cfg->backup_keep_daily != EXECUTOR_AUTO)
-        return ctx->cfg->backup_keep_daily;
-    return list_backups(ctx, all) && read_kept_head(ctx, &all[0], &head, NULL) == 0 ? head.keep_days : 0;
+    if (list_backups(ctx, all))
+        (void)read_kept_head(ctx, &all[0], &head, NULL);
+    struct retention_policy policy = {{MAX(head.keep_last, ctx->cfg->backup_keep), head.keep_days}};
+    keep_apply_settings(ctx->cfg, &policy);
+    policy.keep[KEEP_WEEKLY] = policy.keep[KEEP_MONTHLY] = 0;
+    return policy;
 }
 
-static size_t count_recent(const struct exec_ctx *ctx)
+/* A file that was brought here for a restore is needed for a day: the user may not have confirmed yet. */
+static bool is_needed(const struct exec_ctx *ctx, const struct step_backup *b)
 {
-    return ctx->cfg->backup_keep ? ctx->cfg->backup_keep : 1;
-}
-
-/* 0: it cannot be a daily backup. */
-static uint64_t day_of(const struct exec_ctx *ctx, const struct step_backup *b)
-{
-    struct sealed_head head = {0};
-    return b->made_s != KEEP_IMPORTED && read_kept_head(ctx, b, &head, NULL) == 0 ? head.made_s / DAY_S : 0;
-}
-
-static void remove_backup(struct exec_ctx *ctx, const struct step_backup *b)
-{
-    const struct content_item item = item_of(b);
     cleanup_free char *pinned = file_text(PINNED(ctx), CONTENT_NAME_BYTES);
     char path[PATH_MAX];
-    if (keep_path(ctx, b, path, NULL) != 0 || (pinned && strstr(path, pinned)))
-        return;
-    shared_remove(ctx, &item);
-    unlink(path);
+    struct stat st;
+    if (keep_path(ctx, b, path, NULL) || stat(path, &st) || (pinned && strstr(path, pinned)))
+        return true;
+    return b->made_s == KEEP_IMPORTED && llabs(time(NULL) - st.st_mtime) < RETENTION_DAY_S;
 }
 
-/* The daily backup is the first of its day. Only days with a backup count, so neither a long pause nor a
- * wrong clock deletes the history. */
-void keep_prune(struct exec_ctx *ctx)
+/* Returns how many it has deleted, the oldest first. */
+static size_t remove_expired(struct exec_ctx *ctx, const struct retention_policy *policy, size_t most)
 {
     struct step_backup all[LIST_MAX];
-    uint32_t days = keep_days(ctx);
-    for (size_t i = 0, n = list_backups(ctx, all); i < n; i++) {
-        uint64_t day = days ? day_of(ctx, &all[i]) : 0;
-        if (day && (i + 1 == n || day != day_of(ctx, &all[i + 1])))
-            days--;
-        else if (i >= count_recent(ctx))
-            remove_backup(ctx, &all[i]);
+    struct retention_backup rule[LIST_MAX];
+    char cluster[STEP_ID_BYTES] = "", path[PATH_MAX];
+    size_t count = list_backups(ctx, all), removed = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct sealed_head head = {0};
+        int rc = all[i].made_s == KEEP_IMPORTED ? KPEER_ESTATE : read_kept_head(ctx, &all[i], &head, NULL);
+        if (rc == 0 && !cluster[0])
+            memcpy(cluster, head.cluster_id, sizeof cluster);
+        rule[i] =
+            (struct retention_backup){{(int64_t)head.made_s, (int64_t)(count - i), (int64_t)head.made_s},
+                                      .foreign = rc == 0 && strcmp(cluster, head.cluster_id) != 0,
+                                      .needed = is_needed(ctx, &all[i]),
+                                      .trusted = all[i].made_s != KEEP_IMPORTED};
     }
+    retention_decide(rule, count, policy, time(NULL));
+    while (count-- > 0 && removed < most) {
+        const struct content_item item = item_of(&all[count]);
+        if (rule[count].keep || keep_path(ctx, &all[count], path, NULL))
+            continue;
+        shared_remove(ctx, &item);
+        removed += unlink(path) == 0;
+    }
+    return removed;
+}
+
+void keep_prune(struct exec_ctx *ctx)
+{
+    const struct retention_policy policy = keep_policy(ctx);
+    remove_expired(ctx, &policy, LIST_MAX);
     shared_prune(ctx, false);
 }
 
 bool keep_make_room(struct exec_ctx *ctx, uint64_t bytes)
 {
-    struct step_backup all[LIST_MAX];
-    for (size_t n = list_backups(ctx, all); !shared_make_room(ctx, bytes);) {
-        if (n <= count_recent(ctx))
+    while (!shared_make_room(ctx, bytes)) {
+        if (!remove_expired(ctx, &(struct retention_policy){{ctx->cfg->backup_keep}}, 1))
             return false;
-        exec_say(ctx, "backup", -1, "deleting the oldest daily backup: the disk is nearly full");
-        remove_backup(ctx, &all[--n]);
+        exec_say(ctx, "backup", -1, "deleted the oldest backup: the disk is nearly full");
     }
     return true;
 }

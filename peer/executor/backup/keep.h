@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <stdbool.h>
 
+#include "peer/executor/backup/retention.h"
 #include "peer/executor/context.h"
 #include "protocol/base/err.h"
 #include "protocol/wire/step.h"
@@ -35,14 +36,20 @@ int keep_read_key(const struct exec_ctx *ctx, const struct step_backup *b,
 /* A new array, newest first, of {"made": "2026-12-28T21:23:05Z", "bytes", "digest"}. */
 json_t *keep_list(const struct exec_ctx *ctx);
 
+/* The backup that such an item describes. */
+struct step_backup keep_backup_of(const json_t *item);
+
 /* Gets it from other members, unless it is here. It counts as the newest, unless it is KEEP_IMPORTED. */
 int keep_fetch(struct exec_ctx *ctx, const struct step_backup *b, struct err *err);
 
 /* Protects one backup from deletion, and offers it to the other members if it is here. NULL: none. */
 int keep_pin(struct exec_ctx *ctx, const struct step_backup *b, struct err *err);
 
-/* How many daily backups this host keeps: backup.keep_daily, or else what its newest backup says. */
-uint32_t keep_days(struct exec_ctx *ctx);
+/* Overrides the numbers that this host's configuration sets. A default overrides none. */
+void keep_apply_settings(const struct executor_config *cfg, struct retention_policy *policy);
+
+/* For this host's backups: its settings, or else what its newest backup says. */
+struct retention_policy keep_policy(const struct exec_ctx *ctx);
 
 /* Removes all but the newest and the daily ones, here and from what is shared. */
 void keep_prune(struct exec_ctx *ctx);

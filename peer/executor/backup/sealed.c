@@ -18,7 +18,7 @@
 #define A_BYTES     crypto_secretstream_xchacha20poly1305_ABYTES
 #define SALT_BYTES  crypto_secretstream_xchacha20poly1305_HEADERBYTES
 #define ID_BYTES    16
-/* magic; version; a zero; keep_days; length of the list of holders, which follows; time; cluster */
+/* magic; version; keep_last; keep_days; length of the list of holders, which follows; time; cluster */
 #define FIXED_BYTES (8 + 4 + 4 + 8 + ID_BYTES)
 
 struct sealed {
@@ -50,6 +50,7 @@ static int fill_head(struct sealed *s, const struct sealed_head *head, struct er
         return rc;
     memcpy(s->head, MAGIC, 8);
     s->head[8] = head->customized ? CUSTOMIZED : VERSION;
+    s->head[9] = head->keep_last;
     mem_put_be(s->head + 10, 2, head->keep_days);
     mem_put_be(s->head + 12, 4, n);
     mem_put_be(s->head + 16, 8, head->made_s);
@@ -176,6 +177,7 @@ static int parse_fixed(const uint8_t *at, size_t n, struct sealed_head *head, si
         return err_set(err, KPEER_EAUTH, "the backup is truncated");
     *list_n = (size_t)mem_get_be(at + 12, 4);
     head->customized = at[8] == CUSTOMIZED;
+    head->keep_last = at[9];
     head->keep_days = (uint16_t)mem_get_be(at + 10, 2);
     head->made_s = mem_get_be(at + 16, 8);
     mem_hex(head->cluster_id, at + 24, ID_BYTES);

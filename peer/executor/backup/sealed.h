@@ -25,6 +25,7 @@ struct sealed_head {
     char cluster_id[STEP_ID_BYTES]; /* 32 hex digits */
     struct shares_list holders;     /* of shares of the key */
     uint16_t keep_days;             /* the master's number of daily backups, for members with copies */
+    uint8_t keep_last;              /* its backup.keep; 0: unknown */
     bool customized; /* it has patches or mounted files: a reader that would skip them must refuse it */
 };
 

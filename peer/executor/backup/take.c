@@ -133,14 +133,14 @@ static int split_key(const struct exec_ctx *ctx, const struct step *step, struct
     return rc;
 }
 
-/* While the API does not respond, the previous number holds. */
-static uint32_t choose_days(struct exec_ctx *ctx)
+static void store_policy(struct exec_ctx *ctx, struct sealed_head *head)
 {
-    json_auto_t *marker = NULL;
-    if (ctx->cfg->backup_keep_daily != EXECUTOR_AUTO ||
-        api_get(ctx, API_ONCE | API_OPTIONAL, API_SYSTEM "/configmaps/" DAILY_MARKER, &marker, NULL))
-        return keep_days(ctx);
-    return marker ? WEEK_DAYS : 0;
+    const struct retention_policy policy = keep_policy(ctx);
+    head->keep_last = (uint8_t)policy.keep[KEEP_LAST];
+    head->keep_days = (uint16_t)policy.keep[KEEP_DAILY];
+    if (ctx->cfg->backup_keep_daily == EXECUTOR_AUTO && head->keep_days < WEEK_DAYS &&
+        api_get(ctx, API_ONCE, API_SYSTEM "/configmaps/" DAILY_MARKER, NULL, NULL) == 0)
+        head->keep_days = WEEK_DAYS;
 }
 
 /* `warnings`: what a restore will lack. */
@@ -155,7 +155,7 @@ static int write_sealed(struct exec_ctx *ctx, const struct step *step, const str
     if (rc == 0)
         rc = split_key(ctx, step, &head->holders, err);
     custom_warnings(custom, warnings, ERR_TEXT_BYTES);
-    head->keep_days = (uint16_t)choose_days(ctx);
+    store_policy(ctx, head);
     head->customized = json_object_size(json_object_get(custom, "patches")) > 0 ||
                        json_object_size(json_object_get(custom, "files")) > 0;
     cleanup_fd int fd = rc ? -1 : open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);

@@ -278,6 +278,16 @@ const char *yamljson_show(char out[static YAMLJSON_PATH_BYTES], const json_t *va
     return out;
 }
 
+json_int_t yamljson_number(const json_t *object, const char *path)
+{
+    return json_integer_value(yamljson_at(object, path));
+}
+
+bool yamljson_flag(const json_t *object, const char *path)
+{
+    return json_is_true(yamljson_at(object, path));
+}
+
 bool yamljson_is(const json_t *object, const char *path, const char *text)
 {
     return strcmp(yamljson_text(object, path), text) == 0;

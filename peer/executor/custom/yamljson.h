@@ -26,6 +26,10 @@ json_t *yamljson_at(const json_t *object, const char *path);
 /* The same as text; "" if it is none. */
 const char *yamljson_text(const json_t *object, const char *path);
 
+/* The same as an integer or a boolean; 0 or false if it is none. */
+json_int_t yamljson_number(const json_t *object, const char *path);
+bool yamljson_flag(const json_t *object, const char *path);
+
 /* Any value as text: a string as it is, others as compact JSON, NULL as "". Lives as long as a TEXTF. */
 #define YAMLJSON_SHOW(value) yamljson_show((char[YAMLJSON_PATH_BYTES]){0}, value)
 const char *yamljson_show(char out[static YAMLJSON_PATH_BYTES], const json_t *value);

@@ -21,6 +21,7 @@
 
 #define FAILOVER_MARKER "kpeer-failover"      /* a ConfigMap that only new clusters get */
 #define DAILY_MARKER    "kpeer-daily-backups" /* likewise */
+#define MONTHLY_MARKER  "kpeer-monthly-backups"
 #define TRIAL_NAME      "kpeer-verify"
 #define TRIAL_KINDS     "service,pod,persistentvolumeclaim,configmap,job"
 

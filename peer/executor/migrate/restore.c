@@ -1,18 +1,10 @@
 #include "peer/executor/migrate/restore.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include "peer/base/file.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/volume_objects.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/host/volumes.h"
 #include "peer/executor/repository/settings.h"
-
-#define SPARSE_MINOR 15
 
 /* ---- the master ---- */
 
@@ -146,57 +138,9 @@ int restore_check_host(struct migrate_task *t, struct err *err)
     for (size_t i = 0; t->request.missing && i < t->request.volume_count; i++)
         if (volume_find(&store.directories, t->request.volume[i]))
             return err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s exists already", t->request.volume[i]);
+    if (t->force) /* the size may be too high, and restic is stopped before the disk is full */
+        t->request.used_bytes = 0;
     return migrate_check_space(t, &store, err);
-}
-
-/* Another host may have written the snapshot, so no link in it is followed. */
-static int open_restored(const char *partial, char *path, const char **name)
-{
-    int fd = open(partial, O_DIRECTORY | O_CLOEXEC), parent = -1;
-
-    for (char *part; fd >= 0 && (part = strsep(&path, "/")) != NULL; *name = part) {
-        file_close(&parent);
-        parent = fd;
-        fd = openat(parent, part[0] ? part : ".", O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    }
-    file_close(fd < 0 ? &parent : &fd);
-    return fd < 0 ? -1 : parent;
-}
-
-/* The directory gets its name in the scratch directory only when it is complete and on disk. */
-static int fetch_volume(struct exec_ctx *ctx, const json_t *order, const json_t *entry, struct err *err)
-{
-    const char *scratch = TEXTF("%s", exec_at(ctx, VOLUMES_DIR "/" MIGRATE_SCRATCH)),
-               *claim = yamljson_text(entry, "claim");
-    const char *partial = TEXTF("%s/partial", scratch),
-               *complete = TEXTF("%s/%s", scratch, yamljson_text(entry, "id"));
-    const char *snapshot = yamljson_text(entry, "snapshot"), *name = "";
-    const struct restic_call call = {RESTIC_ARGS("restore", "--no-lock", "--target", partial,
-                                                 restic_is_from(ctx, SPARSE_MINOR) ? "--sparse" : "--quiet",
-                                                 "--", snapshot),
-                                     claim, .target = partial};
-
-    if (access(complete, F_OK) == 0)
-        return 0;
-    if (file_remove_tree(partial, true, err) || file_make_dirs(partial, S_IRWXU, err) ||
-        restic_run(ctx, order, &call, NULL, err))
-        return err->code;
-    cleanup_fd int parent = open_restored(partial, TEXTF(RESTIC_VOLUMES "/%s", claim), &name);
-    if (parent < 0 || syncfs(parent) || renameat(parent, name, AT_FDCWD, complete))
-        return err_errno(err, errno, "cannot store the data of %s", claim);
-    return file_sync_folder(complete, err);
-}
-
-int restore_fetch(struct migrate_task *t, struct err *err)
-{
-    json_auto_t *order = NULL;
-    int code = order_is(&t->order, ORDER_COPYING) && migrate_is_marked_target(t)
-                   ? settings_connect(t->ctx, &order, err)
-                   : order_refuse(&t->order, err);
-
-    for (size_t i = 0; !code && i < json_array_size(t->order.volumes); i++)
-        code = fetch_volume(t->ctx, order, json_array_get(t->order.volumes, i), err);
-    return code;
 }
 
 int restore_install(struct migrate_task *t, struct err *err)

@@ -19,6 +19,9 @@ migrate_function restore_stop;       /* master: holds the volumes, and stops the
 migrate_function restore_install;    /* target: exchanges the directories */
 migrate_function restore_commit;     /* master: creates what is missing in the API, and rebinds */
 
+/* One volume of the order; `order` is that of the repository. */
+int restore_fetch_volume(struct exec_ctx *ctx, const json_t *order, const json_t *entry, struct err *err);
+
 /* Fills `s`, and completes the request. Changes nothing. */
 int restore_select(struct migrate_task *t, const json_t *settings, struct selection *s, struct err *err);
 

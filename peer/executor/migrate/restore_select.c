@@ -1,5 +1,5 @@
 /* Which claims are restored from which backup, and onto which host. */
-#include <time.h>
+#include <sys/param.h>
 
 #include "peer/executor/api/api.h"
 #include "peer/executor/apps/rebind.h"
@@ -10,6 +10,7 @@
 #include "peer/executor/migrate/placement.h"
 #include "peer/executor/migrate/restore.h"
 #include "peer/executor/repository/catalog.h"
+#include "peer/executor/repository/history.h"
 
 #define NOTE(s, ...) json_array_append_new((s)->notes, json_sprintf(__VA_ARGS__))
 
@@ -30,17 +31,19 @@ static bool is_ready(const struct selection *s, const char *name)
 
 static void describe_snapshot(const struct selection *s, const json_t *saved, bool exists)
 {
-    const time_t made_s = json_integer_value(json_object_get(saved, "made_s"));
     const char *name = yamljson_text(saved, "claim");
-    char made[32] = "";
-    struct tm tm;
 
-    if (gmtime_r(&made_s, &tm))
-        strftime(made, sizeof made, "%FT%TZ", &tm);
-    NOTE(s, "claim %s %s the data of %s (%s)", name, exists ? "gets" : "is created again with", made,
-         TEXT_SIZE(json_integer_value(json_object_get(saved, "bytes"))));
+    NOTE(s, "claim %s %s the data of %s (%s)", name, exists ? "gets" : "is created again with",
+         BACKUP_NAME(yamljson_number(saved, "made_s")), TEXT_SIZE(yamljson_number(saved, "bytes")));
     if (json_object_get(saved, "warning"))
         NOTE(s, "the backup of %s may be inconsistent: %s", name, yamljson_text(saved, "warning"));
+}
+
+/* The volume that a deleted claim gets. */
+static char *new_volume_id(const struct migration *m, const char *claim, char out[static APPS_VOLUME_BYTES])
+{
+    volume_digest(TEXTF("%u %s", m->id, claim), out);
+    return out;
 }
 
 static int add_claim(struct migrate_task *t, const struct selection *s, const json_t *saved, struct err *err)
@@ -68,9 +71,10 @@ static int add_claim(struct migrate_task *t, const struct selection *s, const js
     }
     if (volume)
         mem_clip_text(m->source, sizeof m->source, volume_host_of(volume));
-    volume_digest(TEXTF("%u %s", m->id, name), v.id);
+    new_volume_id(m, name, v.id);
     mem_clip_text(m->volume[m->volume_count++], APPS_VOLUME_BYTES, id ? id : v.id);
-    m->used_bytes += (uint64_t)json_integer_value(json_object_get(saved, "bytes"));
+    json_int_t bytes = yamljson_number(saved, "bytes"), on_disk = yamljson_number(saved, "disk_bytes");
+    m->used_bytes += (uint64_t)(on_disk ? MIN(bytes, on_disk) : bytes);
     describe_snapshot(s, saved, claim != NULL);
     json_t *entry = json_pack("{s:s,s:s,s:s,s:b,s:O,s:O*}", "id", id ? id : v.id, "claim", name, "uid",
                               yamljson_text(claim, "metadata.uid"), "retain", (v.flags & VOLUME_RETAIN) != 0,
@@ -83,27 +87,48 @@ static int add_claim(struct migrate_task *t, const struct selection *s, const js
                : 0;
 }
 
+/* A deleted claim is listed by its volume in the backup, and after the check by its new one. */
+static bool is_listed(const struct migration *m, const json_t *volumes, const json_t *saved)
+{
+    const char *name = yamljson_text(saved, "claim");
+    struct volume v;
+
+    for (size_t i = 0; i < m->volume_count; i++)
+        if (volume_read(yamljson_find(volumes, "metadata.name", TEXTF(VOLUME_PREFIX "%s", m->volume[i])), &v)
+                ? strcmp(v.claim, name) == 0
+                : yamljson_is(saved, "id", m->volume[i]) ||
+                      strcmp(new_volume_id(m, name, v.id), m->volume[i]) == 0)
+            return true;
+    return false;
+}
+
 /* The claim and those that were captured with it, or the claims of the listed volumes. */
 static int add_claims(struct migrate_task *t, const struct selection *s, const json_t *all,
                       const json_t *volumes, struct err *err)
 {
-    struct migration *m = &t->request;
-    const json_t *first = yamljson_find(all, "claim", m->claim), *saved;
-    json_auto_t *listed = json_object();
-    struct volume v;
+    const struct migration asked = t->request;
+    const json_t *first = yamljson_find(all, "claim", asked.claim), *saved;
     int code = 0;
 
-    for (size_t i = 0; m->only && i < m->volume_count; i++)
-        if (volume_read(yamljson_find(volumes, "metadata.name", TEXTF(VOLUME_PREFIX "%s", m->volume[i])), &v))
-            json_object_set_new(listed, v.claim, json_true());
-    m->volume_count = m->used_bytes = 0;
-    m->source[0] = '\0';
+    t->request.volume_count = t->request.used_bytes = 0;
+    t->request.source[0] = '\0';
     for (size_t i = 0; !code && (saved = json_array_get(all, i)) != NULL; i++)
         if (saved == first ||
-            (m->only ? json_object_get(listed, yamljson_text(saved, "claim")) != NULL
-                     : json_equal(json_object_get(saved, "group"), json_object_get(first, "group"))))
+            (asked.only ? is_listed(&asked, volumes, saved)
+                        : json_equal(json_object_get(saved, "group"), json_object_get(first, "group"))))
             code = add_claim(t, s, saved, err);
     return code;
+}
+
+static int check_default(const struct history *h, const json_t *catalog, const json_t *chosen,
+                         struct err *err)
+{
+    json_auto_t *versions = history_versions(h);
+
+    for (size_t i = 0; i < json_array_size(chosen); i++)
+        if (history_check_choice(versions, catalog, yamljson_text(json_array_get(chosen, i), "claim"), err))
+            return err->code;
+    return 0;
 }
 
 /* ---- the target ---- */
@@ -179,15 +204,20 @@ int restore_select(struct migrate_task *t, const json_t *settings, struct select
 {
     struct migration *m = &t->request;
     json_auto_t *catalog = NULL, *volumes = json_array(), *objections = json_array();
+    cleanup_history struct history h = {0};
     struct err why = {0};
 
     *s = (struct selection){json_array(), json_array(), json_array(),
                             json_array(), json_array(), json_array()};
-    if (catalog_find(t->ctx, settings, &(struct catalog_query){m->from, .claim = m->claim}, &catalog, err) ||
+    if (history_open(&h, t->ctx, settings, err) ||
+        history_find(&h, &(struct history_query){m->from, .claim = m->claim}, &catalog, err) ||
         api_list(t->ctx, API_RETRY, API_NODES, s->nodes, err) ||
         api_list(t->ctx, API_RETRY, APPS_VOLUMES_PATH, volumes, err) ||
-        add_claims(t, s, json_object_get(catalog, "claims"), volumes, err))
+        add_claims(t, s, json_object_get(catalog, "claims"), volumes, err) ||
+        (!m->from[0] && check_default(&h, catalog, s->volumes, err)))
         return err->code;
+    if (!yamljson_flag(catalog, "past"))
+        NOTE(s, "this backup is from another cluster, %s", yamljson_text(catalog, "cluster"));
     mem_clip_text(m->from, sizeof m->from, yamljson_text(catalog, "made"));
     m->source_down |= m->source[0] && !is_ready(s, m->source);
     if (find_users(t, s, objections, err))
@@ -204,7 +234,7 @@ int restore_select(struct migrate_task *t, const json_t *settings, struct select
     }
     if (strcmp(home, m->target) != 0 && check_target(s, volumes, m->target, &why))
         json_array_append_new(m->missing ? s->notes : objections, json_string(why.text));
-    NOTE(s, "the data is restored on %s", m->target);
+    NOTE(s, "the target is %s", m->target);
     if (m->source_down && !m->missing)
         NOTE(s, "%s is not ready: make sure that its pods no longer run there", m->source);
     json_array_extend(s->notes, objections);

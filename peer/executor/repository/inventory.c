@@ -5,6 +5,7 @@
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/migrate/selection.h"
 #include "peer/executor/patience.h"
+#include "peer/executor/repository/catalog.h"
 #include "peer/executor/repository/repository.h"
 #include "peer/executor/repository/settings.h"
 
@@ -131,8 +132,8 @@ int repository_begin(struct exec_ctx *ctx, const struct step *step, struct step_
     if (settings_load(ctx, &settings, err))
         return err->code;
     bool on = yamljson_text(settings, "location")[0];
-    if (on ? settings_open(ctx, settings, step->force, err) || inventory_list(ctx, claims, err) ||
-                 prepare_pods(ctx, claims, err)
+    if (on ? settings_open(ctx, settings, step->force, err) || catalog_begin(ctx, settings, err) ||
+                 inventory_list(ctx, claims, err) || prepare_pods(ctx, claims, err)
            : json_object_size(settings) && settings_store(ctx, settings, err))
         return err->code;
     for (size_t i = 0; i < json_array_size(claims); i++)

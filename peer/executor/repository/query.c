@@ -5,13 +5,17 @@
 #include <sys/stat.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/apps/volume_objects.h"
 #include "peer/executor/backup/keep.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/repository/catalog.h"
+#include "peer/executor/repository/history.h"
 #include "peer/executor/repository/inventory.h"
 #include "peer/executor/repository/keys.h"
+#include "peer/executor/repository/ledger.h"
 #include "peer/executor/repository/repository.h"
 #include "peer/executor/repository/settings.h"
 #include "protocol/base/mem.h"
@@ -19,6 +23,7 @@
 struct query {
     struct exec_ctx *ctx;
     json_t *request, *settings, *answer;
+    struct history history;
 };
 
 static int load_settings(struct exec_ctx *ctx, json_t **out, struct err *err)
@@ -59,29 +64,113 @@ static int query_password(struct query *q, struct err *err)
     return 0;
 }
 
-static int query_backups(struct query *q, struct err *err)
+static int query_hold(struct query *q, struct err *err)
 {
-    return catalog_list(q->ctx, q->settings, yamljson_array(q->answer, "backups"), err);
+    const char *key =
+        TEXTF(LEDGER_HOLD "%lld", (long long)backup_name_time(yamljson_text(q->request, "made")));
+
+    return ledger_update(
+        q->ctx, json_pack("{s:s?}", key, yamljson_flag(q->request, "held") ? LEDGER_HOLD_DAYS : NULL), err);
 }
 
-/* The cluster's claims, and whether the backup has their data. */
+/* Refuses if an ancestor has taken a backup lately, and since the recovery. */
+static int query_adopt(struct query *q, struct err *err)
+{
+    const char *recovered = yamljson_text(q->history.ledger, "recovered");
+    const json_t *backup;
+    int count = 0;
+
+    for (size_t i = 0; (backup = json_array_get(q->history.backups, i)) != NULL; i++) {
+        const char *made = yamljson_text(backup, "made");
+        if (!yamljson_flag(backup, "ancestor") || yamljson_flag(backup, "own"))
+            continue;
+        count++;
+        if (strcmp(made, recovered) > 0 && llabs(time(NULL) - backup_name_time(made)) < RETENTION_DAY_S) {
+            err_set(err, KPEER_EREFUSED, "the original cluster still runs: it took backup %s", made);
+            return err_hint(err, "if you shut it down permanently, repeat this command a day later");
+        }
+    }
+    json_object_set_new(q->answer, "adopted", json_integer(count));
+    return ledger_update(q->ctx, json_pack("{s:s,s:n}", "adopted", BACKUP_NAME(time(NULL)), "pruned"), err);
+}
+
+static int query_backups(struct query *q, struct err *err)
+{
+    return json_object_set(q->answer, "backups", q->history.backups)
+               ? err_set(err, KPEER_ENOMEM, "out of memory")
+               : 0;
+}
+
+static int query_contents(struct query *q, struct err *err)
+{
+    json_t *rows = yamljson_array(q->answer, "claims"), *claim;
+    json_auto_t *catalog = NULL;
+    int code = history_find(&q->history, &(struct history_query){.made = yamljson_text(q->request, "made")},
+                            &catalog, err);
+
+    for (size_t i = 0; (claim = json_array_get(json_object_get(catalog, "claims"), i)) != NULL; i++)
+        json_array_append_new(rows, catalog_describe(catalog, claim));
+    return code;
+}
+
+static int query_versions(struct query *q, struct err *err)
+{
+    json_auto_t *versions = history_versions(&q->history);
+    const char *claim = yamljson_text(q->request, "claim");
+
+    return json_object_set(q->answer, "claims", json_object_get(versions, claim))
+               ? err_set(err, KPEER_ENOTFOUND, "the repository has no backup of claim %s", claim)
+               : 0;
+}
+
+/* Appends the catalog's claims that have no volume now, and notes the names of all that have one. */
+static int add_deleted(struct exec_ctx *ctx, const json_t *catalog, json_t *claims, json_t *bound,
+                       struct err *err)
+{
+    json_auto_t *objects = json_array();
+    int code = api_list(ctx, API_BRIEF, APPS_CLAIMS_PATH, objects, err);
+    json_t *each;
+
+    for (size_t i = 0; (each = json_array_get(objects, i)) != NULL; i++)
+        if (yamljson_text(each, "spec.volumeName")[0])
+            json_object_set_new(bound,
+                                TEXTF("%s/%s", yamljson_text(each, "metadata.namespace"), apps_name(each)),
+                                json_true());
+    for (size_t i = 0; (each = json_array_get(json_object_get(catalog, "claims"), i)) != NULL; i++)
+        if (!json_object_get(bound, yamljson_text(each, "claim")) && json_array_append(claims, each) == 0)
+            json_object_set_new(each, "deleted", json_true());
+    return code;
+}
+
+/* `claims`: those of the cluster and of the backup. If no backup is named, they may have a `doubt`, and
+ * `older` has the last backup of each claim that was deleted before the newest one. */
 static int query_claims(struct query *q, struct err *err)
 {
-    const struct catalog_query query = {yamljson_text(q->request, "made"),
-                                        .or_earlier =
-                                            json_is_true(json_object_get(q->request, "or_earlier"))};
-    json_auto_t *catalog = NULL, *claims = json_array();
-    const json_t *claim;
+    const struct history_query query = {yamljson_text(q->request, "made"),
+                                        .or_earlier = yamljson_flag(q->request, "or_earlier")};
+    json_auto_t *catalog = NULL, *bound = json_object(),
+                *versions = query.made[0] ? NULL : history_versions(&q->history);
+    json_t *claims = yamljson_array(q->answer, "claims"), *each;
+    int code = history_find(&q->history, &query, &catalog, err);
+    const char *name;
 
-    if (catalog_find(q->ctx, q->settings, &query, &catalog, err) || inventory_list(q->ctx, claims, err))
+    if ((code && !(code == KPEER_ENOTFOUND && query.or_earlier)) || inventory_list(q->ctx, claims, err) ||
+        add_deleted(q->ctx, catalog, claims, bound, err))
         return err->code;
-    for (size_t i = 0; (claim = json_array_get(claims, i)) != NULL; i++) {
-        const char *name = yamljson_text(claim, "claim");
-        bool saved =
-            json_object_get(yamljson_find(json_object_get(catalog, "claims"), "claim", name), "snapshot");
-        json_array_append_new(yamljson_array(q->answer, "claims"),
-                              json_pack("{s:s,s:s,s:s,s:b}", "claim", name, "id", yamljson_text(claim, "id"),
-                                        "host", yamljson_text(claim, "host"), "saved", saved));
+    for (size_t i = 0; (each = json_array_get(claims, i)) != NULL; i++) {
+        const json_t *saved = catalog_data(catalog, "claim", name = yamljson_text(each, "claim"));
+        struct err doubt = {0};
+        if (saved && versions)
+            (void)history_check_choice(versions, catalog, name, &doubt);
+        json_object_update_new(each,
+                               json_pack("{s:b,s:b,s:s,s:s}", "saved", saved != NULL, "recreated",
+                                         saved && !yamljson_is(saved, "uid", yamljson_text(each, "uid")),
+                                         "doubt", doubt.text, "hint", doubt.hint));
+    }
+    json_object_foreach(versions, name, each)
+    {
+        if (!json_object_get(bound, name) && !yamljson_find(claims, "claim", name))
+            json_array_append(yamljson_array(q->answer, "older"), json_array_get(each, 0));
     }
     json_object_set(q->answer, "made", json_object_get(catalog, "made"));
     json_object_set(q->answer, "hosts", json_object_get(catalog, "hosts"));
@@ -95,7 +184,8 @@ static int query_cluster(struct query *q, struct err *err)
     const char *path = RESTIC_STATE(q->ctx, CATALOG_CLUSTER_FILE);
     json_auto_t *catalog = NULL;
 
-    if (catalog_find(q->ctx, q->settings, &(struct catalog_query){.made = yamljson_text(q->request, "made")},
+    if (history_find(&q->history,
+                     &(struct history_query){yamljson_text(q->request, "made"), .needs_objects = true},
                      &catalog, err))
         return err->code;
     cleanup_fd int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
@@ -118,10 +208,11 @@ static int answer_query(struct query *q, struct err *err)
     static const struct {
         const char *name;
         int (*answer)(struct query *q, struct err *err);
-    } queries[] = {{"password", query_password},
-                   {"backups", query_backups},
-                   {"claims", query_claims},
-                   {"cluster", query_cluster}};
+        bool reads_repository;
+    } queries[] = {{"password", query_password, false}, {"hold", query_hold, false},
+                   {"adopt", query_adopt, true},        {"backups", query_backups, true},
+                   {"contents", query_contents, true},  {"versions", query_versions, true},
+                   {"claims", query_claims, true},      {"cluster", query_cluster, true}};
 
     if (yamljson_is(q->request, "query", "local"))
         return json_object_set_new(q->answer, "backups", keep_list(q->ctx))
@@ -135,7 +226,9 @@ static int answer_query(struct query *q, struct err *err)
         return err->code;
     for (size_t i = 0; i < COUNT_OF(queries); i++)
         if (yamljson_is(q->request, "query", queries[i].name))
-            return queries[i].answer(q, err);
+            return queries[i].reads_repository && history_open(&q->history, q->ctx, q->settings, err)
+                       ? err->code
+                       : queries[i].answer(q, err);
     return err_set(err, KPEER_EINVAL, "invalid query");
 }
 
@@ -146,11 +239,15 @@ int repository_query(struct exec_ctx *ctx, const struct step *step, struct step_
         return err_set(err, KPEER_EREFUSED, "only a command can query the repository");
     json_auto_t *request = json_loadb((const char *)step->blob, step->blob_bytes, 0, NULL),
                 *answer = json_object();
-    struct query q = {ctx, request, NULL, answer};
+    struct query q = {ctx, request, .answer = answer};
     cleanup_fd int terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
 
     (void)ioctl(terminal, TIOCNOTTY); /* restic would hand it to ssh, and never back to the command */
     int code = answer_query(&q, err);
     json_decref(q.settings);
-    return code ? code : repository_answer(answer, result, err);
+    history_close(&q.history);
+    (void)result;
+    if (!code && json_dump_file(answer, ctx->cfg->staging->file, JSON_COMPACT))
+        return err_errno(err, errno, "cannot write the answer");
+    return code;
 }

@@ -7,7 +7,10 @@
  *   server.c     serves a directory on the master to the other hosts
  *   inventory.c  the master lists the volumes, and runs the pods' commands
  *   save.c       a host backs up its volumes, with capture.c, freeze.c and upload.c
- *   catalog.c    the master completes a backup, finds one, and deletes old ones
+ *   complete.c   the master completes a backup with its catalog (catalog.c)
+ *   history.c    lists the backups; choice.c finds one
+ *   maintain.c   verifies the repository, and deletes old backups with prune.c
+ *   ledger.c     what the masters remember between backups
  *   query.c      answers commands
  *
  * migrate/restore.h restores volumes.
@@ -24,10 +27,14 @@
 /* The tasks of protocol/node/operation_backup.c, in their order. */
 step_function repository_install_restic, repository_begin, repository_save, repository_end, repository_prune;
 
+/* kpeer backup --check */
+step_function repository_check;
+
 /* Runs until it is canceled, if the repository is a directory. */
 step_function repository_serve;
 
-/* Only for a command's own executor. The request and the answer are JSON. */
+/* Only for a command's own executor. The request is JSON, and so is the answer, which goes to the staging's
+ * file because it has no size limit. */
 step_function repository_query;
 
 /* Makes `value` the step's answer. */

@@ -41,26 +41,35 @@ bool restic_is_from(struct exec_ctx *ctx, unsigned minor)
     return text && sscanf(text, "restic %u.%u", &found[0], &found[1]) == 2 && (found[0] || found[1] >= minor);
 }
 
-const char *restic_host(const struct exec_ctx *ctx)
+const char *restic_host(const struct exec_ctx *ctx, const json_t *ledger)
 {
     static char name[sizeof "kpeer-" + 8] = "kpeer-";
     uint8_t digest[32] = {0};
     uint64_t bytes;
 
+    if (yamljson_text(ledger, "cluster")[0])
+        return yamljson_text(ledger, "cluster");
     (void)file_measure(exec_at(ctx, KUBE_PKI "/ca.crt"), digest, &bytes, NULL);
     mem_hex(name + strlen("kpeer-"), digest, 4);
     return name;
 }
 
-bool restic_is_on_host_disk(const struct exec_ctx *ctx, const char *path)
+static bool shares_disk(const struct exec_ctx *ctx, const char *path, const char *with)
 {
-    static const char *const used[] = {"/", "/var/lib/kubelet", "/var/lib/containerd", VOLUMES_DIR};
     struct stat own, other;
 
-    for (size_t i = 0; i < COUNT_OF(used) && stat(path, &own) == 0; i++)
-        if (stat(exec_at(ctx, used[i]), &other) == 0 && other.st_dev == own.st_dev)
-            return true;
-    return false;
+    return stat(path, &own) == 0 && stat(exec_at(ctx, with), &other) == 0 && other.st_dev == own.st_dev;
+}
+
+static bool is_on_system_disk(const struct exec_ctx *ctx, const char *path)
+{
+    return shares_disk(ctx, path, "/") || shares_disk(ctx, path, "/var/lib/kubelet") ||
+           shares_disk(ctx, path, "/var/lib/containerd");
+}
+
+bool restic_is_on_host_disk(const struct exec_ctx *ctx, const char *path)
+{
+    return is_on_system_disk(ctx, path) || shares_disk(ctx, path, VOLUMES_DIR);
 }
 
 struct space_guard restic_guard(const struct exec_ctx *ctx, const char *location)
@@ -283,7 +292,8 @@ int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_c
     if (strcmp(call->args[0], "backup") == 0)
         w.disks[0] = restic_guard(ctx, yamljson_text(access, "location"));
     if (call->target)
-        w.disks[1] = space_guard_of(call->target);
+        w.disks[1] = (struct space_guard){
+            call->target, is_on_system_disk(ctx, call->target) ? space_reserve(call->target) : PRUNE_BYTES};
     w.disks[2] =
         (struct space_guard){ctx->cfg->state_dir, space_reserve(ctx->cfg->state_dir)}; /* its cache */
     if (!code)

@@ -37,8 +37,9 @@ int restic_read(struct exec_ctx *ctx, const json_t *access, const struct restic_
 /* Whether this host's restic is 0.MINOR or later. */
 bool restic_is_from(struct exec_ctx *ctx, unsigned minor);
 
-/* The host name in this cluster's snapshots. It comes from the CA, which every restore keeps. */
-const char *restic_host(const struct exec_ctx *ctx);
+/* The cluster's name, which is the host name in its snapshots: `cluster` of the ledger or the order, or else
+ * a digest of the CA. */
+const char *restic_host(const struct exec_ctx *ctx, const json_t *ledger);
 
 /* Whether the system, the pods or the volumes are on the disk of `path`. */
 bool restic_is_on_host_disk(const struct exec_ctx *ctx, const char *path);

@@ -101,6 +101,7 @@ int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *c
     json_object_set(order, "login", json_object_get(settings, "login"));
     json_object_update(order, json_object_get(settings, "hosts"));
     json_object_set_new(order, "interval_ms", json_integer(ctx->cfg->backup_keep ? ctx->cfg->backup_ms : 0));
+    json_object_set(order, "cluster", json_object_get(settings, "cluster"));
     return access_write_secret(ctx, API_BRIEF, ORDER, KEY, order, err);
 }
 

@@ -137,7 +137,8 @@ int upload_run(struct upload *u, const struct upload_request *request, json_t **
 
     struct run run = plan_run(u, request);
     struct restic_call call = {RESTIC_ARGS("backup", "--json", "--tag", RESTIC_VOLUME_TAG, "--host",
-                                           restic_host(u->ctx), request->view, reads_all ? "--force" : NULL),
+                                           restic_host(u->ctx, u->order), request->view,
+                                           reads_all ? "--force" : NULL),
                                .doing = yamljson_text(u->claim, "claim"), .lacks_files = request->live,
                                .watch = watch_time, .watch_arg = &run};
     run.call = &call;

@@ -5,6 +5,7 @@
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/power/power.h"
+#include "peer/executor/repository/ledger.h"
 #include "peer/executor/rollback/rollback.h"
 #include "protocol/base/mem.h"
 
@@ -22,6 +23,7 @@ static const char *const kept[] = {
     "/registry/volumeattachments/",
     "/registry/configmaps/kube-system/kubeadm-config",
     "/registry/configmaps/kube-system/kubelet-config",
+    ("/registry/configmaps/kube-system/" LEDGER_NAME),
     ("/registry/secrets/" PROBE_NAMESPACE "/kpeer-backup"),
 };
 

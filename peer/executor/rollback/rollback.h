@@ -20,9 +20,6 @@
 step_function rollback_stage;
 step_function rollback_task;
 
-/* The backup that an item of keep_list describes. */
-struct step_backup rollback_backup_of(const json_t *item);
-
 /* Reads what has to stay current into the object `saved`. */
 int rollback_save(struct exec_ctx *ctx, json_t *saved, struct err *err);
 

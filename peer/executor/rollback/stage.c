@@ -159,7 +159,7 @@ int rollback_stage(struct exec_ctx *ctx, const struct step *step, struct step_re
     if (!chosen)
         return err->code;
     struct step opened = *step;
-    opened.backup = rollback_backup_of(chosen);
+    opened.backup = keep_backup_of(chosen);
     bool has_key = !sodium_is_zero(step->backup_key, sizeof step->backup_key);
     bool failed = keep_find(ctx, &opened.backup, path, err) ||
                   (!has_key && keep_read_key(ctx, &opened.backup, opened.backup_key, err)) ||
@@ -169,14 +169,4 @@ int rollback_stage(struct exec_ctx *ctx, const struct step *step, struct step_re
                   (!staging->dry_run && store_order(ctx, &opened, chosen, &parts, err));
     sodium_memzero(&opened, sizeof opened);
     return failed ? err->code : 0;
-}
-
-struct step_backup rollback_backup_of(const json_t *item)
-{
-    struct step_backup backup = {KEEP_IMPORTED,
-                                 .bytes = (uint64_t)json_integer_value(json_object_get(item, "bytes"))};
-    const char *digest = yamljson_text(item, "digest");
-
-    sodium_hex2bin(backup.digest, sizeof backup.digest, digest, strlen(digest), NULL, NULL, NULL);
-    return backup;
 }

@@ -112,7 +112,7 @@ static int begin_work(struct rollback *r, struct err *err)
     json_auto_t *order = json_loads(text, 0, NULL);
     if (order_number(order, "ordered_s") + ORDER_VALID_S < time(NULL))
         return err_set(err, KPEER_EREFUSED, "no administrator has ordered a rollback in the last 30 minutes");
-    const struct step_backup backup = rollback_backup_of(json_object_get(order, "backup"));
+    const struct step_backup backup = keep_backup_of(json_object_get(order, "backup"));
     if (remove_work(r->ctx, err) || files_put(r->ctx, ORDER, text, S_IRUSR | S_IWUSR, err))
         return err->code;
     return keep_pin(r->ctx, &backup, err);
@@ -136,7 +136,7 @@ static int report_backups(struct rollback *r, struct err *err)
 static int unpack_backup(struct rollback *r, struct err *err)
 {
     cleanup_parts struct parts_folder parts = {0};
-    struct step open = {.backup = rollback_backup_of(json_object_get(r->order, "backup"))};
+    struct step open = {.backup = keep_backup_of(json_object_get(r->order, "backup"))};
     const char *key = yamljson_text(r->order, "key");
     const struct etcd_target target = {.name = r->step->node_name,
                                        .address = r->step->address,

@@ -13,6 +13,7 @@ from .lab import CONFIG, Skip, write_program
 
 COMMIT = "328a53e"
 BEFORE_CONFIG_APPLY = "977af51a"
+WITH_REPOSITORY = "2e291fa1"
 LATEST = "f4a77e29"
 # What it takes Flannel from, and today's images are not called.
 IMAGES = {"flannel": "docker.io/flannel/flannel:v0.22.3",

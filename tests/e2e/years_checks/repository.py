@@ -28,6 +28,7 @@ CREDENTIALS = "/etc/kpeer/backup-credentials"
 PACKAGES = ("restic", "openssh-client", "libedit2", "libbsd0", "libfido2-1", "libcbor0.8", "adduser")
 POSTGRES = "usr/lib/postgresql/15"
 SECONDS = 600
+KEEP_ONE = "  keep: 1\n  keep_daily: 0\n  keep_weekly: 0\n  keep_monthly: 0\n"
 
 Commits = dict[str, set[int]]
 
@@ -210,7 +211,7 @@ def test_the_newest_restic_and_hosts_with_other_names(trial: Any) -> None:
     wait_until("the data is deleted", lambda: not [*worker.path(VOLUMES).glob("*/file")], BACK_SECONDS)
     master.sh("rm /var/lib/kpeer/backups/*").expect(0)
     master.kpeer("restore", "--to", first["made"], "--yes", seconds=SECONDS).expect(0, "restored 1 claim")
-    master.put("/etc/kpeer/kpeer.yaml", master.get("/etc/kpeer/kpeer.yaml") + "  keep: 1\n  keep_daily: 0\n")
+    master.put("/etc/kpeer/kpeer.yaml", master.get("/etc/kpeer/kpeer.yaml") + KEEP_ONE)
     master.kpeer("up", seconds=SECONDS).expect(0)
     assert first["password"] not in master.kpeer("backup", seconds=SECONDS).expect(0).text
     assert first["made"] not in master.kpeer("backup", "--list").expect(0).text
@@ -222,6 +223,10 @@ def test_the_newest_restic_and_hosts_with_other_names(trial: Any) -> None:
     restore_everything(new, DIRECTORY, "", first["password"])
     assert [each.read_text() for each in new[1].path(VOLUMES).glob("*/file")] == ["kept"]
     assert len(back_up(new[1])["claims"]) == 1
+    new[0].kpeer("backup", "--list").expect(0, "other")
+    new[0].kpeer("backup", "--adopt").expect(0, "adopted [1-9]")
+    back_up(new[0])
+    assert len([*new[0].path(DIRECTORY).glob("snapshots/*")]) == 2, "the stored policy keeps one backup"
 
 
 def test_another_master_takes_over(trial: Any) -> None:
@@ -304,12 +309,14 @@ def test_faults_of_a_drive_and_old_backups(trial: Any) -> None:
         assert_faults_are_reported(db, password)
         db.assert_whole(began)
 
-        master.put("/etc/kpeer/kpeer.yaml", master.get("/etc/kpeer/kpeer.yaml") + "  keep: 1\n  keep_daily: 0\n"
-                   "  pause: 0s\n")
+        master.put("/etc/kpeer/kpeer.yaml", master.get("/etc/kpeer/kpeer.yaml") + KEEP_ONE + "  pause: 0s\n")
         master.kpeer("up", seconds=SECONDS).expect(0)
         master.kpeer("backup", seconds=SECONDS).expect(0, "may be inconsistent: backup.pause", "deleting old backups")
-        assert len([*master.path(DIRECTORY).glob("snapshots/*")]) == 3
-        restore(master, CLAIM, "--dry-run").expect(0, "may be inconsistent")
+        kept = [each for each in master.kpeer("backup", "--list", "-o", "json").json()["backups"] if each["repository"]]
+        assert [each["claims"] for each in kept] == [2, 2, 3], "newest, last consistent, last with the excluded claim"
+        assert len([*master.path(DIRECTORY).glob("snapshots/*")]) == 10
+        restore(master, CLAIM, "--dry-run").expect(6, "it is inconsistent", kept[1]["made"])
+        restore(master, CLAIM, "--dry-run", "--from", "latest").expect(0, "may be inconsistent")
         assert_holds(db, commits)
 
 
