@@ -1,3 +1,9 @@
+# A simulation never waits, so its limit is in CPU seconds, which other work on the machine does not use up.
+function(add_simulation name labels seconds program)
+  add_test(NAME ${name} COMMAND prlimit --cpu=${seconds} $<TARGET_FILE:${program}> ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 86400)
+endfunction()
+
 # Many cores in one process, on a virtual clock.
 # discovery/beacon.c and pulse.c are taken as sources, so that nothing pulls in the core but the line that names it.
 add_executable(sim sim.c shrink.c world.c scenario.c queue.c story.c host.c disk.c copies.c wire.c kube.c trouble.c liar.c
@@ -8,14 +14,11 @@ foreach(function sign_detached sign_verify_detached aead_xchacha20poly1305_ietf_
   target_link_options(sim PRIVATE -Wl,--wrap=crypto_${function})
 endforeach()
 target_link_libraries(sim PRIVATE kpeer_protocol)
-add_test(NAME sim.ten-thousand-seeds COMMAND sim --runs 10000)
-set_tests_properties(sim.ten-thousand-seeds PROPERTIES LABELS sim TIMEOUT 1200)
-add_test(NAME sim.two-hundred-hosts COMMAND sim --seed 1 --hosts 200 --expect 9 --quiet)
-set_tests_properties(sim.two-hundred-hosts PROPERTIES LABELS "sim;seldom" TIMEOUT 600)
+add_simulation(sim.ten-thousand-seeds sim 1200 sim --runs 10000)
+add_simulation(sim.two-hundred-hosts "sim;seldom" 600 sim --seed 1 --hosts 200 --expect 9 --quiet)
 # More hosts than the default range of pods has room for, with nothing that goes wrong: as the benchmark runs them.
-add_test(NAME sim.a-wider-range-of-pods COMMAND sim --seed 1 --hosts 257 --expect 9 --quiet
+add_simulation(sim.a-wider-range-of-pods "sim;seldom" 600 sim --seed 1 --hosts 257 --expect 9 --quiet
   --cut loss,doubled,slow,steps,spread,liar,rotate,i0,i1,i2,i3)
-set_tests_properties(sim.a-wider-range-of-pods PROPERTIES LABELS "sim;seldom" TIMEOUT 600)
 
 # Who of several masters acts, and how their list changes: a world of its own, small enough for many thousand seeds.
 add_executable(sim-masters masters.c masters_world.c crypto.c)
@@ -25,18 +28,16 @@ target_link_libraries(sim-masters-faulty PRIVATE kpeer_protocol_faulty)
 foreach(program sim-masters sim-masters-faulty)
   target_link_options(${program} PRIVATE -Wl,--wrap=crypto_sign_detached -Wl,--wrap=crypto_sign_verify_detached)
 endforeach()
-add_test(NAME sim.masters COMMAND sim-masters --runs 3000)
-add_test(NAME sim.masters-finds-each-fault COMMAND sim-masters-faulty --faults --runs 5000)
-set_tests_properties(sim.masters sim.masters-finds-each-fault PROPERTIES LABELS sim TIMEOUT 900)
+add_simulation(sim.masters sim 900 sim-masters --runs 3000)
+add_simulation(sim.masters-finds-each-fault sim 900 sim-masters-faulty --faults --runs 5000)
 
 # Who answers for a floating address.
 add_executable(sim-holders holders.c holders_world.c holders_older.c)
 add_executable(sim-holders-faulty holders.c holders_world.c holders_older.c)
 target_link_libraries(sim-holders PRIVATE kpeer_protocol)
 target_link_libraries(sim-holders-faulty PRIVATE kpeer_protocol_faulty)
-add_test(NAME sim.holders COMMAND sim-holders 2000)
-add_test(NAME sim.holders-finds-each-fault COMMAND sim-holders-faulty 2000)
-set_tests_properties(sim.holders sim.holders-finds-each-fault PROPERTIES LABELS sim TIMEOUT 900)
+add_simulation(sim.holders sim 900 sim-holders 2000)
+add_simulation(sim.holders-finds-each-fault sim 900 sim-holders-faulty 2000)
 
 # The test of the test: the same simulator over a core in which one rule at a time can be broken. Whatever `sim`
 # is made of comes before this.
@@ -47,8 +48,6 @@ add_executable(sim-faulty ${sim_sources})
 target_link_options(sim-faulty PRIVATE ${sim_link_options})
 target_link_libraries(sim-faulty PRIVATE kpeer_protocol_faulty)
 foreach(fault second-operation change-stored-late)
-  add_test(NAME sim.finds-${fault} COMMAND sim-faulty --faults --fault ${fault} --runs 5000)
-  set_tests_properties(sim.finds-${fault} PROPERTIES LABELS sim TIMEOUT 900)
+  add_simulation(sim.finds-${fault} sim 900 sim-faulty --faults --fault ${fault} --runs 5000)
 endforeach()
-add_test(NAME sim.finds-each-fault COMMAND sim-faulty --faults --runs 5000)
-set_tests_properties(sim.finds-each-fault PROPERTIES LABELS "sim;seldom" TIMEOUT 900)
+add_simulation(sim.finds-each-fault "sim;seldom" 900 sim-faulty --faults --runs 5000)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -54,7 +55,7 @@ static void work(const struct hunt *h, uint64_t job)
     for (uint64_t seed = 1 + job; seed <= h->most && seed < atomic_load(&b->found); seed += h->jobs) {
         struct outcome *o = &b->outcome[job];
         atomic_store(&b->at[job], seed);
-        alarm(RUN_MAX_S);
+        setitimer(ITIMER_PROF, &(struct itimerval){.it_value = {RUN_MAX_S, 0}}, NULL);
         scenario_draw(&s, seed, 0);
         world_run(&s, NULL, o);
         atomic_fetch_add(&b->tried, 1);
