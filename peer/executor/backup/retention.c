@@ -16,7 +16,7 @@ struct bucket {
 /* What they hold of one claim. */
 struct coverage {
     bool exists, has_data, consistent;
-    uint64_t newest_bytes, largest_bytes;
+    uint64_t newest_bytes, largest_bytes[2]; /* of the inconsistent and the consistent ones */
 };
 
 struct retention_time retention_next_time(struct retention_time previous, int64_t made_s, int64_t interval_s)
@@ -65,13 +65,14 @@ static bool fill_bucket(struct bucket *bucket, enum retention_period kind, uint3
 static bool cover_claim(struct coverage *seen, const struct retention_claim *c, bool trusted, bool in_grace)
 {
     bool is_last = !seen->has_data || (c->consistent && !seen->consistent);
+    uint64_t *largest = &seen->largest_bytes[c->consistent];
     /* Each such backup is a quarter larger than the next, so a claim whose size swings keeps only a few. */
     bool is_fuller = seen->has_data && retention_has_shrunk(c->bytes, seen->newest_bytes) &&
-                     c->bytes > seen->largest_bytes + seen->largest_bytes / 4;
+                     c->bytes > *largest + *largest / 4;
 
     if (trusted) {
         seen->newest_bytes = seen->has_data ? seen->newest_bytes : c->bytes;
-        seen->largest_bytes = is_fuller && c->consistent ? c->bytes : seen->largest_bytes;
+        *largest = is_fuller ? c->bytes : *largest;
         seen->has_data = true;
         seen->consistent |= c->consistent;
     }
