@@ -71,6 +71,7 @@ target_link_libraries(test_loaded PRIVATE fake_api)
 target_link_options(test_loaded PRIVATE -Wl,--wrap=statvfs)
 
 target_link_libraries(test_repository_access PRIVATE fake_api)
+target_link_options(test_repository_access PRIVATE -Wl,--wrap=statfs,--wrap=time)
 target_sources(test_placement PRIVATE objects.c)
 target_sources(test_migrate PRIVATE objects.c)
 target_link_libraries(test_migrate PRIVATE fake_api)

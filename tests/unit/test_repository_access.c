@@ -5,11 +5,16 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <linux/magic.h>
+#include <signal.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kube/access.h"
+#include "peer/executor/repository/hooks.h"
+#include "peer/executor/repository/locks.h"
 #include "peer/executor/repository/repository.h"
 #include "peer/executor/repository/settings.h"
 #include "protocol/base/mem.h"
@@ -23,6 +28,20 @@ static struct executor_config cfg;
 static struct exec_ctx ctx;
 static struct err err;
 static json_t *settings;
+static time_t later_s;
+
+__typeof__(time) fake_time __asm__("__wrap_time"), real_time __asm__("__real_time");
+time_t fake_time(time_t *out)
+{
+    return real_time(out) + later_s;
+}
+
+__typeof__(statfs) fake_statfs __asm__("__wrap_statfs");
+int fake_statfs(const char *path, struct statfs *out)
+{
+    out->f_type = NFS_SUPER_MAGIC;
+    return 0;
+}
 
 /* A later GET returns what was applied. */
 static void keep_objects(const struct web_request *request, struct web_answer *out)
@@ -136,12 +155,90 @@ static void test_a_misread_password_stays_usable(void **state)
     expect_stored("\"$pw\" # mine", true);
 }
 
+static bool is_locked(void)
+{
+    cleanup_list struct file_list locks = file_list(in_root("/a/locks"), "!(*tmp*)");
+
+    return locks.count > 0;
+}
+
+static int kill_when_locked(void *arg, uint64_t written, struct err *why)
+{
+    cleanup_list struct file_list pids = file_list(RESTIC_STATE(&ctx, "pids"), "*");
+
+    assert_int_equal(pids.count, 1);
+    return is_locked() ? kill((pid_t)strtol(pids.of[0].name, NULL, 10), SIGKILL) : 0;
+}
+
+static void test_the_lock_of_a_host_with_the_same_name_is_kept(void **state)
+{
+    json_auto_t *access =
+        json_pack("{s:s,s:s,s:[s]}", "location", in_root("/a"), "password", "pw", "env", "TZ=America/Lima");
+    const struct restic_call backup = {RESTIC_ARGS("backup", TEXTF("%s/large", root)),
+                                       .watch = kill_when_locked};
+
+    run_shell("RESTIC_PASSWORD=pw restic -r a init; truncate -s 100G large");
+    assert_int_not_equal(restic_run(&ctx, access, &backup, NULL, &err), 0);
+    run_shell("cp -r a/locks saved");
+    MUST(locks_remove_stale(&ctx, access, &err));
+    assert_false(is_locked());
+
+    run_shell("rm executor/repository/pids/*; cp saved/* a/locks");
+    MUST(locks_remove_stale(&ctx, access, &err));
+    assert_true(is_locked());
+    later_s = 1801;
+    MUST(locks_remove_stale(&ctx, access, &err));
+    assert_false(is_locked());
+}
+
+/* Runs the commands on this machine. */
+static json_t *run_hooks(const char *const *commands, uint32_t total_ms)
+{
+    json_t *pods = json_array();
+
+    put_program(
+        "/kubectl",
+        TEXTF("#!/bin/sh\ncd %s\nwhile [ \"$1\" != -- ]; do shift; done\nshift\nexec \"$@\"\n", root));
+    mem_clip_text(cfg.tools[TOOL_KUBECTL], sizeof cfg.tools[0], in_root("/kubectl"));
+    for (; *commands; commands++)
+        json_array_append_new(pods,
+                              json_pack("{s:{s:s,s:{s:s}},s:{s:s}}", "metadata", "name", "db", "annotations",
+                                        "kpeer/backup-command", *commands, "status", "phase", "Running"));
+    MUST(hooks_run(&ctx, pods, total_ms, &err));
+    return pods;
+}
+
+static void test_commands_run_together(void **state)
+{
+    run_shell("mkfifo pipe");
+    json_auto_t *pods = run_hooks(RESTIC_ARGS("exit 3", "[\"true\", 1]", "cat pipe", "", ":", ":", ":", ":",
+                                              ":", ":", ":", "echo > pipe"),
+                                  100000);
+
+    for (size_t i = 0; i < json_array_size(pods); i++)
+        assert_int_equal(json_object_get(json_array_get(pods, i), "error") != NULL, i < 2);
+}
+
+static void test_commands_have_a_total_limit(void **state)
+{
+    const char *hangs = "exec tail -f /dev/null";
+    json_auto_t *pods =
+        run_hooks(RESTIC_ARGS(hangs, hangs, hangs, hangs, hangs, hangs, hangs, hangs, ":"), 200);
+
+    for (size_t i = 0; i < json_array_size(pods); i++)
+        assert_non_null(strstr(yamljson_text(json_array_get(pods, i), "error"), "all pods together"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_only_a_working_password_replaces_the_stored_one, set_up,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_a_misread_password_stays_usable, set_up, remove_root),
+        cmocka_unit_test_setup_teardown(test_commands_run_together, set_up, remove_root),
+        cmocka_unit_test_setup_teardown(test_commands_have_a_total_limit, set_up, remove_root),
+        cmocka_unit_test_setup_teardown(test_the_lock_of_a_host_with_the_same_name_is_kept, set_up,
+                                        remove_root),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,8 +20,13 @@ int access_apply(struct exec_ctx *ctx, unsigned how, const char *path, const cha
     return api_apply(ctx, how, path, owned, err);
 }
 
-int access_grant_kubelets(struct exec_ctx *ctx, unsigned how, const char *space, const char *role,
-                          const char *resource, const char *name, struct err *err)
+static json_t *new_subject(const char *kind, const char *name)
+{
+    return json_pack("{s:s, s:s, s:s}", "apiGroup", API_RBAC, "kind", kind, "name", name);
+}
+
+static int grant_reading(struct exec_ctx *ctx, unsigned how, const char *space, const char *role,
+                         const char *resource, const char *name, json_t *subjects, struct err *err)
 {
     int code = access_apply(ctx, how, TEXTF(RBAC_PATH "/%s/roles/%s", space, role), "Role",
                             json_pack("{s:[{s:[s], s:[s], s:[s*], s:[s]}]}", "rules", "apiGroups", "",
@@ -29,11 +34,28 @@ int access_grant_kubelets(struct exec_ctx *ctx, unsigned how, const char *space,
                             err);
 
     return code ? code
-                : access_apply(ctx, how, TEXTF(RBAC_PATH "/%s/rolebindings/%s", space, role), "RoleBinding",
-                               json_pack("{s:{s:s, s:s, s:s}, s:[{s:s, s:s, s:s}]}", "roleRef", "apiGroup",
-                                         API_RBAC, "kind", "Role", "name", role, "subjects", "apiGroup",
-                                         API_RBAC, "kind", "Group", "name", "system:nodes"),
-                               err);
+                : access_apply(
+                      ctx, how, TEXTF(RBAC_PATH "/%s/rolebindings/%s", space, role), "RoleBinding",
+                      json_pack("{s:o, s:O}", "roleRef", new_subject("Role", role), "subjects", subjects),
+                      err);
+}
+
+int access_grant_kubelets(struct exec_ctx *ctx, unsigned how, const char *space, const char *role,
+                          const char *resource, const char *name, struct err *err)
+{
+    json_auto_t *subjects = json_pack("[o]", new_subject("Group", "system:nodes"));
+
+    return grant_reading(ctx, how, space, role, resource, name, subjects, err);
+}
+
+int access_allow_hosts(struct exec_ctx *ctx, unsigned how, const char *secret, json_t *hosts, struct err *err)
+{
+    json_auto_t *subjects = json_array();
+
+    for (void *at = json_object_iter(hosts); at; at = json_object_iter_next(hosts, at))
+        json_array_append_new(subjects,
+                              new_subject("User", TEXTF("system:node:%s", json_object_iter_key(at))));
+    return grant_reading(ctx, how, PROBE_NAMESPACE, secret, "secrets", secret, subjects, err);
 }
 
 int access_allow_kubelets(struct exec_ctx *ctx, unsigned how, const char *resource, const char *name,

@@ -18,6 +18,10 @@ int access_allow_kubelets(struct exec_ctx *ctx, unsigned how, const char *resour
 int access_grant_kubelets(struct exec_ctx *ctx, unsigned how, const char *space, const char *role,
                           const char *resource, const char *name, struct err *err);
 
+/* Lets only the kubelets of `hosts`, {NAME: true}, read a Secret. An evicted host stays in system:nodes. */
+int access_allow_hosts(struct exec_ctx *ctx, unsigned how, const char *secret, json_t *hosts,
+                       struct err *err);
+
 /* A Secret that holds a JSON object under `key`. The caller releases *out. */
 int access_read_secret(struct exec_ctx *ctx, unsigned how, const char *path, const char *key, json_t **out,
                        struct err *err);

@@ -40,7 +40,9 @@ int restore_begin(struct migrate_task *t, struct err *err)
                             "",
                             .ready_pods = m->missing ? 0 : migrate_count_ready(s.users),
                             .volumes = s.volumes};
-    if (settings_open_to_read(t->ctx, settings, err) || settings_write_order(t->ctx, settings, NULL, err))
+    json_auto_t *hosts = json_pack("{s:b}", m->target, true);
+    if (settings_open_to_read(t->ctx, settings, err) ||
+        settings_write_order(t->ctx, settings, hosts, NULL, err))
         return err->code;
     return order_create(t->ctx, m->id, &o, err);
 }

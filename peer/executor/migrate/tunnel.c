@@ -128,14 +128,12 @@ static SSL *new_session(const struct exec_ctx *ctx, bool serves)
     return ssl;
 }
 
-/* Takes over `fd`. `peer` NULL: any Node. */
-static int shake_hands(struct tunnel *t, const struct exec_ctx *ctx, int fd, bool accepts, const char *peer,
-                       struct err *err)
+/* Takes over `fd`. */
+static int shake_hands(struct tunnel *t, int fd, bool accepts, const json_t *peers, struct err *err)
 {
     char name[2 * STEP_NAME_BYTES] = "";
 
     ERR_clear_error();
-    t->ssl = new_session(ctx, !peer);
     if (!t->ssl || !SSL_set_fd(t->ssl, fd)) {
         close(fd);
         return err_set(err, KPEER_EIO, "cannot load " API_CERTIFICATE);
@@ -147,7 +145,7 @@ static int shake_hands(struct tunnel *t, const struct exec_ctx *ctx, int fd, boo
     }
     X509_NAME_get_text_by_NID(X509_get_subject_name(SSL_get0_peer_certificate(t->ssl)), NID_commonName, name,
                               sizeof name);
-    return text_after(name, "system:node:") && (!peer || strcmp(name, TEXTF("system:node:%s", peer)) == 0)
+    return text_after(name, "system:node:") && json_object_get(peers, text_after(name, "system:node:"))
                ? 0
                : err_set(err, KPEER_EAUTH, "the certificate belongs to %s", name);
 }
@@ -156,11 +154,12 @@ int tunnel_open(struct tunnel *t, const struct exec_ctx *ctx, const struct tunne
                 struct err *err)
 {
     struct err why = {.text = "it did not connect"};
+    json_auto_t *peers = json_pack("{s:b}", route->peer_name, true);
 
     for (uint64_t end_ms = clock_ms() + route->wait_ms; clock_ms() < end_ms;) {
         int fd = listener < 0 ? connect_peer(route, &why) : accept_peer(route, listener);
-        if (fd >= 0 &&
-            (ctx ? shake_hands(t, ctx, fd, listener >= 0, route->peer_name, &why) : close(fd)) == 0)
+        t->ssl = fd >= 0 && ctx ? new_session(ctx, false) : NULL;
+        if (fd >= 0 && (ctx ? shake_hands(t, fd, listener >= 0, peers, &why) : close(fd)) == 0)
             return 0;
         tunnel_close(t);
         int code = spawn_pause(listener < 0 ? RETRY_MS : 0, err);
@@ -178,9 +177,14 @@ int tunnel_await_listener(const struct tunnel_route *route, struct err *err)
     return tunnel_open(&(struct tunnel){0}, NULL, route, -1, err);
 }
 
-bool tunnel_accept_node(struct tunnel *t, const struct exec_ctx *ctx, int fd)
+struct tunnel tunnel_for_server(const struct exec_ctx *ctx)
 {
-    return shake_hands(t, ctx, fd, true, NULL, NULL) == 0;
+    return (struct tunnel){.ssl = new_session(ctx, true)};
+}
+
+bool tunnel_accept_node(struct tunnel *t, const json_t *nodes, int fd)
+{
+    return shake_hands(t, fd, true, nodes, NULL) == 0;
 }
 
 void tunnel_close(struct tunnel *t)

@@ -40,8 +40,11 @@ int tunnel_open(struct tunnel *t, const struct exec_ctx *ctx, const struct tunne
                 struct err *err);
 
 /* For an HTTPS client on any Node, which can verify only a serving certificate: a master uses its API
- * server's. Takes over `fd`. */
-bool tunnel_accept_node(struct tunnel *t, const struct exec_ctx *ctx, int fd);
+ * server's. */
+struct tunnel tunnel_for_server(const struct exec_ctx *ctx);
+
+/* Then accepts one of `nodes`, {NAME: true}, without reading a file. Takes over `fd`. */
+bool tunnel_accept_node(struct tunnel *t, const json_t *nodes, int fd);
 
 /* Waits until the peer's port accepts connections. Errors as of tunnel_open. */
 int tunnel_await_listener(const struct tunnel_route *route, struct err *err);

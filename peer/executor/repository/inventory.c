@@ -4,16 +4,15 @@
 #include "peer/executor/apps/volume_objects.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/migrate/selection.h"
-#include "peer/executor/patience.h"
 #include "peer/executor/repository/catalog.h"
+#include "peer/executor/repository/hooks.h"
 #include "peer/executor/repository/repository.h"
 #include "peer/executor/repository/settings.h"
 
-#define EXCLUDE    "kpeer/backup" /* "false", on a claim */
-#define COMMAND    "kpeer/backup-command"
-#define CONTAINER  "kpeer/backup-container"
-#define COMMAND_MS 300000
-#define MARGIN_MS  500
+#define EXCLUDE     "kpeer/backup" /* "false", on a claim */
+#define COMMANDS_MS 900000
+#define REST_MAX_MS 300000
+#define MARGIN_MS   500
 
 /* What creates the claim again: without what Kubernetes has added, but with Helm's labels and annotations. */
 static json_t *manifest_of(const json_t *claim)
@@ -72,7 +71,7 @@ static void respect_probe(json_t *claim, const json_t *probe)
     if (seconds < UINT32_MAX &&
         seconds * 1000 - MARGIN_MS < json_integer_value(json_object_get(claim, "limit_ms")))
         json_object_set_new(claim, "limit_ms", json_integer(seconds ? seconds * 1000 - MARGIN_MS : 0));
-    json_int_t rest_ms = period * 1000 < COMMAND_MS ? period * 1000 + MARGIN_MS : COMMAND_MS;
+    json_int_t rest_ms = period * 1000 < REST_MAX_MS ? period * 1000 + MARGIN_MS : REST_MAX_MS;
     if (rest_ms > json_integer_value(json_object_get(claim, "rest_ms")))
         json_object_set_new(claim, "rest_ms", json_integer(rest_ms));
 }
@@ -87,40 +86,35 @@ void inventory_limit_pause(json_t *claim, const json_t *pod)
             respect_probe(claim, json_object_get(container, "livenessProbe"));
 }
 
-/* The annotation is a JSON array, or a line for the container's shell. */
-static int run_command(struct exec_ctx *ctx, const json_t *pod, struct err *err)
-{
-    const char *text = apps_annotation(pod, COMMAND), *space = yamljson_text(pod, "metadata.namespace");
-    json_auto_t *words = json_loads(text, 0, NULL), *shell = json_pack("[s,s,s]", "/bin/sh", "-c", text);
-
-    if (!text[0] || !yamljson_is(pod, "status.phase", "Running"))
-        return 0;
-    exec_say(ctx, NULL, -1, "running the backup command of pod %s/%s", space, apps_name(pod));
-    int code = api_exec(ctx, space, apps_name(pod), apps_annotation(pod, CONTAINER),
-                        json_is_array(words) ? words : shell, COMMAND_MS, err);
-    patience_begin(ctx, 0);
-    return code ? err_wrap(err, "the backup command of pod %s failed", apps_name(pod)) : 0;
-}
-
 static int prepare_pods(struct exec_ctx *ctx, json_t *claims, struct err *err)
 {
     json_auto_t *pods = json_array();
     const json_t *pod;
-    int code = api_list(ctx, API_BRIEF, "/api/v1/" SELECTION_UNFINISHED, pods, err);
 
+    if (api_list(ctx, API_BRIEF, "/api/v1/" SELECTION_UNFINISHED, pods, err))
+        return err->code;
+    for (size_t i = json_array_size(pods); i-- > 0;)
+        if (!selection_is_used_by(claims, json_array_get(pods, i)))
+            json_array_remove(pods, i);
+    int code = hooks_run(ctx, pods, COMMANDS_MS, err);
     for (size_t i = 0; (pod = json_array_get(pods, i)) != NULL; i++) {
-        struct err why = {0};
-        bool failed = selection_is_used_by(claims, pod) && run_command(ctx, pod, &why);
         const char *name;
         for (size_t k = 0; (name = selection_claim_at(pod, k)) != NULL; k++) {
             json_t *claim = yamljson_find(claims, "claim",
                                           TEXTF("%s/%s", yamljson_text(pod, "metadata.namespace"), name));
             inventory_limit_pause(claim, pod);
-            if (failed)
-                json_object_set_new(claim, "error", json_string(why.text));
+            json_object_set(claim, "error", json_object_get(pod, "error"));
         }
     }
     return code;
+}
+
+/* The step names the members: " NAME NAME ". */
+static bool is_member(const struct step *step, const char *host)
+{
+    const char *word = TEXTF(" %s ", host);
+
+    return step->blob && memmem(step->blob, step->blob_bytes, word, strlen(word));
 }
 
 /* Answers the names of the hosts that have work, or an empty report if backups are off. */
@@ -137,9 +131,10 @@ int repository_begin(struct exec_ctx *ctx, const struct step *step, struct step_
            : json_object_size(settings) && settings_store(ctx, settings, err))
         return err->code;
     for (size_t i = 0; i < json_array_size(claims); i++)
-        json_object_set_new(hosts, yamljson_text(json_array_get(claims, i), "host"), json_true());
+        if (is_member(step, yamljson_text(json_array_get(claims, i), "host")))
+            json_object_set_new(hosts, yamljson_text(json_array_get(claims, i), "host"), json_true());
     json_auto_t *list = json_pack("[O]", hosts);
-    return settings_write_order(ctx, settings, claims, err)
+    return settings_write_order(ctx, settings, hosts, claims, err)
                ? err->code
                : repository_answer(on ? list : hosts, result, err);
 }

@@ -4,8 +4,9 @@
  *   restic.c     runs restic
  *   settings.c   the repository's location and its creation
  *   keys.c       its passwords
- *   server.c     serves a directory on the master to the other hosts
- *   inventory.c  the master lists the volumes, and runs the pods' commands
+ *   locks.c      its stale locks
+ *   server.c     serves a directory on the master to the other hosts, which clients.c recognizes
+ *   inventory.c  the master lists the volumes, and runs the pods' commands with hooks.c
  *   save.c       a host backs up its volumes, with capture.c, freeze.c and upload.c
  *   complete.c   the master completes a backup with its catalog (catalog.c)
  *   history.c    lists the backups; choice.c finds one

@@ -30,6 +30,7 @@ struct watch {
     struct space_guard disks[3];
     uint64_t moved_bytes, moved_ms, reported_ms;
     char cause[SPAWN_LINE_BYTES]; /* the first line of its errors */
+    pid_t pid;
     bool full;
 };
 
@@ -119,6 +120,9 @@ static int check_process(void *arg, pid_t pid, uint64_t *end_ms, struct err *err
              written = read_counter(pid, "io", "wchar:");
 
     (void)end_ms;
+    if (!w->pid && file_make_parents(RESTIC_PID(w->ctx, pid), NULL) == 0)
+        (void)file_put(RESTIC_PID(w->ctx, pid), "", 0, S_IRUSR, (uid_t)-1, (gid_t)-1, NULL);
+    w->pid = pid;
     if (read + written > w->moved_bytes + PROGRESS_BYTES) {
         w->moved_bytes = read + written;
         w->moved_ms = now_ms;
@@ -302,6 +306,8 @@ int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_c
         code = write_files(ctx, access, &files, err);
     if (!code)
         code = spawn_restic(&w, access, files.paths, res, err);
+    if (!code && !res->exit_status)
+        (void)unlink(RESTIC_PID(ctx, w.pid));
     if (code && text_after(err->text, "nice ")) /* which has become restic */
         err_set(err, code, "%s", TEXTF("restic %s", text_after(err->text, "nice ")));
     patience_begin(ctx, 0); /* its time does not count against the step's limit */

@@ -13,6 +13,9 @@
 #define RESTIC_VOLUME_TAG       "kpeer-volume"
 #define RESTIC_CLUSTER_TAG      "kpeer-cluster"
 
+/* This file exists while kpeer's restic runs with that process ID, and after it has failed. */
+#define RESTIC_PID(ctx, pid) RESTIC_STATE(ctx, TEXTF("pids/%d", (int)(pid)))
+
 struct restic_call {
     const char *const *args;
     const char *doing;  /* for the progress of long work; NULL: a query, which gives up after a minute */

@@ -1,23 +1,29 @@
 /*
  * restic's REST protocol, version 2, for a directory on the master: a USB drive is attached to only one host.
- * Clients need a kubelet's certificate. They can read and add files, and delete only locks. A file is
- * verified and synced before it gets its name.
+ * Clients need the address and the kubelet's certificate of one of the order's readers. They can read and add
+ * files, and delete only locks. A file is verified and synced before it gets its name.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <grp.h>
+#include <linux/capability.h>
 #include <poll.h>
 #include <signal.h>
 #include <sodium.h>
+#include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/migrate/tunnel.h"
+#include "peer/executor/repository/clients.h"
 #include "peer/executor/repository/repository.h"
 #include "peer/executor/repository/server.h"
 #include "peer/executor/repository/settings.h"
@@ -29,6 +35,8 @@
 #define LINE_BYTES  1024
 #define CHUNK_BYTES 65536
 #define NAME_DIGITS 64
+#define NOBODY      65534
+#define FUSE_TYPE   0x65735546
 #define UPLOADS     "kpeer-uploads"
 #define NOT_FOUND   "404 Not Found"
 #define FULL        "507 Insufficient Storage"
@@ -169,14 +177,44 @@ void server_answer(BIO *io, const struct space_guard *space)
     while (read_request(&r) && answer_request(&r, space) && BIO_flush(io) > 0 && !r.body_bytes);
 }
 
-/* In a process of its own. */
-static void serve_client(const struct exec_ctx *ctx, int fd, const struct space_guard *space)
+static bool keep_capabilities(uint32_t mask)
+{
+    struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
+    const struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {{mask, mask, 0}};
+
+    return syscall(SYS_capset, &head, sets) == 0;
+}
+
+/* Leaves this process only the files in its working directory. It opens them as root, like the master's
+ * restic. FUSE admits only the user who mounted it, so there the user stays root, without root's
+ * capabilities. */
+static bool confine_process(void)
+{
+    const uint32_t files = CAP_TO_MASK(CAP_DAC_OVERRIDE);
+    struct statfs fs;
+
+    if (statfs(".", &fs) || chroot(".") || chdir("/") || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) ||
+        prctl(PR_SET_KEEPCAPS, 1))
+        return false;
+    uid_t id = fs.f_type == FUSE_TYPE ? 0 : NOBODY;
+    if (setgroups(0, NULL) || setresuid(id, id, id) || !keep_capabilities(files | CAP_TO_MASK(CAP_SETUID)))
+        return false;
+    (void)setfsuid(0);
+    return keep_capabilities(files);
+}
+
+/* In a process of its own, which reads from the client only once it is confined. */
+static void serve_client(const struct exec_ctx *ctx, const json_t *hosts, int fd,
+                         const struct space_guard *space)
 {
     const struct timeval idle = {.tv_sec = IDLE_S};
-    cleanup_tunnel struct tunnel tunnel = {0};
+    cleanup_tunnel struct tunnel tunnel = tunnel_for_server(ctx);
     BIO *tls = BIO_new(BIO_f_ssl()), *io = BIO_push(BIO_new(BIO_f_buffer()), tls);
 
-    if (tls && io != tls && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && tunnel_accept_node(&tunnel, ctx, fd) &&
+    (void)close_range(STDERR_FILENO + 1, (unsigned)fd - 1, 0);
+    (void)close_range((unsigned)fd + 1, UINT_MAX, 0);
+    if (tls && io != tls && confine_process() && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
+        tunnel_accept_node(&tunnel, hosts, fd) &&
         setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &idle, sizeof idle) == 0 &&
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &idle, sizeof idle) == 0 &&
         BIO_set_ssl(tls, tunnel.ssl, BIO_NOCLOSE))
@@ -186,7 +224,7 @@ static void serve_client(const struct exec_ctx *ctx, int fd, const struct space_
 int repository_serve(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                      struct err *err)
 {
-    json_auto_t *order = NULL;
+    json_auto_t *order = NULL, *addresses = json_object();
     int code = settings_read_order(ctx, &order, err), clients = 0;
     const char *directory = yamljson_text(order, "location");
 
@@ -196,7 +234,8 @@ int repository_serve(struct exec_ctx *ctx, const struct step *step, struct step_
     if (chdir(directory))
         return err_errno(err, errno, "cannot open %s", directory);
     (void)file_remove_tree(TEXTF("%s/" UPLOADS, directory), true, NULL);
-    const struct space_guard space = restic_guard(ctx, directory);
+    const struct space_guard space = {".", restic_guard(ctx, directory).reserve_bytes};
+    struct clients allowed = {json_object_get(order, "readers"), .addresses = addresses};
     const struct tunnel_route route = {.own_address = yamljson_text(order, "address"),
                                        .port = (uint16_t)json_integer_value(json_object_get(order, "port"))};
     cleanup_fd int listener = tunnel_listen(&route, err);
@@ -205,10 +244,10 @@ int repository_serve(struct exec_ctx *ctx, const struct step *step, struct step_
             clients--;
         if (poll(&(struct pollfd){.fd = listener, .events = POLLIN}, clients < CLIENTS_MAX, POLL_MS) != 1)
             continue;
-        cleanup_fd int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+        cleanup_fd int fd = clients_accept(ctx, &allowed, listener);
         pid_t child = fd < 0 ? -1 : fork();
         if (child == 0) {
-            serve_client(ctx, fd, &space);
+            serve_client(ctx, allowed.hosts, fd, &space);
             _exit(0);
         }
         clients += child > 0;

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <libgen.h>
-#include <sodium.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -16,7 +15,9 @@
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/migrate/tunnel.h"
 #include "peer/executor/node/node_name.h"
+#include "peer/executor/repository/clients.h"
 #include "peer/executor/repository/keys.h"
+#include "peer/executor/repository/locks.h"
 #include "protocol/base/mem.h"
 
 #define SETTINGS          PROBE_PATH "/secrets/kpeer-backup"
@@ -80,7 +81,8 @@ int settings_store(struct exec_ctx *ctx, const json_t *settings, struct err *err
     return code || !files_exists(ctx, KUBE_ADMIN) ? code : settings_store_copy(ctx, settings, err);
 }
 
-int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *claims, struct err *err)
+int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *hosts, json_t *claims,
+                         struct err *err)
 {
     const char *location = yamljson_text(settings, "location");
     json_auto_t *node = NULL;
@@ -90,13 +92,14 @@ int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *c
     if (!location[0])
         return api_delete(ctx, API_BRIEF, ORDER, err);
     node_name_read(ctx, name);
-    if (api_get(ctx, API_BRIEF, API_NODE(name), &node, err) || tunnel_choose_port(ctx, &port, err) ||
-        access_allow_kubelets(ctx, API_BRIEF, "secrets", ORDER_NAME, err))
+    if (access_allow_hosts(ctx, API_BRIEF, ORDER_NAME, hosts, err) ||
+        api_get(ctx, API_BRIEF, API_NODE(name), &node, err) || tunnel_choose_port(ctx, &port, err))
         return err->code;
     json_auto_t *order =
         json_pack("{s:s,s:O*,s:s,s:s,s:s,s:i,s:O*}", "location", location, "env",
                   json_object_get(settings, "env"), "ssh_key", yamljson_text(settings, "ssh_key"), "server",
                   name, "address", tunnel_address_of(node), "port", port, "claims", claims);
+    json_object_set(order, "readers", hosts);
     json_object_set(order, "files", json_object_get(settings, "files"));
     json_object_set(order, "login", json_object_get(settings, "login"));
     json_object_update(order, json_object_get(settings, "hosts"));
@@ -124,7 +127,8 @@ int settings_connect(struct exec_ctx *ctx, json_t **out, struct err *err)
     json_object_set_new(*out, "location",
                         json_sprintf("rest:https://%s:%u/", route.peer_address, route.port));
     json_object_set_new(*out, "via_master", json_true());
-    return tunnel_await_listener(&route, err);
+    return clients_announce(ctx, name, route.peer_address, err) ? err->code
+                                                                : tunnel_await_listener(&route, err);
 }
 
 /* ---- the repository ---- */
@@ -204,35 +208,6 @@ static int find_or_create(struct exec_ctx *ctx, json_t *settings, bool create, s
     return code == KPEER_ENOTFOUND && !doubt_of(settings) ? create_repository(ctx, settings, err) : code;
 }
 
-static int count_locks(struct exec_ctx *ctx, const json_t *settings, size_t *count, struct err *err)
-{
-    const char *location = yamljson_text(settings, "location");
-    const struct restic_call list = {.args = RESTIC_ARGS("list", "locks", "--no-lock")};
-    cleanup_result struct spawn_result res = {0};
-    cleanup_list struct file_list locks = {0};
-    int code =
-        location[0] == '/' ? settings_check(settings, err) : restic_run(ctx, settings, &list, &res, err);
-
-    if (location[0] == '/')
-        locks = file_list(TEXTF("%s/locks", location), "*");
-    *count = locks.count + res.out_bytes / (2 * crypto_hash_sha256_BYTES + 1);
-    return code;
-}
-
-/* For restic, a lock is stale after 30 minutes, or when its process on this host has exited. */
-static int remove_stale_locks(struct exec_ctx *ctx, const json_t *settings, struct err *err)
-{
-    size_t before = 0, after = 0;
-    int code = count_locks(ctx, settings, &before, err);
-
-    if (code || !before)
-        return code;
-    code = restic_run(ctx, settings, &(struct restic_call){.args = RESTIC_ARGS("unlock")}, NULL, err);
-    if (!code && (code = count_locks(ctx, settings, &after, err)) == 0 && after < before)
-        exec_say(ctx, NULL, -1, "removed stale locks from the repository: %zu", before - after);
-    return code;
-}
-
 static bool was_opened(const json_t *settings)
 {
     return yamljson_is(settings, "opened", yamljson_text(settings, "location"));
@@ -249,7 +224,7 @@ static int prepare_writing(struct exec_ctx *ctx, json_t *settings, bool create, 
         err_set(err, KPEER_EIO, "%s is read-only: restores work, but backups do not", location);
         return err_hint(err, "mount its drive read-write, or change backup.repository");
     }
-    if (remove_stale_locks(ctx, settings, err) ||
+    if (settings_check(settings, err) || locks_remove_stale(ctx, settings, err) ||
         (is_new && (keys_admit_hosts(ctx, settings, err) || keys_find_ids(ctx, settings, err))))
         return err->code;
     json_object_set_new(settings, "opened", json_string(location));

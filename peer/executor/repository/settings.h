@@ -12,8 +12,8 @@
  *   shown                    the user has the password
  *   pruned                   when and by which policy old backups were last deleted
  *
- * Kubelets may read the order: the location, its credentials, the second key, `server` (the master), its
- * `address` and `port`, and `claims` (catalog.h).
+ * The kubelets of `readers` may read the order: the location, its credentials, the second key, `server` (the
+ * master), its `address` and `port`, and `claims` (catalog.h).
  */
 #ifndef KPEER_REPOSITORY_SETTINGS_H
 #define KPEER_REPOSITORY_SETTINGS_H
@@ -42,8 +42,10 @@ int settings_open_to_read(struct exec_ctx *ctx, json_t *settings, struct err *er
 /* What the user should correct although the repository has opened; NULL: nothing. */
 const char *settings_warning(const json_t *settings);
 
-/* On the master. If backups are off, it deletes the order. `claims` may be NULL. */
-int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *claims, struct err *err);
+/* On the master. If backups are off, it deletes the order. Only `hosts`, {NAME: true}, may read it.
+ * `claims` may be NULL. */
+int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *hosts, json_t *claims,
+                         struct err *err);
 
 /* On any host. *out as above. */
 int settings_read_order(struct exec_ctx *ctx, json_t **out, struct err *err);
