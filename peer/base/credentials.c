@@ -13,6 +13,7 @@
 
 #define OWN_BYTES   16384
 #define NAMED_BYTES 262144 /* a bundle of all public CAs fits */
+#define NAME_BYTES  100
 #define BOM         "\xEF\xBB\xBF"
 
 /* Shell patterns for the names of variables. */
@@ -140,7 +141,7 @@ static int read_assignment(struct reading *r, char *line, struct err *err)
     char *name = matches_any(line, "export[ \t]*") ? line + strlen("export") : line;
     char *value = text_split(name, '=');
 
-    if (!value)
+    if (!value || strlen(name) > NAME_BYTES)
         return err_set(err, KPEER_EINVAL,
                        "expected NAME=VALUE or an SSH private key; for a password file, write "
                        "RESTIC_PASSWORD_FILE=PATH");
@@ -156,6 +157,9 @@ static int read_assignment(struct reading *r, char *line, struct err *err)
             r, TEXTF("%s:%zu", r->path, r->line),
             TEXTF("kpeer does not expand the shell syntax in %s: write the value itself, in single quotes",
                   name));
+    if (strstr(value, "\xC2\xA0"))
+        note_doubt(r, TEXTF("%s:%zu", r->path, r->line),
+                   "the value has a no-break space (U+00A0): type it again");
     return set_variable(r, strcmp(name, "REGION") ? name : "AWS_DEFAULT_REGION", value, err);
 }
 
@@ -169,6 +173,8 @@ static int read_lines(struct reading *r, const char *text, struct err *err)
     for (struct text_lines l = {.rest = text}; !code && text_next_line(&l);) {
         r->line++;
         in_key |= text_after(l.line, "-----BEGIN") != NULL;
+        if (strchr(l.line, '\r'))
+            note_doubt(r, r->path, "its lines end with CR only: convert them to LF");
         if (strlen(l.line) + 1 == sizeof l.line)
             code = err_set(err, KPEER_EINVAL, "the line is too long");
         else if (in_key)

@@ -82,6 +82,8 @@ static void test_a_problem_has_its_cause_and_no_secret(void **state)
         {"/x", "RESTIC_PASSWORD_FILE=~/f", "absolute path"},
         {"/x", "RESTIC_PASSWORD_FILE=" HERE "/absent", "/absent"},
         {"/x", "RESTIC_PASWORD=s3cret", "RESTIC_PASWORD is not"},
+        {"/x", "# restic\rRESTIC_PASSWORD=s3cret\r", "CR only"},
+        {"/x", "RESTIC_PASSWORD=\xC2\xA0s3cret", "no-break space"},
         {"/x", "s3cret", "RESTIC_PASSWORD_FILE"},
         {"/x", "s3cret==", "not a variable"},
         {S3, "AWS_ACCESS_KEY_ID=s3cret", "needs both"},
