@@ -39,7 +39,7 @@ decrypt a backup: write a _file_, or add a host.
 
 With *-o json* it prints one object: _made_, _age\_s_, _bytes_, _digest_, _file_ and, with _file_, _code_. On other
 members than the master it prints a _message_. _repository_ has _location_, _made_, _error_, _claims_, _checked_,
-_damage_, _inherited_ (backups that *--adopt* would take) and, once, _password_.
+_damage_, _settings\_warning_, _inherited_ (backups that *--adopt* would take) and, once, _password_.
 Each claim has _claim_, _made_, _bytes_, _pause_ms_, _warning_ (why it may be inconsistent) and _error_.
 
 # FLAGS

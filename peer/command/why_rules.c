@@ -374,6 +374,9 @@ static void note_repository(struct why *w)
     else if (json_is_object(r) && !*writer_text(r, "made") && why_is(w->status, "phase", "ready"))
         why_note(w, "backup", NULL, next,
                  "the repository has no backup yet; the master needs the setting backup.repository");
+    if (*writer_text(r, "settings_warning"))
+        why_note(w, "backup", NULL, "correct that file on the master, then: `sudo kpeer backup`",
+                 writer_text(r, "settings_warning"));
     if (json_is_false(json_object_get(r, "password_shown")))
         why_note(w, "backup", NULL, next,
                  "the repository's password has not been shown yet, and a restore on new hosts needs it");

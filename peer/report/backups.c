@@ -48,7 +48,8 @@ json_t *report_backups(const struct repository_status *status)
     json_auto_t *verdict = json_loads(status->verdict, 0, NULL);
     long long checked_s = writer_number(verdict, "checked_s");
     json_object_update_new(
-        all, json_pack("{s:s?,s:O?,s:I}", "checked", checked_s ? BACKUP_NAME(checked_s) : NULL, "damage",
+        all, json_pack("{s:O?,s:s?,s:O?,s:I}", "settings_warning", json_object_get(report, "warning"),
+                       "checked", checked_s ? BACKUP_NAME(checked_s) : NULL, "damage",
                        json_object_get(verdict, "damage"), "inherited", writer_number(verdict, "inherited")));
     return all;
 }

@@ -211,8 +211,9 @@ static int report_claims(const json_t *settings, const json_t *claims, uint64_t 
 {
     json_t *rows = json_array();
     json_auto_t *report =
-        json_pack("{s:s,s:I,s:I,s:b,s:o}", "location", yamljson_text(settings, "location"), "made_s",
-                  (json_int_t)made_s, "interval_s", (json_int_t)interval_ms / 1000, "password_shown",
+        json_pack("{s:s*,s:s,s:I,s:I,s:b,s:o}", "warning", settings_warning(settings), "location",
+                  yamljson_text(settings, "location"), "made_s", (json_int_t)made_s, "interval_s",
+                  (json_int_t)interval_ms / 1000, "password_shown",
                   json_is_true(json_object_get(settings, "shown")), "claims", rows);
     const json_t *c;
 

@@ -46,9 +46,11 @@ def back_up_versions(master: Host, volume: pathlib.Path, count: int) -> list[Any
 
 
 def assert_the_right_data_returns(master: Host, worker: Host, claim: str, oldest: str) -> None:
-    """The claim has 100 MiB under three names, on a disk of 200 MiB."""
+    """The claim has 100 MiB under three names."""
     delete_claim(master, worker)
+    worker.sh(f"mount -o remount,size=200m {VOLUMES}").expect(0)
     restore(master, "--missing").expect(0, "is created again", "restored 1 claim")
+    worker.sh(f"mount -o remount,size=2g {VOLUMES}").expect(0)
     assert (bound_volume(master, worker) / "big").stat().st_nlink == 3
     delete_claim(master, worker)
     back_up(master)
@@ -121,9 +123,7 @@ def test_a_repository_of_the_last_release_over_time(trial: Any) -> None:
     for name in ("big2", "big3"):
         (volume / name).hardlink_to(volume / "big")
     full = back_up(master)["made"]
-    worker.sh(f"mount -o remount,size=200m {VOLUMES}").expect(0)
     assert_the_right_data_returns(master, worker, claim, reports[1]["made"])
-    worker.sh(f"mount -o remount,size=2g {VOLUMES}").expect(0)
     assert_damage_is_handled(master, worker, claim, full)
 
 
