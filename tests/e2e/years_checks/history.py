@@ -138,6 +138,7 @@ def test_a_rehearsal_deletes_nothing_of_the_original(trial: Any) -> None:
             debian.offer(host, *PACKAGES)
         first.put(CREDENTIALS, f"{credentials}\nRESTIC_PASSWORD={reports[0]['password']}\n", 0o600)
         first.configure(f"backup:\n  repository: {location}\n  credentials_file: {CREDENTIALS}\n{KEEP_ONE}")
+        first.kpeer("key", "generate").expect(0)  # the lab has no separate network
         job = first.start("kpeer", "restore", "--to", reports[1]["made"], "--yes")
         wait_until("it waits for the volume's host", lambda: "claims left" in job.text() or not job.running(), SECONDS)
         assert job.running(), job.text()
