@@ -8,7 +8,7 @@
 #define VALID                                                                                                \
     "^(/|sftp://[^/ '\"\\]+/.|sftp:[^/: "                                                                    \
     "'\"\\]+:.|s3:.*/|rest:https?://[^/]|b2:[^/]|(azure|gs|swift|rclone):[^/]+:)"
-#define WITH_PASSWORD "^((s3|rest):.*@|sftp://[^/]*:[^/]*@|sftp:[^/@]*:[^/]*@[^/]*:|rclone::?[^:]*=)"
+#define WITH_PASSWORD "^((s3|rest):.*@|rclone::?[^:]*=)"
 
 static bool matches_pattern(const char *text, const char *pattern)
 {
@@ -41,6 +41,8 @@ const char *location_doubt(const char *location)
     if (matches_pattern(location, "^s3:(//[^/.:]*/|(https?:)?(//)?[^/]*/?$)"))
         return "restic needs the server and the bucket: write s3:https://HOST/BUCKET, such as "
                "s3:https://s3.amazonaws.com/BUCKET";
+    if (matches_pattern(location, "^sftp:(//[^/]*:[^/]*@|[^/@]*:[^/]*@[^/]*:)"))
+        return "SFTP takes no password: remove it, and put an SSH private key in backup.credentials_file";
     if (matches_pattern(location, "^sftp:([^/:]*:([0-9]+:|[0-9]*22/)|//[^/]*:/)"))
         return "this mixes two forms: write sftp:USER@HOST:/PATH or sftp://USER@HOST:PORT//PATH";
     if (matches_pattern(location, "^sftp:([^/:]*:|//[^/]*/)~"))
