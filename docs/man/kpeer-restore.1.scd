@@ -10,6 +10,8 @@ kpeer-restore - restore a lost master, or roll the cluster back
 
 *kpeer restore* *--to* _backup_ [*--dry-run*] [*--force*] [*--yes*]
 
+*kpeer restore* *--to* _backup_ *--namespace* _name_ [*--dry-run*] [*--yes*]
+
 # DESCRIPTION
 
 Makes this worker the master of the same cluster after the old master is permanently lost. Without _file_ it uses the
@@ -64,11 +66,26 @@ volume stay as they are.
 The agents run the rollback, so it continues after ^C, a hangup or a power cut. Until the API starts again, a failure
 or *kpeer cancel* reverts to the previous data.
 
+# ONE NAMESPACE
+
+With *--to* and *--namespace*, on a master, the command creates the objects of that namespace that are in the backup but
+not in the cluster. Existing objects and other namespaces are not changed. A deleted claim gets its retained volume, or
+else its data from the repository. Without either it is empty.
+
+Each object is listed as _created_, _kept_, _skipped_ or _failed_. With *-o json*, these are lists of _name_ and _note_,
+beside _namespace_, _made_ and _dry_run_. A dry run does not predict what admission control rejects.
+
+The command waits up to two minutes for a namespace that is terminating, and for a webhook that does not respond. It
+exits with 1 if an object or a volume failed. Repeat it to complete the restore, also after an interruption.
+
 # FLAGS
 
 *--to* _backup_
 	Roll back to _latest_, to the newest backup whose UTC time starts with _backup_ (such as _2026-12-28T21_), or to a
 	file. A file of an older kpeer needs its code; its automatic backups cannot be used.
+
+*--namespace* _name_
+	With *--to*: restore only this namespace, without a rollback.
 
 *--force*
 	With *--to*: skip workers that do not respond, and accept a changed EncryptionConfiguration.
@@ -96,6 +113,7 @@ members are running to decrypt it.
 sudo kpeer restore
 sudo kpeer restore --yes /mnt/usb/cluster.backup
 sudo kpeer restore --to 2026-12-28T21
+sudo kpeer restore --to latest --namespace shop
 ```
 
 # SEE ALSO

@@ -17,6 +17,7 @@
 #include "peer/command/local.h"
 #include "peer/command/operate.h"
 #include "peer/command/restore_anew.h"
+#include "peer/command/restore_namespace.h"
 #include "peer/command/volumes_list.h"
 #include "peer/command/volumes_restore.h"
 #include "peer/config/keysource.h"
@@ -161,6 +162,13 @@ static int report_dry_run(struct call *call, uint64_t made_s, struct err *err)
     return 0;
 }
 
+static void name_source(struct step *step, const struct source *s)
+{
+    sodium_hex2bin(step->backup.digest, sizeof step->backup.digest, s->digest, strlen(s->digest), NULL, NULL,
+                   NULL);
+    sodium_hex2bin(step->backup_key, sizeof step->backup_key, s->key, strlen(s->key), NULL, NULL, NULL);
+}
+
 /* Runs a step about the source in an executor of this command, and notes which backup it has opened. */
 static int open_locally(const struct call *call, struct step step, struct source *s, bool only_checks,
                         struct err *err)
@@ -171,9 +179,7 @@ static int open_locally(const struct call *call, struct step step, struct source
     struct config cfg = call->cfg;
 
     cfg.dry_run = false; /* it has to read the real cluster */
-    sodium_hex2bin(step.backup.digest, sizeof step.backup.digest, s->digest, strlen(s->digest), NULL, NULL,
-                   NULL);
-    sodium_hex2bin(step.backup_key, sizeof step.backup_key, s->key, strlen(s->key), NULL, NULL, NULL);
+    name_source(&step, s);
     int code = local_step(&cfg, &step, &staging, &res, err);
     sodium_memzero(&step, sizeof step);
     if (code)
@@ -345,6 +351,19 @@ static int roll_back(struct call *call, const char *name, struct source *s, json
     return code;
 }
 
+static int restore_only_namespace(struct call *call, const char *name, struct source *s, struct err *err)
+{
+    struct step read = {
+        .kind = STEP_NAMESPACE_READ, .blob = (const uint8_t *)name, .blob_bytes = strlen(name)};
+
+    name_source(&read, s);
+    int code = restore_namespace(call, &read, s->fetched, err);
+    sodium_memzero(&read, sizeof read);
+    if (code == KPEER_EAUTH && !*s->key && backup_lock_of(s->lock))
+        return ask_words(s, err) ? err->code : restore_only_namespace(call, name, s, err);
+    return code;
+}
+
 static int restore_running(struct call *call, const char *name, struct source *s, struct err *err)
 {
     json_auto_t *result = json_pack("{s:b}", "dry_run", false);
@@ -378,14 +397,16 @@ int cmd_restore(struct call *call, struct err *err)
                 "--to takes one backup: a time such as 2026-12-28T21:23, latest, or a file");
         return err_hint(err, "`sudo kpeer restore --to BACKUP`");
     }
-    if (to && operate_need_root(call, err))
+    if (restore_namespace_check(call, err) || (to && operate_need_root(call, err)))
         return err->code;
     int code = file ? copy_in(call, file, &s, err) : 0;
     if (!code && (file ? !to && backup_lock_of(s.lock) : call->cfg.executor.backup_repository[0] != '\0'))
         code = look_at_agent(call, &runs, &lost, err);
     if (!code && !file && (!runs || (to && backup_repository_resolve(call, name))))
         code = operate_need_root(call, err) ? err->code : fetch_source(call, to ? to : "latest", &s, err);
-    if (!code)
+    if (!code && command_flag(call, "namespace"))
+        code = restore_only_namespace(call, to, &s, err);
+    else if (!code)
         code = to && runs ? restore_running(call, to, &s, err)
                : runs     ? take_over(call, &s, lost, err)
                           : found_anew(call, &s, err);

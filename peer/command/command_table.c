@@ -222,6 +222,7 @@ const struct command command_table[] = {
      .run = cmd_restore,
      .args = "FILE",
      .flags = FLAGS({"to", "BACKUP", "roll a running cluster back: a UTC time, latest, or a file"},
+                    {"namespace", "NAME", "with --to: only recreate what this namespace has lost"},
                     {"force", NULL, "with --to: despite workers that are off, or changed encryption keys"},
                     {"yes", NULL, "do not ask for confirmation"}),
      .max_args = 1,
@@ -230,9 +231,10 @@ const struct command command_table[] = {
               "Shows the backup's age and asks for confirmation. Refuses while the master is alive. On a new "
               "host, FILE and its code restore the cluster without any of its old hosts, and "
               "--backup-repository its volumes too. With --to, on a "
-              "master, rolls the running cluster back to that backup. --dry-run only checks the backup.",
+              "master, rolls the running cluster back to that backup; with --namespace, restores only that "
+              "namespace. --dry-run changes nothing.",
      .example = "  sudo kpeer restore\n  sudo kpeer restore --yes /mnt/usb/cluster.backup\n"
-                "  sudo kpeer restore --to 2026-12-28T21",
+                "  sudo kpeer restore --to 2026-12-28T21\n  sudo kpeer restore --to latest --namespace shop",
      .takes_agent_flags = true},
     {.name = "preflight",
      .section = "Hosts, images and configuration",

@@ -115,6 +115,13 @@ enum failover_setting { FAILOVER_AUTO = 0, FAILOVER_ON, FAILOVER_OFF };
 
 enum cni_setting { CNI_SETTING_FLANNEL = 0, CNI_SETTING_NONE };
 
+/* Of STEP_NAMESPACE_CREATE: namespace/namespace.h. */
+enum namespace_stage {
+    NAMESPACE_CHECK,   /* only predict the results */
+    NAMESPACE_PREPARE, /* what comes before the data: nothing that starts a pod or gets a new volume */
+    NAMESPACE_FINISH,
+};
+
 /* Whether a master runs the users' pods; AUTO: its taint is left as it is. */
 enum master_pods { MASTER_PODS_AUTO = 0, MASTER_PODS_YES, MASTER_PODS_NO };
 

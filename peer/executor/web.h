@@ -22,6 +22,7 @@ enum {
     WEB_GONE = 410,
     WEB_TOO_MANY = 429,
     WEB_SERVER_ERROR = 500,
+    WEB_UNAVAILABLE = 503,
 };
 
 /* Who asks, over TLS: files in PEM. Both NULL: anybody asks, and whoever answers is believed. */

@@ -19,6 +19,7 @@
 #include "peer/executor/images/images.h"
 #include "peer/executor/loaded/loaded.h"
 #include "peer/executor/migrate/migrate.h"
+#include "peer/executor/namespace/namespace.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kube/files.h"
 #include "peer/executor/kube/kube.h"

@@ -123,7 +123,7 @@ int step_check(const struct step *step, struct err *err)
     if (fields & STEP_F_BACKUP && step->backup.bytes > BACKUP_MAX)
         return refuse_field(err, step, "backup", "a backup");
     if (fields & STEP_F_BACKUP_KEY && step->kind != STEP_ROLLBACK_STAGE &&
-        sodium_is_zero(step->backup_key, sizeof step->backup_key))
+        step->kind != STEP_NAMESPACE_READ && sodium_is_zero(step->backup_key, sizeof step->backup_key))
         return refuse_field(err, step, "backup_key", "the key of a backup");
     for (const struct carried *c = carried; c < carried + COUNT_OF(carried); c++) {
         const char *value = (const char *)step + c->field.at.offset;

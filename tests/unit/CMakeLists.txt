@@ -67,6 +67,9 @@ foreach(test backup kube_api kube_apps kube_services kube_steps kube_verify node
   target_link_libraries(test_${test} PRIVATE fake_api)
 endforeach()
 
+target_sources(test_namespace PRIVATE objects.c)
+target_link_libraries(test_namespace PRIVATE fake_api)
+
 target_link_libraries(test_loaded PRIVATE fake_api)
 target_link_options(test_loaded PRIVATE -Wl,--wrap=statvfs)
 

@@ -39,6 +39,8 @@ enum {
     API_LOOPBACK = 1U << 5,  /* try this host's API server first, then the cluster's endpoint */
     API_STRATEGIC = 1U << 6, /* a strategic merge patch, which merges lists such as conditions */
     API_TEXT = 1U << 7,      /* the response is plain text: *out is a JSON string */
+    API_WHOLE = 1U << 8,     /* api_list leaves the items complete */
+    API_OWN = 1U << 9,       /* ask only this host's API server */
 };
 
 /* ---- requests ---- */

@@ -34,7 +34,7 @@ static void trim_item(json_t *item)
     }
 }
 
-static int take_page(const json_t *page, json_t *found, struct err *err)
+static int take_page(const json_t *page, unsigned how, json_t *found, struct err *err)
 {
     json_t *items = json_object_get(page, "items");
     const char *kind = yamljson_text(page, "kind"); /* "PodList" */
@@ -45,8 +45,10 @@ static int take_page(const json_t *page, json_t *found, struct err *err)
         json_t *item = json_array_get(items, i);
         if (!json_is_object(item))
             return err_set(err, KPEER_EINVAL, "the response is not a list of objects");
-        trim_item(item);
-        if (json_object_set_new(item, "kind", json_stringn(kind, kind_bytes)) != 0 ||
+        if (!(how & API_WHOLE))
+            trim_item(item);
+        if ((!json_object_get(item, "kind") &&
+             json_object_set_new(item, "kind", json_stringn(kind, kind_bytes)) != 0) ||
             json_array_append(found, item) != 0)
             return err_set(err, KPEER_ENOMEM, "out of memory");
     }
@@ -63,7 +65,7 @@ static int read_pages(struct exec_ctx *ctx, unsigned how, const char *path, json
                                 token[0] ? "&continue=" : "", token);
         int rc = api_get(ctx, how, url, &page, err);
         if (page)
-            rc = take_page(page, found, err);
+            rc = take_page(page, how, found, err);
         if (rc == KPEER_ELIMIT && limit > 1) {
             limit = (limit + PAGE_DIVISOR - 1) / PAGE_DIVISOR;
         } else if (ctx->api_status == WEB_GONE && starts++ < STARTS_MAX) {

@@ -114,7 +114,8 @@ int api_send(struct exec_ctx *ctx, const struct api_request *request, json_t **o
         return 0;
     }
     do {
-        rc = send_once(ctx, request, loopback ? "kubernetes" : request->own_address, out, &a);
+        rc = send_once(ctx, request, loopback || request->how & API_OWN ? "kubernetes" : request->own_address,
+                       out, &a);
         if (rc && loopback && a.failure == API_UNAVAILABLE)
             rc = send_once(ctx, request, NULL, out, &a);
     } while (rc && api_pause_for_retry(ctx, &a));

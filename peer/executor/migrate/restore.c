@@ -4,6 +4,7 @@
 #include "peer/executor/apps/volume_objects.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/host/volumes.h"
+#include "peer/executor/namespace/namespace.h"
 #include "peer/executor/repository/settings.h"
 
 /* ---- the master ---- */
@@ -111,8 +112,10 @@ static int create_claim(const struct migrate_task *t, const json_t *entry, json_
     json_object_update_recursive(manifest, fields);
     if (api_create(t->ctx, API_OPTIONAL, "/api/v1/namespaces", namespace, err))
         return err->code;
-    return api_create(t->ctx, API_OPTIONAL, TEXTF("/api/v1/namespaces/%s/persistentvolumeclaims", space),
-                      manifest, err);
+    return api_create(
+        t->ctx, API_OPTIONAL,
+        TEXTF("/api/v1/namespaces/%s/persistentvolumeclaims?fieldManager=" NAMESPACE_MANAGER, space),
+        manifest, err);
 }
 
 int restore_commit(struct migrate_task *t, struct err *err)

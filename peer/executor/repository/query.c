@@ -131,11 +131,11 @@ static int add_deleted(struct exec_ctx *ctx, const json_t *catalog, json_t *clai
     int code = api_list(ctx, API_BRIEF, APPS_CLAIMS_PATH, objects, err);
     json_t *each;
 
-    for (size_t i = 0; (each = json_array_get(objects, i)) != NULL; i++)
-        if (yamljson_text(each, "spec.volumeName")[0])
-            json_object_set_new(bound,
-                                TEXTF("%s/%s", yamljson_text(each, "metadata.namespace"), apps_name(each)),
-                                json_true());
+    for (size_t i = 0; (each = json_array_get(objects, i)) != NULL; i++) {
+        const char *name = TEXTF("%s/%s", yamljson_text(each, "metadata.namespace"), apps_name(each));
+        if (!yamljson_is(each, "status.phase", "Pending") || yamljson_find(claims, "claim", name))
+            json_object_set_new(bound, name, json_true());
+    }
     for (size_t i = 0; (each = json_array_get(json_object_get(catalog, "claims"), i)) != NULL; i++)
         if (!json_object_get(bound, yamljson_text(each, "claim")) && json_array_append(claims, each) == 0)
             json_object_set_new(each, "deleted", json_true());

@@ -20,6 +20,15 @@
 step_function rollback_stage;
 step_function rollback_task;
 
+/* Unpacks the backup of this cluster that `step` names, and sets the step's backup and key. *item (unless
+ * NULL) is its item of keep_list; `which` as in parts_open. */
+struct parts_folder;
+int rollback_open(struct exec_ctx *ctx, struct step *step, json_t **item, struct parts_folder *parts,
+                  struct step_backup *which, struct err *err);
+
+/* The EncryptionConfiguration of a customization, in base64; "" if the control plane mounts none. */
+const char *rollback_encryption_file(const json_t *custom);
+
 /* Reads what has to stay current into the object `saved`. */
 int rollback_save(struct exec_ctx *ctx, json_t *saved, struct err *err);
 

@@ -77,8 +77,7 @@ static int check_version(struct exec_ctx *ctx, const struct parts_folder *parts,
     return err_hint(err, "choose a backup from after the upgrade");
 }
 
-/* In base64; "" if the control plane mounts none. */
-static const char *encryption_file(const json_t *custom)
+const char *rollback_encryption_file(const json_t *custom)
 {
     const char *path;
     json_t *file;
@@ -98,7 +97,7 @@ static int check_encryption(struct exec_ctx *ctx, const struct parts_folder *par
 
     if (custom_load_file(PARTS_PATH(parts, PARTS_CUSTOM), &then, err) || custom_capture(ctx, &now, err))
         return err->code;
-    if (strcmp(encryption_file(then), encryption_file(now)) == 0)
+    if (strcmp(rollback_encryption_file(then), rollback_encryption_file(now)) == 0)
         return 0;
     err_set(err, KPEER_EREFUSED,
             "the EncryptionConfiguration has changed since the backup, whose Secrets may be unreadable");
@@ -146,25 +145,37 @@ static int store_order(struct exec_ctx *ctx, const struct step *opened, const js
                      NULL, err);
 }
 
+int rollback_open(struct exec_ctx *ctx, struct step *step, json_t **item, struct parts_folder *parts,
+                  struct step_backup *which, struct err *err)
+{
+    json_auto_t *list = keep_list(ctx);
+    const json_t *chosen = choose_backup(list, step, err);
+    bool has_key = !sodium_is_zero(step->backup_key, sizeof step->backup_key);
+    char path[PATH_MAX];
+
+    if (!chosen)
+        return err->code;
+    step->backup = keep_backup_of(chosen);
+    if (keep_find(ctx, &step->backup, path, err) ||
+        (!has_key && keep_read_key(ctx, &step->backup, step->backup_key, err)) ||
+        parts_open(ctx, step, NULL, parts, which, err) || check_cluster(ctx, parts, err))
+        return err->code;
+    if (item)
+        *item = json_deep_copy(chosen);
+    return 0;
+}
+
 int rollback_stage(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     const struct executor_staging *staging = ctx->cfg->staging;
     cleanup_parts struct parts_folder parts = {0};
-    char path[PATH_MAX];
+    json_auto_t *chosen = NULL;
 
     if (!staging)
         return err_set(err, KPEER_EREFUSED, "only `sudo kpeer restore` can order a rollback");
-    json_auto_t *list = keep_list(ctx);
-    const json_t *chosen = choose_backup(list, step, err);
-    if (!chosen)
-        return err->code;
     struct step opened = *step;
-    opened.backup = keep_backup_of(chosen);
-    bool has_key = !sodium_is_zero(step->backup_key, sizeof step->backup_key);
-    bool failed = keep_find(ctx, &opened.backup, path, err) ||
-                  (!has_key && keep_read_key(ctx, &opened.backup, opened.backup_key, err)) ||
-                  parts_open(ctx, &opened, NULL, &parts, &result->backup, err) ||
-                  check_cluster(ctx, &parts, err) || check_version(ctx, &parts, err) ||
+    bool failed = rollback_open(ctx, &opened, &chosen, &parts, &result->backup, err) ||
+                  check_version(ctx, &parts, err) ||
                   (!staging->force && check_encryption(ctx, &parts, err)) ||
                   (!staging->dry_run && store_order(ctx, &opened, chosen, &parts, err));
     sodium_memzero(&opened, sizeof opened);
