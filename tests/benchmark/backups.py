@@ -1,14 +1,15 @@
-"""`kpeer backup` of 1 GB, beside plain restic."""
+"""`kpeer backup` of 1 GB and of many files, beside plain restic."""
 
 import contextlib
 import pathlib
 import random
 import re
+import shutil
 import time
 from collections.abc import Callable
 
 from harness.full import FullLab
-from harness.lab import Host
+from harness.lab import Host, wait_until
 from kpeerlab import state
 from years_checks.moves import VOLUMES
 from years_checks.repository import SECONDS, back_up, create_volume, form
@@ -20,6 +21,8 @@ from .load import Meter
 FILES, FILE_BYTES, PAGE_BYTES, PAGES, ROUNDS = 10, 10**8, 8192, 20, 3
 RESTIC = ("env", "RESTIC_PASSWORD=benchmark", "restic", "--repo", "/srv/plain")
 ROWS = ("first backup", "repeated, every file changed", "repeated, nothing changed")
+MANY = 200_000
+MANY_ROWS = ("200,000 files gain ten", "200,000 files gain ten, one file is busy")
 KPEER = ("kpeer", "backup", "-o", "json")
 
 
@@ -33,17 +36,23 @@ def resident_mib(host: Host) -> float:
     return total / 1024
 
 
+def stored_bytes(host: Host) -> int:
+    return sum(path.stat().st_size for path in host.path(VOLUMES).glob("?" * 12 + "/*"))
+
+
 def sample(figures: Figures, host: Host, row: str, program: str, *words: str) -> str:
     meter, began, peak = Meter(state.Instance(host.lab.name)), time.monotonic(), 0.0
+    free = least = shutil.disk_usage(host.path(VOLUMES)).free
     job = host.start(*words)
     while job.running():
         peak = max(peak, resident_mib(host))
+        least = min(least, shutil.disk_usage(host.path(VOLUMES)).free)
         time.sleep(0.1)
-    found = {"time": time.monotonic() - began, "memory": peak}
+    found = {"time": time.monotonic() - began, "memory": peak, "disk": (free - least) / 2**20}
     done = job.wait().expect(0)
     if program == "kpeer":
         claim, = done.json()["repository"]["claims"]
-        assert not claim["warning"] and claim["bytes"] == FILES * FILE_BYTES, claim
+        assert not claim["warning"] and claim["bytes"] == stored_bytes(host), claim
         found["pause"] = claim["pause_ms"] / 1000
     for name, value in found.items():
         figures.add(1, program, f"{row}: {name}", value, meter.load())
@@ -58,6 +67,24 @@ def change_files(volume: pathlib.Path, row: str, chance: random.Random) -> None:
             for _ in range(PAGES):
                 file.seek(chance.randrange(FILE_BYTES - PAGE_BYTES))
                 file.write(chance.randbytes(PAGE_BYTES))
+
+
+def measure_many(figures: Figures, tell: Callable[[str], None], host: Host, volume: pathlib.Path) -> None:
+    chance, plain = random.Random(2), (*RESTIC, "backup", f"{VOLUMES}/{volume.name}")
+    for number in range(MANY):
+        (volume / str(number)).write_bytes(chance.randbytes(FILES * FILE_BYTES // MANY))
+    host.run(*plain, seconds=SECONDS).expect(0)
+    back_up(host)
+    for row in MANY_ROWS:
+        if row == MANY_ROWS[1]:
+            host.start("kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "exec", "data", "--", "sh", "-c",
+                       "while echo 1<>/data-0/busy; do sleep 0.1; done")
+            wait_until("the pod writes", (volume / "busy").exists, SECONDS)
+        for _ in range(ROUNDS):
+            for _ in range(10):
+                (volume / chance.randbytes(8).hex()).write_bytes(chance.randbytes(PAGE_BYTES))
+            tell(sample(figures, host, row, "restic", *plain))
+            tell(sample(figures, host, row, "kpeer", *KPEER))
 
 
 def measure(figures: Figures, tell: Callable[[str], None]) -> None:
@@ -77,6 +104,7 @@ def measure(figures: Figures, tell: Callable[[str], None]) -> None:
             if row != ROWS[2]:
                 host.sh(f"touch {VOLUMES}/{volume.name}/*").expect(0)
             tell(sample(figures, host, row, "kpeer", *KPEER))
+        measure_many(figures, tell, host, volume)
     finally:
         lab.down()
 
@@ -86,16 +114,19 @@ def section(figures: Figures) -> list[str]:
              f"One full host backs up a pod's volume of {FILES} random files to a directory. `kpeer backup` includes "
              "the cluster's backup and a consistent copy; `restic backup` only reads the live files. A changed file "
              f"has {PAGES} new pages of 8 KiB. Memory is the anonymous memory of all restic and kpeer processes. The "
-             "last row follows an untimed backup, because a file that was copied is read once more. The aim is at most "
+             "third row follows an untimed backup, because a file that was copied is read once more. The 200,000 files "
+             "are in one directory. Extra disk space is the peak, with the repository's growth. The aim is at most "
              "twice restic's time.", "",
-             report.line(["", "kpeer", "restic", "ratio", "pause", "kpeer's peak memory", "restic's"]),
-             report.line(["---"] * 7)]
-    for row in ROWS:
-        own, plain, pause, *memory = (figures.summary(1, program, f"{row}: {name}") for program, name in (
-            ("kpeer", "time"), ("restic", "time"), ("kpeer", "pause"), ("kpeer", "memory"), ("restic", "memory")))
+             report.line(["", "kpeer", "restic", "ratio", "pause", "kpeer's peak memory", "restic's",
+                          "kpeer's extra disk space", "restic's"]),
+             report.line(["---"] * 9)]
+    for row in ROWS + MANY_ROWS:
+        own, plain, pause, *sizes = (figures.summary(1, program, f"{row}: {name}") for program, name in (
+            ("kpeer", "time"), ("restic", "time"), ("kpeer", "pause"), ("kpeer", "memory"), ("restic", "memory"),
+            ("kpeer", "disk"), ("restic", "disk")))
         measured = isinstance(own, Summary) and isinstance(plain, Summary)
         lines.append(report.line([row, report.cell(own, report.seconds), report.cell(plain, report.seconds),
                                   f"{own.median / plain.median:.1f}" if measured else "",
                                   report.cell(pause, report.seconds),
-                                  *(report.cell(each, "{:.0f} MiB".format) for each in memory)]))
+                                  *(report.cell(each, "{:.0f} MiB".format) for each in sizes)]))
     return lines
