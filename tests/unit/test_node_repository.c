@@ -59,7 +59,8 @@ static int start_cluster(void **state)
 {
     strcpy(hosts, "[{\"node2\":true,\"node3\":true}]");
     memset(runs, 0, sizeof runs);
-    etcd_failure = results[0] = 0;
+    etcd_failure = 0;
+    results[0] = 0;
     cancels = 0;
     world = world_new(HOSTS, HOSTS);
     world->on_action = note_action;
