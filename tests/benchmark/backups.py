@@ -17,12 +17,14 @@ from years_checks.repository import SECONDS, back_up, create_volume, form
 from . import report
 from .figures import Figures, Summary
 from .load import Meter
+from .snapshots import History
 
 FILES, FILE_BYTES, PAGE_BYTES, PAGES, ROUNDS = 10, 10**8, 8192, 20, 3
 RESTIC = ("env", "RESTIC_PASSWORD=benchmark", "restic", "--repo", "/srv/plain")
 ROWS = ("first backup", "repeated, every file changed", "repeated, nothing changed")
 MANY = 200_000
 MANY_ROWS = ("200,000 files gain ten", "200,000 files gain ten, one file is busy")
+LONG_ROWS = ("20,000 snapshots: list", "20,000 snapshots: backup", "20,000 snapshots: backup, check and prune")
 KPEER = ("kpeer", "backup", "-o", "json")
 
 
@@ -50,7 +52,7 @@ def sample(figures: Figures, host: Host, row: str, program: str, *words: str) ->
         time.sleep(0.1)
     found = {"time": time.monotonic() - began, "memory": peak, "disk": (free - least) / 2**20}
     done = job.wait().expect(0)
-    if program == "kpeer":
+    if words == KPEER:
         claim, = done.json()["repository"]["claims"]
         assert not claim["warning"] and claim["bytes"] == stored_bytes(host), claim
         found["pause"] = claim["pause_ms"] / 1000
@@ -87,12 +89,37 @@ def measure_many(figures: Figures, tell: Callable[[str], None], host: Host, volu
             tell(sample(figures, host, row, "kpeer", *KPEER))
 
 
+def measure_long(figures: Figures, tell: Callable[[str], None], host: Host, volume: str, password: str) -> None:
+    """Both programs use kpeer's repository."""
+    history = History(host.path("/srv/kpeer"), password)
+    history.fill()
+    restic = f"RESTIC_PASSWORD={password} RESTIC_KEY_HINT={history.own_key} restic --repo /srv/kpeer"
+    backup = f"{restic} backup {volume}"
+    daily = (f"{backup} && {restic} check --read-data-subset=1/30 && "
+             f"{restic} forget --quiet --tag expired --keep-last 1 --prune")
+    host.sh(backup, seconds=SECONDS).expect(0)
+    done = host.kpeer("backup", "--list", "shop/data-0", seconds=SECONDS).expect(0)
+    tell(f"a new master reads the catalogs once: {done.seconds:.0f} s")
+    for _ in range(ROUNDS):
+        tell(sample(figures, host, LONG_ROWS[0], "restic", "sh", "-c", f"{restic} snapshots >/dev/null"))
+        tell(sample(figures, host, LONG_ROWS[0], "kpeer", *KPEER, "--list"))
+        tell(sample(figures, host, LONG_ROWS[1], "restic", "sh", "-c", backup))
+        tell(sample(figures, host, LONG_ROWS[1], "kpeer", *KPEER))
+        host.kubectl("-n", "kube-system", "patch", "configmap", "kpeer-backups", "-p",
+                     '{"data": {"checked": null, "pruned": null}}').expect(0)
+        for program, words in (("kpeer", KPEER), ("restic", ("sh", "-c", daily))):
+            history.add_expired()
+            tell(sample(figures, host, LONG_ROWS[2], program, *words))
+            assert 20_000 < len([*history.repository.glob("snapshots/*")]) < 21_000
+    history.clear()
+
+
 def measure(figures: Figures, tell: Callable[[str], None]) -> None:
     lab, chance = FullLab(1), random.Random(1)
     try:
         host, = form(lab, "/srv/kpeer", more="interface: eth1\n")
         volume = create_volume(host, host)
-        back_up(host, "--init")
+        password = back_up(host, "--init")["password"]
         host.run(*RESTIC, "init").expect(0)
         for row in ROWS * ROUNDS:
             if row == ROWS[2]:
@@ -104,6 +131,7 @@ def measure(figures: Figures, tell: Callable[[str], None]) -> None:
             if row != ROWS[2]:
                 host.sh(f"touch {VOLUMES}/{volume.name}/*").expect(0)
             tell(sample(figures, host, row, "kpeer", *KPEER))
+        measure_long(figures, tell, host, f"{VOLUMES}/{volume.name}", password)
         measure_many(figures, tell, host, volume)
     finally:
         lab.down()
@@ -116,11 +144,12 @@ def section(figures: Figures) -> list[str]:
              f"has {PAGES} new pages of 8 KiB. Memory is the anonymous memory of all restic and kpeer processes. The "
              "third row follows an untimed backup, because a file that was copied is read once more. The 200,000 files "
              "are in one directory. Extra disk space is the peak, with the repository's growth. The aim is at most "
-             "twice restic's time.", "",
+             "twice restic's time. The 20,000 snapshots are those of 200 backups, whose catalogs the master has "
+             "cached, and a prune forgets 2,400 more.", "",
              report.line(["", "kpeer", "restic", "ratio", "pause", "kpeer's peak memory", "restic's",
                           "kpeer's extra disk space", "restic's"]),
              report.line(["---"] * 9)]
-    for row in ROWS + MANY_ROWS:
+    for row in ROWS + LONG_ROWS + MANY_ROWS:
         own, plain, pause, *sizes = (figures.summary(1, program, f"{row}: {name}") for program, name in (
             ("kpeer", "time"), ("restic", "time"), ("kpeer", "pause"), ("kpeer", "memory"), ("restic", "memory"),
             ("kpeer", "disk"), ("restic", "disk")))
