@@ -244,6 +244,27 @@ static void test_a_claim_keeps_its_last_good_data(void **state)
     expect_kept("07 05 04 03", 3);
 }
 
+static void test_a_recreated_claim_becomes_the_default(void **state)
+{
+    back_up(1, "a", 10, "");
+    back_up(2, "b", 20, "");
+    expect_default("recreated");
+    back_up(30, "b", 20, "");
+    expect_default("uses 2026-01-30");
+    back_up(31, "b, error: the command failed", 20, "");
+    expect_default("inconsistent");
+}
+
+static void test_a_damaged_index_has_a_remedy(void **state)
+{
+    back_up(1, "a", 10, "");
+    run_shell("rm -r executor; for index in repo/index/*; do echo rotten >> $index; done");
+    expect_default("index file");
+    expect_part(err.hint, "restic rebuild-index");
+    run_shell("restic rebuild-index");
+    expect_default("uses 2026-01-01");
+}
+
 static void test_a_recovered_cluster_leaves_its_original_alone(void **state)
 {
     back_up(1, "a", 10, "");
@@ -286,7 +307,7 @@ static void test_a_partial_upload_is_kept(void **state)
     complete(3, "a", "error: down");
     expect_kept("03", 0);
     run_shell("find repo/data -size +400k | grep .");
-    complete(4, NULL, "");
+    complete(4, "a", "error: the repository is full, uploading: true");
     expect_kept("04", 0);
     run_shell("! find repo/data -size +400k | grep .");
 }
@@ -355,6 +376,8 @@ int main(void)
         TEST(test_a_partial_upload_is_kept),
         TEST(test_snapshots_with_new_ids_still_count),
         TEST(test_damage),
+        TEST(test_a_damaged_index_has_a_remedy),
+        TEST(test_a_recreated_claim_becomes_the_default),
         TEST(test_a_listing_has_no_size_limit),
     };
 

@@ -4,6 +4,8 @@
 #include "peer/executor/repository/catalog.h"
 #include "peer/executor/repository/history.h"
 
+#define RECENT_S                                                                                             \
+    (14 * RETENTION_DAY_S) /* after that, a recreated claim that is no smaller counts as wanted */
 #define LIST_HINT "to list the backups: `sudo kpeer backup --list`"
 
 static bool is_match(const json_t *backup, const struct history_query *query)
@@ -28,7 +30,8 @@ static int find_matches(const struct history *h, const struct history_query *que
             yamljson_find(found, "cluster", yamljson_text(backup, "cluster")))
             continue;
         if (history_read(h, backup, &catalog, err))
-            return err_hint(err, "choose another backup; " LIST_HINT);
+            return err_hint(err, "%s",
+                            TEXTF("%s%schoose another backup", err->hint, err->hint[0] ? "; or " : ""));
         if (query->claim ? catalog_data(catalog, "claim", query->claim) : json_object_get(catalog, "version"))
             json_array_append(found, catalog);
     }
@@ -88,8 +91,10 @@ static const char *compare_versions(const json_t *newest, const json_t *other)
     bool is_past = yamljson_flag(other, "past"),
          is_same = yamljson_is(other, "uid", yamljson_text(newest, "uid"));
     uint64_t bytes = (uint64_t)yamljson_number(other, "bytes");
+    int64_t age_s =
+        backup_name_time(yamljson_text(newest, "backup")) - backup_name_time(yamljson_text(other, "backup"));
 
-    if (!is_same && bytes)
+    if (!is_same && bytes > (age_s < RECENT_S ? 0 : (uint64_t)yamljson_number(newest, "bytes")))
         return is_past ? "the claim was recreated" : "another cluster has a claim of that name";
     if (!is_past || !is_same)
         return NULL;

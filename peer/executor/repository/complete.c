@@ -64,6 +64,8 @@ size_t catalog_add_results(json_t *claims, const char *results, uint64_t made_s)
         const json_t *own = json_object_get(all, yamljson_text(claim, "id"));
         const char *snapshot = yamljson_text(own, "snapshot");
         if (snapshot[0] && !snapshot[strspn(snapshot, "0123456789abcdef")]) {
+            if (json_object_get(claim, "error")) /* its dump may be incomplete */
+                json_object_set_new(claim, "warning", json_string("its backup command failed"));
             copy_data_fields(claim, own);
             json_object_set_new(claim, "made_s", json_integer((json_int_t)made_s));
             continue;

@@ -11,6 +11,7 @@
  *   last, source     "HOST SNAPSHOT" of the last backup, and the time of the cluster's backup in it
  *   policy           that of the last backup, for a new repository
  *   pruned           the day and the settings of the last deletion
+ *   unpruned         for how many days the data of deleted backups has stayed
  *   inherited        how many backups of ancestors it has left alone
  *   checked, share   the time of the last check that passed, and which share of the data it has read
  *   damage, damaged  what a check has found, and the ID of that repository

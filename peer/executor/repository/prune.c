@@ -11,6 +11,7 @@
 #include "protocol/base/mem.h"
 
 #define FORGET_MAX 600
+#define DEFER_DAYS 14
 
 struct pruning {
     const struct history *history;
@@ -114,25 +115,38 @@ static void clean_cache(const struct history *h)
             (void)unlink(files.of[i].path);
 }
 
+/* restic's prune deletes what an upload has sent since its last snapshot. A full repository needs the space.
+ */
+static bool should_await_upload(const struct pruning *p)
+{
+    const json_t *claims = json_object_get(p->newest, "claims");
+
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        if (strstr(yamljson_text(json_array_get(claims, i), "error"), RESTIC_FULL))
+            return false;
+    return catalog_count(claims, "uploading") && !json_object_get(p->history->ledger, "began");
+}
+
 static int delete_expired(const struct pruning *p, struct err *err)
 {
     const struct history *h = p->history;
     const struct restic_call prune = {RESTIC_ARGS("prune", "--cleanup-cache"), .doing = "deleting"};
     json_auto_t *backups = json_object(), *volumes = json_object();
+    long days = strtol(yamljson_text(h->ledger, "unpruned"), NULL, 10);
 
     if (!list_expired(p, backups, volumes))
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    if (!json_object_size(backups) && !json_object_size(volumes))
+    if (!days && !json_object_size(backups) && !json_object_size(volumes))
         return 0;
     exec_say(h->ctx, NULL, -1, "deleting old backups");
-    if (forget_snapshots(h, backups, err) || forget_snapshots(h, volumes, err))
+    if (ledger_update(h->ctx, json_pack("{s:s}", "unpruned", TEXTF("%ld", days + 1)), err) ||
+        forget_snapshots(h, backups, err) || forget_snapshots(h, volumes, err))
         return err->code;
-    /* restic would delete a partial upload. But if the last backup was not stored, the space may be needed.
-     */
-    if (catalog_count(json_object_get(p->newest, "claims"), "uploading") &&
-        !json_object_get(h->ledger, "began"))
+    if (days < DEFER_DAYS && should_await_upload(p))
         return 0;
-    return restic_run(h->ctx, h->settings, &prune, NULL, err);
+    return restic_run(h->ctx, h->settings, &prune, NULL, err)
+               ? err->code
+               : ledger_update(h->ctx, json_pack("{s:n}", "unpruned"), err);
 }
 
 int prune_run(const struct history *h, struct err *err)

@@ -147,9 +147,15 @@ static int check_process(void *arg, pid_t pid, uint64_t *end_ms, struct err *err
 /* Before 0.17, restic has the same exit status for all of these. */
 static int explain_failure(const struct watch *w, const struct spawn_result *res, struct err *err)
 {
-    if (w->full) {
+    if (strstr(res->errout, "<index/") && strstr(res->errout, "invalid data")) {
+        err_set(err, KPEER_EIO, "an index file of the repository is damaged");
+        return err_hint(err, "run restic rebuild-index on the repository, then repeat this command");
+    }
+    if (w->full ||
+        (!w->call->target && strstr(res->errout, "locks/") && strstr(res->errout, "no space left"))) {
         err_set(err, KPEER_ENOSPC, "the repository is full");
-        return err_hint(err, "free up space there, or lower backup.keep and backup.keep_daily");
+        return err_hint(
+            err, "free up space there, or lower backup.keep, keep_daily, keep_weekly and keep_monthly");
     }
     if (strstr(res->errout, "wrong password"))
         return err_set(err, KPEER_EAUTH, "wrong password for the repository");

@@ -169,7 +169,8 @@ static int choose_copies(struct group *g, struct err *err)
     int64_t wait_ns = g->upload->retry_ns - capture_clock();
     if (!code && g->copy_bytes && wait_ns > 0 && wait_ns <= RETRY_NS)
         return err_set(err, KPEER_EREFUSED,
-                       "its files kept changing, so it is paused only once a day; back up a dump");
+                       "its files kept changing, so it is paused only once a day; make room for a copy of "
+                       "it, or back up a dump");
     return code;
 }
 
