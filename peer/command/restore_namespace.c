@@ -63,16 +63,28 @@ static int run_stage(struct restoration *r, enum namespace_stage stage, struct e
     return run_step(r, &(struct step){.kind = STEP_NAMESPACE_CREATE}, err);
 }
 
+static json_t *list_claims(const struct restoration *r)
+{
+    json_t *claims = json_object(), *item;
+
+    for (size_t i = 0; (item = json_array_get(json_object_get(r->plan, "items"), i)) != NULL; i++) {
+        const char *name = text_after(writer_text(item, "name"), "persistentvolumeclaims/");
+        if (name && !writer_is(item, "result", "skipped") && !json_is_true(json_object_get(item, "retained")))
+            json_object_set_new(claims, TEXTF("%s/%s", r->space, name), json_true());
+    }
+    return claims;
+}
+
 /* Only ^C is an error: other failures must not stop the objects. */
 static int restore_volumes(struct restoration *r, bool dry_run, struct err *err)
 {
-    json_auto_t *repository = backup_repository_status(r->call);
+    json_auto_t *repository = backup_repository_status(r->call), *claims = list_claims(r);
     struct call call = *r->call;
 
     call.cfg.dry_run = dry_run;
-    if (!repository)
+    if (!repository || !json_object_size(claims))
         return 0;
-    r->volumes_error.code = volumes_restore_namespace(&call, r->made, r->space, &r->volumes_error);
+    r->volumes_error.code = volumes_restore_namespace(&call, r->made, claims, &r->volumes_error);
     if (command_stopped())
         return err_set(err, KPEER_ECANCELED, "stopped on request");
     if (r->volumes_error.code)

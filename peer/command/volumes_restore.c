@@ -21,7 +21,7 @@ struct restoring {
     uint32_t options;
     bool awaits_hosts;
     bool follows_cluster; /* whose objects are restored from the same backup */
-    const char *space;    /* NULL: all namespaces */
+    const json_t *wanted; /* {CLAIM: true}; NULL: all */
     struct err failure;   /* of a claim; the others are restored all the same */
     json_t *done;         /* for -o json; may be NULL */
 };
@@ -109,7 +109,7 @@ static bool select_claim(struct restoring *r, const json_t *claim, const json_t 
     const char *name = writer_text(claim, "claim"), *host = writer_text(claim, "host");
     bool deleted = has_flag(claim, "deleted"), checks_data = r->request.missing && !deleted;
 
-    if (r->space ? !text_after(name, TEXTF("%s/", r->space)) : deleted && r->follows_cluster)
+    if (r->wanted ? !has_flag(r->wanted, name) : deleted && r->follows_cluster)
         return false;
     if (checks_data && find_row(volumes, "volumes", TEXTF("local-%s", writer_text(claim, "id")), "missing")) {
         if (has_flag(claim, "recreated"))
@@ -254,13 +254,13 @@ static int restore_many(struct restoring *r, const char *made, struct err *err)
     return 0;
 }
 
-int volumes_restore_namespace(struct call *call, const char *made, const char *space, struct err *err)
+int volumes_restore_namespace(struct call *call, const char *made, const json_t *claims, struct err *err)
 {
     struct restoring r = {call,
                           {.missing = true},
                           call->cfg.dry_run ? OPTION_DRY_RUN : 0,
                           .follows_cluster = true,
-                          .space = space};
+                          .wanted = claims};
 
     return restore_many(&r, made, err);
 }

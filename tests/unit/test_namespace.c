@@ -121,10 +121,13 @@ static void test_a_claim_waits_for_data_that_failed(void **state)
     assert_string_equal(yamljson_text(live_object(CLAIM), "spec.volumeName"), "local-0123456789ab");
 }
 
-static void test_no_controller_replaces_a_failed_claim(void **state)
+static void test_no_controller_replaces_what_failed(void **state)
 {
     rejected = CLAIM;
     assert_string_equal(run_stage(NAMESPACE_FINISH, false), "serviceaccounts secrets resourcequotas");
+    json_object_clear(api);
+    rejected = "secrets";
+    assert_string_equal(run_stage(NAMESPACE_FINISH, false), "serviceaccounts " CLAIM " resourcequotas");
 }
 
 static void test_a_repetition_completes_it(void **state)
@@ -152,7 +155,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_nothing_starts_before_the_data, create_backup, remove_backup),
         cmocka_unit_test_setup_teardown(test_a_claim_waits_for_data_that_failed, create_backup,
                                         remove_backup),
-        cmocka_unit_test_setup_teardown(test_no_controller_replaces_a_failed_claim, create_backup,
+        cmocka_unit_test_setup_teardown(test_no_controller_replaces_what_failed, create_backup,
                                         remove_backup),
         cmocka_unit_test_setup_teardown(test_a_repetition_completes_it, create_backup, remove_backup),
     };

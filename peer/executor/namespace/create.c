@@ -19,7 +19,7 @@ struct creation {
     enum namespace_stage stage;
     bool volumes_failed;
     uint64_t reported_ms;
-    const json_t *failed_claim;
+    const json_t *missing;   /* a failed item that a controller would create again, without its data */
     const json_t *transient; /* an item whose failure may pass: its webhook is starting, for example */
 };
 
@@ -73,6 +73,7 @@ static int choose_volume(const struct creation *c, json_t *item, json_t *claim, 
     if (api_get(c->ctx, API_OPTIONAL, VOLUME_PATH(saved), &volume, err))
         return err->code;
     *retained = is_retained_for(volume || is_local ? volume : saved, claim);
+    json_object_set_new(item, "retained", json_boolean(*retained));
     if (*retained) {
         set_text(item, "note", TEXTF("with its retained volume %s", apps_name(saved)));
     } else if (is_backed_up && c->stage != NAMESPACE_FINISH) {
@@ -119,10 +120,10 @@ static int create_object(const struct creation *c, json_t *item, json_t **live, 
         return err->code;
     if (c->stage < (is_early ? NAMESPACE_PREPARE : NAMESPACE_FINISH))
         return 0;
-    if (c->failed_claim &&
+    if (c->missing &&
         (namespace_item_is(item, "statefulsets.apps/*") || namespace_rank_of(item) == RANK_CUSTOM))
-        return err_set(err, KPEER_ESTATE, "it could replace %s with an empty claim",
-                       yamljson_text(c->failed_claim, "name"));
+        return err_set(err, KPEER_ESTATE, "it could replace %s with a new one",
+                       yamljson_text(c->missing, "name"));
     while (api_send(c->ctx, &request, live, err)) {
         if (c->ctx->api_status == WEB_CONFLICT)
             return api_get(c->ctx, API_RETRY, ITEM_PATH(item), live, err);
@@ -190,8 +191,10 @@ static void restore_rank(struct creation *c, enum namespace_rank rank)
         report_progress(c, c->stage == NAMESPACE_CHECK ? "checking" : "restoring", item);
         if (json_object_get(item, "object") && restore_item(c, item, &why))
             record_failure(c, item, &why);
-        if (rank == RANK_CLAIM && yamljson_is(item, "result", "failed"))
-            c->failed_claim = item;
+        bool is_owned_secret =
+            namespace_item_is(item, "secrets/*") && yamljson_at(item, "object.metadata.ownerReferences");
+        if ((rank == RANK_CLAIM || is_owned_secret) && yamljson_is(item, "result", "failed"))
+            c->missing = item;
     }
 }
 
@@ -263,7 +266,7 @@ int namespace_create(struct exec_ctx *ctx, const struct step *step, struct step_
     struct waiting wait = waiting_begin(RETRY_S);
     do {
         c.reported_ms = clock_ms();
-        c.transient = c.failed_claim = NULL;
+        c.transient = c.missing = NULL;
         for (enum namespace_rank rank = 0; rank < RANK_COUNT; rank++)
             restore_rank(&c, rank);
     } while (c.stage == NAMESPACE_FINISH && c.transient &&

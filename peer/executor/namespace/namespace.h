@@ -12,7 +12,8 @@
  *   stage           enum namespace_stage
  *   volumes_failed  the repository may have data that is not back yet
  *   items           [{name: "deployments.apps/web", path: of the collection, object, volume: a claim's
- *                     PersistentVolume, result: "created", "kept", "skipped" or "failed", note}]
+ *                     PersistentVolume, retained: that has its data,
+ *                     result: "created", "kept", "skipped" or "failed", note}]
  */
 #ifndef KPEER_NAMESPACE_H
 #define KPEER_NAMESPACE_H

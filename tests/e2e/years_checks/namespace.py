@@ -144,7 +144,8 @@ def test_a_helm_release_with_postgresql_comes_back(trial: Any) -> None:
         restore(worker, made, "--yes").expect(6, "only a master")
 
         kubectl(master, "delete", "namespace", NAMESPACE, "--wait=false")
-        restore(master, made, "--dry-run").expect(0, "would create statefulsets.apps/db-stateful")
+        plan = restore(master, made, "--dry-run").expect(0, "would create statefulsets.apps/db-stateful").text
+        assert f"{NAMESPACE}/data-db-stateful-0" in plan and f"{NAMESPACE}/db-recreate" not in plan, plan
         master.kubectl("get", "namespace", NAMESPACE).expect(1, "NotFound")
         master.path(DIRECTORY).rename(master.path(f"{DIRECTORY}.away"))
         restore(master, made, "--yes").expect(1, "pending until its data is restored", "created shops.example.com/main")
@@ -158,7 +159,7 @@ def test_a_helm_release_with_postgresql_comes_back(trial: Any) -> None:
         job = master.start(*command(made, "--yes"))
         wait_until("restic fetches the data", lambda: worker.running("restic") or not job.running(), SECONDS)
         kill_restore(master)
-        assert not get(master, "pods")["items"], job.text()
+        assert "Fetching the backup" in job.text() and not get(master, "pods")["items"], job.text()
         done = restore(master, made, "--yes").expect(0, "kept secrets/shop", "created statefulsets.apps/db-stateful")
         trial.note(f"the repeated restore took {done.seconds:.0f} s")
         assert_holds(db, commits)
