@@ -126,7 +126,8 @@ static void print_advice(FILE *to, const json_t *volume)
                 claim, writer_text(volume, "path"), host);
     else if (writer_is(volume, "state", "reserved"))
         fprintf(to,
-                "\n%s is reserved for %s: apply that claim again to get its data back.\nTo delete the data "
+                "\n%s is reserved for %s: apply that claim again to get its data back.\nIf the claim exists "
+                "with other data, delete it first.\nTo delete the data "
                 "instead, on %s:\n  %s\n",
                 name, claim, host, writer_text(commands, "remove"));
     else if (json_is_object(commands))

@@ -5,6 +5,7 @@
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/host/volumes.h"
 #include "peer/executor/namespace/namespace.h"
+#include "peer/executor/repository/catalog.h"
 #include "peer/executor/repository/settings.h"
 
 /* ---- the master ---- */
@@ -118,6 +119,17 @@ static int create_claim(const struct migrate_task *t, const json_t *entry, json_
         manifest, err);
 }
 
+/* Without it, the next restore would take the claim for a recreated one. A failure harms nothing else. */
+static void record_origin(struct exec_ctx *ctx, const json_t *entry)
+{
+    const char *claim = yamljson_text(entry, "claim");
+    json_auto_t *patch = json_pack("{s:{s:{s:O}}}", "metadata", "annotations", CATALOG_ORIGIN,
+                                   json_object_get(entry, "origin"));
+
+    if (patch && migration_is_claim(claim))
+        (void)api_patch(ctx, API_BRIEF, RESTORE_CLAIM_PATH(claim), patch, NULL);
+}
+
 int restore_commit(struct migrate_task *t, struct err *err)
 {
     const json_t *entry;
@@ -128,6 +140,8 @@ int restore_commit(struct migrate_task *t, struct err *err)
         code = manifest ? create_volume(t, entry, json_object_get(manifest, "spec"), err) : 0;
         if (!code && manifest && yamljson_is(entry, "uid", ""))
             code = create_claim(t, entry, manifest, err);
+        if (!code)
+            record_origin(t->ctx, entry);
     }
     return code;
 }

@@ -3,7 +3,8 @@
  * order and the other tasks of migrate.h. The source may be the target, or gone. Data that is replaced is
  * never deleted: it gets another name.
  *
- * The order's volumes also have `snapshot`, and `manifest` if their PersistentVolume must be created.
+ * The order's volumes also have `snapshot`, `origin` if the claim has another UID by now, and `manifest` if
+ * their PersistentVolume must be created.
  */
 #ifndef KPEER_MIGRATE_RESTORE_H
 #define KPEER_MIGRATE_RESTORE_H
@@ -24,6 +25,10 @@ int restore_fetch_volume(struct exec_ctx *ctx, const json_t *order, const json_t
 
 /* Fills `s`, and completes the request. Changes nothing. */
 int restore_select(struct migrate_task *t, const json_t *settings, struct selection *s, struct err *err);
+
+#define RESTORE_CLAIM_PATH(claim)                                                                            \
+    TEXTF("/api/v1/namespaces/%.*s/persistentvolumeclaims%s", (int)strcspn(claim, "/"), claim,               \
+          strchr(claim, '/'))
 
 /* The PersistentVolumeClaim "NAMESPACE/NAME"; *out stays NULL if there is none. */
 int restore_read_claim(struct exec_ctx *ctx, const char *claim, json_t **out, struct err *err);

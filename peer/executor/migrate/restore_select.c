@@ -18,10 +18,7 @@ int restore_read_claim(struct exec_ctx *ctx, const char *claim, json_t **out, st
 {
     if (!migration_is_claim(claim))
         return err_set(err, KPEER_EINVAL, "the backup names an invalid claim");
-    return api_get(ctx, API_OPTIONAL,
-                   TEXTF("/api/v1/namespaces/%.*s/persistentvolumeclaims%s", (int)strcspn(claim, "/"), claim,
-                         strchr(claim, '/')),
-                   out, err);
+    return api_get(ctx, API_OPTIONAL, RESTORE_CLAIM_PATH(claim), out, err);
 }
 
 static bool is_ready(const struct selection *s, const char *name)
@@ -82,6 +79,8 @@ static int add_claim(struct migrate_task *t, const struct selection *s, const js
                               volume  ? NULL
                               : claim ? claim
                                       : json_object_get(saved, "manifest"));
+    if (!yamljson_is(claim, "metadata.uid", yamljson_text(saved, "uid")))
+        json_object_set_new(entry, "origin", json_string(catalog_origin(saved)));
     return json_array_append_new(s->volumes, entry)
                ? err_set(err, KPEER_ENOTFOUND, "the backup lacks claim %s", name)
                : 0;

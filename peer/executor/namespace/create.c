@@ -134,11 +134,17 @@ static int create_object(const struct creation *c, json_t *item, json_t **live, 
     return 0;
 }
 
-/* Kubernetes creates this one with the namespace. Pods need its imagePullSecrets from the start. */
-static bool is_blank_account(const json_t *item, const json_t *live)
+/* `volumes restore` creates a bare namespace, and Kubernetes its default account. Pods need the labels of the
+ * one and the imagePullSecrets of the other from the start. */
+static bool is_blank(const json_t *item, const json_t *live)
 {
+    const json_t *labels = yamljson_at(live, "metadata.labels");
+
+    if (namespace_item_is(item, "namespaces/*"))
+        return json_object_size(labels) == (json_object_get(labels, "kubernetes.io/metadata.name") != NULL) &&
+               !yamljson_at(live, "metadata.annotations");
     return namespace_item_is(item, "serviceaccounts/default") && !json_object_get(live, "imagePullSecrets") &&
-           !json_object_get(live, "automountServiceAccountToken") && !yamljson_at(live, "metadata.labels") &&
+           !json_object_get(live, "automountServiceAccountToken") && !labels &&
            !yamljson_at(live, "metadata.annotations");
 }
 
@@ -164,9 +170,9 @@ static int restore_item(const struct creation *c, json_t *item, struct err *err)
     bool is_new = !yamljson_is(item, "object.metadata.uid", uid);
     bool incomplete =
         is_new && yamljson_find(yamljson_at(live, "metadata.managedFields"), "manager", NAMESPACE_MANAGER);
-    json_auto_t *account = is_new && is_blank_account(item, live) ? namespace_manifest_of(item) : NULL;
-    if (account && api_patch(c->ctx, API_ONCE, TEXTF("%s?fieldManager=" NAMESPACE_MANAGER, ITEM_PATH(item)),
-                             account, err))
+    json_auto_t *fields = is_new && is_blank(item, live) ? namespace_manifest_of(item) : NULL;
+    if (fields && api_patch(c->ctx, API_ONCE, TEXTF("%s?fieldManager=" NAMESPACE_MANAGER, ITEM_PATH(item)),
+                            fields, err))
         return err->code;
     if (incomplete && json_object_get(item, "volume") &&
         bind_retained(c->ctx, json_object_get(item, "volume"), live, err))
@@ -174,7 +180,7 @@ static int restore_item(const struct creation *c, json_t *item, struct err *err)
     set_text(item, "uid", uid);
     /* An object without any field has no field manager. */
     json_object_set_new(item, "incomplete",
-                        json_boolean(incomplete || account ||
+                        json_boolean(incomplete || fields ||
                                      (yamljson_is(item, "result", "created") &&
                                       !yamljson_at(live, "metadata.managedFields"))));
     return 0;

@@ -31,17 +31,25 @@ json_t *catalog_data(const json_t *catalog, const char *field, const char *value
     return json_object_get(claim, "snapshot") ? claim : NULL;
 }
 
+const char *catalog_origin(const json_t *claim)
+{
+    const char *origin = yamljson_text(claim, "manifest.metadata.annotations." CATALOG_ORIGIN);
+
+    return origin[0] ? origin : yamljson_text(claim, "uid");
+}
+
 json_t *catalog_describe(const json_t *catalog, const json_t *claim)
 {
     bool has_data = json_object_get(claim, "snapshot");
 
-    return json_pack(
-        "{s:O,s:O,s:O,s:O,s:O,s:O?,s:O?,s:s?,s:O?,s:O?}", "backup", json_object_get(catalog, "made"),
-        "cluster", json_object_get(catalog, "cluster"), "own", json_object_get(catalog, "own"), "past",
-        json_object_get(catalog, "past"), "signed", json_object_get(catalog, "signed"), "claim",
-        json_object_get(claim, "claim"), "uid", json_object_get(claim, "uid"), "made",
-        has_data ? BACKUP_NAME(yamljson_number(claim, "made_s")) : NULL, "bytes",
-        has_data ? json_object_get(claim, "bytes") : NULL, "warning", json_object_get(claim, "warning"));
+    return json_pack("{s:O,s:O,s:O,s:O,s:O,s:O?,s:O?,s:s?,s:O?,s:O?,s:s}", "backup",
+                     json_object_get(catalog, "made"), "cluster", json_object_get(catalog, "cluster"), "own",
+                     json_object_get(catalog, "own"), "past", json_object_get(catalog, "past"), "signed",
+                     json_object_get(catalog, "signed"), "claim", json_object_get(claim, "claim"), "uid",
+                     json_object_get(claim, "uid"), "made",
+                     has_data ? BACKUP_NAME(yamljson_number(claim, "made_s")) : NULL, "bytes",
+                     has_data ? json_object_get(claim, "bytes") : NULL, "warning",
+                     json_object_get(claim, "warning"), "origin", catalog_origin(claim));
 }
 
 size_t catalog_count(const json_t *claims, const char *field)
@@ -184,7 +192,7 @@ static int fetch_catalog(struct exec_ctx *ctx, const json_t *settings, const jso
 
 int catalog_load(struct exec_ctx *ctx, const json_t *settings, json_t *backup, json_t **out, struct err *err)
 {
-    static const char *const fields[] = {"snapshot", "path", "cluster", "made", "order", "own", "past"};
+    static const char *const fields[] = {"cluster", "snapshot", "path", "made", "order", "own", "past"};
 
     *out = catalog_load_cached(ctx, yamljson_text(backup, "snapshot"));
     if (!*out && fetch_catalog(ctx, settings, backup, out, err))

@@ -38,6 +38,10 @@ json_t *catalog_load_cached(const struct exec_ctx *ctx, const char *snapshot);
 /* The entry with that value of `field`; NULL if it has no data. */
 json_t *catalog_data(const json_t *catalog, const char *field, const char *value);
 
+/* The UID of the claim that first had the entry's data. A restore records it in this annotation. */
+#define CATALOG_ORIGIN "kpeer/restored-from"
+const char *catalog_origin(const json_t *claim);
+
 /* What commands list of an entry. The caller releases it. */
 json_t *catalog_describe(const json_t *catalog, const json_t *claim);
 

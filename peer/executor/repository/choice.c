@@ -89,7 +89,8 @@ json_t *history_versions(const struct history *h)
 static const char *compare_versions(const json_t *newest, const json_t *other)
 {
     bool is_past = yamljson_flag(other, "past"),
-         is_same = yamljson_is(other, "uid", yamljson_text(newest, "uid"));
+         is_same = yamljson_is(other, "uid", yamljson_text(newest, "uid")) ||
+                   yamljson_is(other, "origin", yamljson_text(newest, "origin"));
     uint64_t bytes = (uint64_t)yamljson_number(other, "bytes");
     int64_t age_s =
         backup_name_time(yamljson_text(newest, "backup")) - backup_name_time(yamljson_text(other, "backup"));

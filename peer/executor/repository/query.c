@@ -164,7 +164,8 @@ static int query_claims(struct query *q, struct err *err)
             (void)history_check_choice(versions, catalog, name, &doubt);
         json_object_update_new(each,
                                json_pack("{s:b,s:b,s:s,s:s}", "saved", saved != NULL, "recreated",
-                                         saved && !yamljson_is(saved, "uid", yamljson_text(each, "uid")),
+                                         saved && !yamljson_is(saved, "uid", yamljson_text(each, "uid")) &&
+                                             strcmp(catalog_origin(saved), catalog_origin(each)) != 0,
                                          "doubt", doubt.text, "hint", doubt.hint));
     }
     json_object_foreach(versions, name, each)

@@ -52,6 +52,8 @@ def assert_the_right_data_returns(master: Host, worker: Host, claim: str, oldest
     restore(master, "--missing").expect(0, "is created again", "restored 1 claim")
     worker.sh(f"mount -o remount,size=2g {VOLUMES}").expect(0)
     assert (bound_volume(master, worker) / "big").stat().st_nlink == 3
+    newest = back_up(master)["made"]
+    restore(master, "--all", "--dry-run").expect(0, newest)
     delete_claim(master, worker)
     back_up(master)
     restore(master, "--all").expect(0, f"volumes restore {claim} --from")
@@ -70,6 +72,16 @@ def assert_the_right_data_returns(master: Host, worker: Host, claim: str, oldest
     for name in (made, made[:10]):
         plan = master.kpeer("restore", "--to", name, "--dry-run", "-o", "json", seconds=SECONDS).expect(0).json()
         assert plan["made"] in stored(master), plan
+
+
+def assert_a_bare_namespace_gets_its_labels(master: Host) -> None:
+    master.kubectl("create", "namespace", "blog").expect(0)
+    master.kubectl("label", "namespace", "blog", "team=web").expect(0)
+    made = back_up(master)["made"]
+    for verb in ("delete", "create"):
+        master.kubectl(verb, "namespace", "blog", seconds=SECONDS).expect(0)
+    master.kpeer("restore", "--to", made, "--namespace", "blog", "--yes", seconds=SECONDS).expect(0)
+    master.kubectl("get", "namespace", "blog", "--show-labels").expect(0, "team=web")
 
 
 def assert_damage_is_handled(master: Host, worker: Host, claim: str, made: str) -> None:
@@ -125,6 +137,7 @@ def test_a_repository_of_the_last_release_over_time(trial: Any) -> None:
     full = back_up(master)["made"]
     assert_the_right_data_returns(master, worker, claim, reports[1]["made"])
     assert_damage_is_handled(master, worker, claim, full)
+    assert_a_bare_namespace_gets_its_labels(master)
 
 
 def test_a_rehearsal_deletes_nothing_of_the_original(trial: Any) -> None:
