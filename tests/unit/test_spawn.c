@@ -289,11 +289,12 @@ static void test_secret_output_is_not_told(void **state)
 static void test_environment_and_descriptors(void **state)
 {
     static const char *const further[] = {"FRONTEND=none", NULL};
-    static const char *const many[] = {"A=", "B=", "C=", "D=", "E=", "F=", "G=", "H=", "I=",
-                                       "J=", "K=", "L=", "M=", "N=", "O=", "P=", "Q=", NULL};
+    const char *many[SPAWN_ENV_MAX + 2] = {0};
     struct spawn_result res;
     int extra = dup(0);
 
+    for (size_t i = 0; i <= SPAWN_ENV_MAX; i++)
+        many[i] = "A=";
     setenv("KPEER_LEAK", "1", 1);
     assert_int_equal(sh("env -u _ -u PWD -u OLDPWD -u SHLVL | sort; ls /proc/self/fd | tr '\\n' ' '; pwd",
                         (struct spawn_request){.kubeconfig = "/k", .env = further}, &res, NULL),
