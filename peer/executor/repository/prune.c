@@ -10,7 +10,6 @@
 #include "peer/executor/repository/ledger.h"
 #include "protocol/base/mem.h"
 
-#define FORGET_MAX 600
 #define DEFER_DAYS 14
 
 struct pruning {
@@ -93,8 +92,8 @@ static bool list_expired(const struct pruning *p, json_t *backups, json_t *volum
 static int forget_snapshots(const struct history *h, json_t *ids, struct err *err)
 {
     for (void *at = json_object_iter(ids); at;) {
-        const char *args[FORGET_MAX + 1] = {"forget"};
-        for (size_t count = 1; at && count < FORGET_MAX; at = json_object_iter_next(ids, at))
+        const char *args[RESTIC_ARGS_MAX + 1] = {"forget"};
+        for (size_t count = 1; at && count < RESTIC_ARGS_MAX; at = json_object_iter_next(ids, at))
             args[count++] = json_object_iter_key(at);
         if (restic_run(h->ctx, h->settings, &(struct restic_call){args, .doing = "deleting"}, NULL, err))
             return err->code;

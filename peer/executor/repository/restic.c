@@ -12,6 +12,7 @@
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/patience.h"
 
+#define ARGV_MAX       (RESTIC_ARGS_MAX + 32)
 #define QUERY_MS       60000
 #define STALL_MS       600000
 #define REPORT_MS      5000
@@ -182,7 +183,7 @@ static int explain_failure(const struct watch *w, const struct spawn_result *res
 
 static size_t append_words(const char **list, size_t count, const char *const *words)
 {
-    while (*words && count + 1 < EXEC_ARGV_MAX)
+    while (*words && count + 1 < ARGV_MAX)
         list[count++] = *words++;
     return count;
 }
@@ -245,7 +246,7 @@ static json_t *list_environment(const struct exec_ctx *ctx, const json_t *access
     const char *slashes = text_after(location, "rest:") ? strstr(location, "//") : NULL;
     int scheme = slashes ? (int)(slashes - location) + 2 : 0;
     json_t *value;
-    json_t *list = json_pack("[s,s,s,s,s,s,s]", "GOGC=20", "GOMAXPROCS=2", "RESTIC_PROGRESS_FPS=0.01",
+    json_t *list = json_pack("[s,s,s,s,s,s]", "GOMAXPROCS=2", "RESTIC_PROGRESS_FPS=0.01",
                              TEXTF("GOMEMLIMIT=%llu", (unsigned long long)memory_limit() * 3 / 4),
                              TEXTF("RESTIC_CACHE_DIR=%s", RESTIC_STATE(ctx, "cache")),
                              TEXTF("RESTIC_KEY_HINT=%s", yamljson_text(access, "key_id")),
@@ -266,10 +267,13 @@ static int spawn_restic(struct watch *w, const json_t *access, json_t *paths, st
     const char *location = yamljson_text(access, "location"), *password = yamljson_text(access, "password");
     const char *ca = yamljson_text(paths, "RESTIC_CACERT"),
                *client = yamljson_text(paths, "RESTIC_TLS_CLIENT_CERT");
-    const char *env[SPAWN_ENV_MAX + 1] = {0}, *argv[EXEC_ARGV_MAX] = {0};
+    const char *env[SPAWN_ENV_MAX + 1] = {0}, *argv[ARGV_MAX] = {0};
     json_auto_t *variables = list_environment(w->ctx, access, paths);
     char ssh[PATH_MAX + 1];
 
+    /* Frequent garbage collection pays only where restic loads its index. */
+    if (strcmp(w->call->args[0], "snapshots") != 0 && strcmp(w->call->args[0], "forget") != 0)
+        json_array_append_new(variables, json_string("GOGC=20"));
     for (size_t i = 0; i < SPAWN_ENV_MAX; i++)
         env[i] = json_string_value(json_array_get(variables, i));
     size_t count = append_words(argv, 0,

@@ -9,6 +9,7 @@
 
 #define RESTIC_STATE(ctx, name) FILES_STATE(ctx, TEXTF("repository/%s", name))
 #define RESTIC_ARGS(...)        ((const char *const[]){__VA_ARGS__, NULL})
+#define RESTIC_ARGS_MAX         4096
 #define RESTIC_VOLUMES          "/run/kpeer-backup" /* in a snapshot, a volume is below this, as NAMESPACE/CLAIM */
 #define RESTIC_VOLUME_TAG       "kpeer-volume"
 #define RESTIC_FULL             " full" /* in the errors about a full repository or disk */

@@ -49,6 +49,8 @@ struct upload upload_load(struct exec_ctx *ctx, const json_t *order, const json_
 
     (void)json_unpack(record, FIELDS(ADDRESS));
     u.verified_ns = verified ? strtoll(verified, NULL, 10) : 0;
+    if (u.verified_ns && u.verified_ns == yamljson_number(record, "parent_ns")) /* no older kpeer ran since */
+        mem_clip_text(u.parent, sizeof u.parent, yamljson_text(record, "parent"));
     return u;
 }
 
@@ -62,6 +64,7 @@ static int write_record(const char *path, const char *text, struct err *err)
 int upload_store(const struct upload *u, struct err *err)
 {
     json_auto_t *record = json_pack(FIELDS(VALUE));
+    json_object_update_new(record, json_pack("{s:s,s:I}", "parent", u->parent, "parent_ns", u->verified_ns));
     cleanup_free char *text = json_dumps(record, 0);
 
     if (file_make_dirs(FILES_STATE(u->ctx, "repository"), S_IRWXU, err) ||
@@ -126,6 +129,7 @@ static int record_checkpoint(struct upload *u, const json_t *summary, uint64_t t
 int upload_run(struct upload *u, const struct upload_request *request, json_t **summary, struct err *err)
 {
     const bool reads_all = !u->verified_ns && !u->suspect_ns;
+    const char *parent = u->verified_ns && u->parent[0] ? TEXTF("--parent=%s", u->parent) : NULL;
     const uint64_t began_ms = clock_ms();
 
     u->suspect_ns = u->verified_ns ? request->synced_ns : u->suspect_ns;
@@ -138,13 +142,16 @@ int upload_run(struct upload *u, const struct upload_request *request, json_t **
     struct run run = plan_run(u, request);
     struct restic_call call = {RESTIC_ARGS("backup", "--json", "--tag", RESTIC_VOLUME_TAG, "--host",
                                            restic_host(u->ctx, u->order), request->view,
-                                           reads_all ? "--force" : NULL),
+                                           reads_all ? "--force" : parent),
                                .doing = yamljson_text(u->claim, "claim"), .lacks_files = request->live,
                                .watch = watch_time, .watch_arg = &run};
     run.call = &call;
     forbid_links(request->view);
     int code = restic_read(u->ctx, u->order, &call, summary, err);
 
+    if (code == KPEER_EIO && parent && strstr(err->text, u->parent)) /* this repository does not have it */
+        return upload_run(u, request, summary, err);
+    mem_clip_text(u->parent, sizeof u->parent, code ? "" : yamljson_text(*summary, "snapshot_id"));
     u->sent_bytes += (json_int_t)run.written_bytes;
     u->sending_ms += (json_int_t)run.sending_ms;
     if (!code && reads_all)

@@ -27,6 +27,7 @@ struct upload {
 
     /* save.c's: its first attempt, a pause limit that was too short, and when it may pause again. */
     json_int_t attempt, short_pause_ms, retry_ns;
+    char parent[17]; /* the last snapshot, if it was verified; restic would load all others to find it */
 };
 
 struct upload_request {
