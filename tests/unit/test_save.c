@@ -231,6 +231,16 @@ static void test_photos_beside_a_busy_database_are_not_copied(void **state)
     expect_restored("/run/expected");
 }
 
+static void test_the_previous_snapshot_may_be_gone(void **state)
+{
+    create_volume("echo 1 > file");
+    back_up_consistently();
+    run_shell("rm /run/repository/snapshots/*");
+    back_up_consistently();
+    assert_int_equal(strlen(scene.runs), 2);
+    expect_restored(".");
+}
+
 static void test_a_pause_that_is_too_short_is_not_repeated(void **state)
 {
     json_t *claim = create_volume(NULL);
@@ -315,6 +325,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_photos_beside_a_busy_database_are_not_copied, remove_volume),
+        cmocka_unit_test_teardown(test_the_previous_snapshot_may_be_gone, remove_volume),
         cmocka_unit_test_teardown(test_a_pause_that_is_too_short_is_not_repeated, remove_volume),
         cmocka_unit_test_teardown(test_attempts_that_always_fail_are_given_a_rest, remove_volume),
         cmocka_unit_test_teardown(test_a_long_upload_continues_after_the_other_claims, remove_volume),
