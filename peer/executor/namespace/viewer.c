@@ -88,7 +88,7 @@ static int start_program(const struct parts_folder *parts, const char *const *wo
 static int start_api(struct exec_ctx *ctx, const struct parts_folder *parts, pid_t *pid, struct err *err)
 {
     const char *words[WORDS_MAX + 1] = {
-        COMPONENT_API, "--etcd-servers=" ETCD, "--watch-cache=false",
+        COMPONENT_API, ("--etcd-servers=" ETCD), "--watch-cache=false",
         "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook"};
     cleanup_tree struct yamltree manifest = {0};
     json_auto_t *custom = NULL;
