@@ -269,6 +269,13 @@ static bool is_other_fault(const struct health *h)
     return strncmp(h->repaired, h->error, strcspn(h->repaired, ":")) != 0;
 }
 
+/* A repair cancels an import of images, which then starts over. The import's own load can fail the health
+ * check each time, so automatic repairs wait for the second attempt. */
+static bool is_import_repeated(const struct node *n)
+{
+    return n->images.step && n->images.attempts;
+}
+
 static void ask_repair(struct node *n)
 {
     struct health *h = &n->health;
@@ -384,7 +391,7 @@ static void health_result(struct node *n, const struct running *run, const struc
         h->repairs = 0;
         h->repair_ms = 0;
     }
-    if (health_is_lost(h) && can_mend(h) && n->now_ms >= h->repair_ms && n->cfg.fix)
+    if (health_is_lost(h) && can_mend(h) && n->now_ms >= h->repair_ms && n->cfg.fix && !is_import_repeated(n))
         ask_repair(n);
 }
 

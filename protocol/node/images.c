@@ -42,9 +42,11 @@ void images_note(struct node *n, const struct step_result *r)
 {
     struct images *im = &n->images;
 
+    if (im->step)
+        return;
     if (r->images != STEP_IMAGES_DUE)
         im->retry_ms = im->attempts = 0;
-    else if (!im->step && n->now_ms >= im->retry_ms)
+    else if (n->now_ms >= im->retry_ms)
         im->due = true;
 }
 

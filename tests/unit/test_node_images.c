@@ -67,6 +67,27 @@ static void test_a_change_reaches_the_newer_members(void **state)
     world_free(w);
 }
 
+static void test_repairs_restart_an_import_only_once(void **state)
+{
+    struct world *w = form_cluster();
+    (void)state;
+    w->slow = STEP_IMAGES_SYNC;
+    found = STEP_IMAGES_DUE;
+    world_run(w, MINUTE_MS);
+    found = STEP_IMAGES_CURRENT; /* as when the check cannot read the catalog */
+    for (int i = 0; i < 5; i++) {
+        needs_repair = true;
+        world_run(w, MINUTE_MS);
+    }
+    assert_int_equal(syncs[0], 2);
+
+    const struct step_result imported = {.id = w->slow_step, .kind = STEP_IMAGES_SYNC};
+    world_feed(w, 0, &(struct node_event){.kind = EV_STEP_DONE, .result = &imported});
+    world_run(w, MINUTE_MS);
+    assert_false(needs_repair);
+    world_free(w);
+}
+
 static void test_a_lasting_failure_is_retried_less_often(void **state)
 {
     struct world *w = form_cluster();
@@ -82,6 +103,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_change_reaches_the_newer_members),
+        cmocka_unit_test(test_repairs_restart_an_import_only_once),
         cmocka_unit_test(test_a_lasting_failure_is_retried_less_often),
     };
     return sodium_init() < 0 || cmocka_run_group_tests(tests, NULL, NULL);
