@@ -2,13 +2,16 @@
 #include <arpa/inet.h>
 #include <dirent.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/host/check.h"
+#include "peer/executor/host/host.h"
 #include "peer/executor/host/look.h"
 #include "peer/executor/host/mend.h"
 #include "peer/executor/host/parse.h"
@@ -40,8 +43,8 @@ static bool has_socket(const char *dir, const char *wanted)
     return found;
 }
 
-/* The name of the process that holds a socket; empty where it cannot be found. */
-static void find_holder(const struct exec_ctx *ctx, uint64_t inode, char *out, size_t out_bytes)
+/* The name of the process that holds a socket; empty where it cannot be found. Returns its pid, or 0. */
+static pid_t find_holder(const struct exec_ctx *ctx, uint64_t inode, char *out, size_t out_bytes)
 {
     const char *wanted = TEXTF("socket:[%llu]", (unsigned long long)inode);
     char comm[300];
@@ -50,14 +53,17 @@ static void find_holder(const struct exec_ctx *ctx, uint64_t inode, char *out, s
     cleanup_dir DIR *d = opendir(exec_at(ctx, "/proc"));
 
     out[0] = 0;
-    while (d && inode && !out[0] && seen < PROCESSES_MAX && (entry = readdir(d)) != NULL) {
+    while (d && inode && seen < PROCESSES_MAX && (entry = readdir(d)) != NULL) {
         if (entry->d_name[0] < '1' || entry->d_name[0] > '9')
             continue;
         seen++;
         if (has_socket(exec_at(ctx, TEXTF("/proc/%s/fd", entry->d_name)), wanted) &&
-            look_line(ctx, TEXTF("/proc/%s/comm", entry->d_name), comm, sizeof(comm)))
+            look_line(ctx, TEXTF("/proc/%s/comm", entry->d_name), comm, sizeof(comm))) {
             spawn_escape(out, out_bytes, comm, strlen(comm));
+            return (pid_t)strtol(entry->d_name, NULL, 10);
+        }
     }
+    return 0;
 }
 
 /* Other Kubernetes distributions, and how to stop one so that it keeps its data and stays off at boot. */
@@ -88,6 +94,33 @@ const char *host_other_kubernetes(const struct exec_ctx *ctx, char *next, size_t
         }
     }
     return NULL;
+}
+
+bool host_kill_control_plane(struct exec_ctx *ctx)
+{
+    /* Names as the kernel truncates them. etcd's metrics port is kubeadm's choice, unlike its other two. */
+    static const struct {
+        uint16_t port;
+        const char *name;
+    } programs[] = {
+        {6443, "kube-apiserver"}, {10257, "kube-controller"}, {10259, "kube-scheduler"}, {2381, "etcd"}};
+    cleanup_free char *tcp = look_tcp(ctx);
+    char holder[24];
+    bool found = false;
+
+    if (ctx->cfg->root[0] || host_other_kubernetes(ctx, NULL, 0))
+        return false;
+    for (size_t i = 0; i < COUNT_OF(programs); i++) {
+        pid_t pid = find_holder(ctx, parse_tcp_inode(tcp, programs[i].port), holder, sizeof(holder));
+
+        if (pid <= 1 || strcmp(holder, programs[i].name) != 0)
+            continue;
+        exec_say(ctx, "reset", -1, "killing %s (pid %d), which the runtime has not stopped", holder,
+                 (int)pid);
+        (void)kill(pid, SIGKILL);
+        found = true;
+    }
+    return found;
 }
 
 static void tell_taken(struct check_run *s, const char *taken)

@@ -109,6 +109,10 @@ struct apps_ports;
 struct apps_report;
 void host_report_ports(struct exec_ctx *ctx, const struct apps_ports *asked, struct apps_report *report);
 
+/* For a reset: kills the control plane's programs that still hold their ports. Returns whether there were
+ * any. */
+bool host_kill_control_plane(struct exec_ctx *ctx);
+
 /* Answers this host's volumes and their sizes in blob (protocol/wire/volumes.h). */
 step_function host_list_volumes;
 

@@ -34,6 +34,7 @@
 #define RESET_MS   90000
 #define SHORT_MS   20000
 #define LEFT_BYTES 400
+#define KILL_MS    1000
 
 static const char *const config_files[] = {
     "/etc/kubernetes/admin.conf",
@@ -119,6 +120,16 @@ static void remove_pods(struct exec_ctx *ctx)
     cleanup_free char *containers =
         ask_tool(ctx, TOOL_CTR, (const char *const[]){"", "-n", "k8s.io", "containers", "ls", "-q", NULL});
     sandboxes_each_id(containers, ctx, remove_container);
+}
+
+/* The runtime can miss a container that was just starting, as after a power cut. Preflight would then take
+ * its ports for another program's. */
+static bool stop_control_plane(struct exec_ctx *ctx)
+{
+    for (unsigned waited_ms = 0; host_kill_control_plane(ctx); waited_ms += KILL_MS)
+        if (waited_ms >= SHORT_MS || exec_pause(ctx, KILL_MS, NULL) != 0)
+            return false;
+    return true;
 }
 
 static bool is_our_link(const struct exec_ctx *ctx, const char *name)
@@ -308,6 +319,8 @@ static int check_clean(struct exec_ctx *ctx, bool etcd_is_ours, struct err *err)
                                                "/etc/kubernetes/manifests/kube-apiserver.yaml",
                                                "/etc/kubernetes/manifests/etcd.yaml"};
     struct left left = {""};
+    if (etcd_is_ours && !stop_control_plane(ctx))
+        add_left(&left, "processes of the control plane");
     for (size_t i = 0; i < COUNT_OF(config_files); i++)
         if (files_exists(ctx, config_files[i]))
             add_left(&left, config_files[i]);

@@ -5,7 +5,7 @@ import re
 from harness.agree import all_ready, one_cluster, record_of
 from harness.hold import Hold
 from harness.lab import wait_until
-from harness.run import seldom
+from harness.run import Trial, seldom
 
 FLAGS = ("--expect", "3", "--timeout", "300s")
 
@@ -92,6 +92,23 @@ def test_all_hosts_lose_their_power_while_one_founds(trial):
     lab.fresh()
     all_off_at(lab, PROPOSED)
     assert inits(lab) == 1, "what was proposed was founded again"
+
+
+@seldom
+def test_a_half_started_api_server_outlives_kubeadm_reset(trial: Trial) -> None:
+    """After a power cut in `kubeadm init`, the kubelet starts an API server of which the runtime has no record."""
+    lab = trial.lab(1)
+    host, = lab.hosts
+    host.orders("kubeadm-init wait-control-plane hang")
+    host.up("--expect", "1", "--interface", "eth1")
+    wait_until("kubeadm waits for the control plane", lambda: host.obeyed("hang"), 60)
+    lab.power_off()
+    (host.disk / "upper/etc/standin/orders").write_text("")
+    lab.power_on()
+    wait_until("the API server listens", lambda: ":6443" in host.run("ss", "-tln").out, 60)
+    host.sh("systemctl stop kubelet && rm /run/standin/kube-apiserver.pid").expect(0)
+    host.up("--expect", "1", "--interface", "eth1").wait(110).expect(0)
+    all_ready(lab.hosts)
 
 
 @seldom
