@@ -6,9 +6,11 @@
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
+#include "peer/executor/custom/capture.h"
 #include "peer/executor/custom/changes.h"
 #include "peer/executor/custom/custom.h"
 #include "peer/executor/custom/encrypt.h"
+#include "peer/executor/custom/render.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/files.h"
@@ -150,26 +152,54 @@ static int refuse_losses(struct exec_ctx *ctx, const struct step *step, const js
 
 /* ---- the control plane ---- */
 
-static int try_components(struct exec_ctx *ctx, const char *address, const char *document, struct err *err)
+/* {COMPONENT: pod}; NULL if kubeadm fails. */
+static json_t *render_custom(struct exec_ctx *ctx, const struct step *step, const json_t *custom)
+{
+    cleanup_text char *document = NULL;
+    json_t *pods = NULL;
+    struct err why = {0};
+    if (merge_document(ctx, step, custom, &document, &why) == 0)
+        (void)render_pods(ctx, document, json_object_get(custom, "patches"), false, &pods, &why);
+    return pods;
+}
+
+/* The manifests of an upgrade, a promotion or a restore differ in details from those of `kubeadm init`, so
+ * regenerating one restarts its component. After an interruption, they may be of either configuration. */
+static void find_affected(struct exec_ctx *ctx, const struct step *step, const json_t *before,
+                          const json_t *next, bool affected[static PLANE_PODS])
+{
+    json_auto_t *old_pods = json_object_get(before, CAPTURE_BUSY) ? NULL : render_custom(ctx, step, before);
+    json_auto_t *new_pods = render_custom(ctx, step, next);
+    for (size_t i = 0; i < PLANE_PODS; i++) {
+        const char *name = plane_pods[i].name;
+        affected[i] = !json_equal(json_object_get(old_pods, name), json_object_get(new_pods, name)) ||
+                      !files_exists(ctx, COMPONENT_MANIFEST(name));
+    }
+}
+
+/* A configuration that has worked before gets all the time it needs, even if its components exit at first. */
+static int replace_components(struct exec_ctx *ctx, const char *address, const char *document,
+                              const bool *affected, bool has_worked, struct err *err)
 {
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < PLANE_PODS; i++) {
-        cleanup_free char *before =
-            files_text(ctx, COMPONENT_MANIFEST(plane_pods[i].name), YAMLTREE_MAX_BYTES);
-        rc = plane_phase(ctx, &plane_pods[i].phase, "config", document, err);
-        cleanup_free char *after =
-            files_text(ctx, COMPONENT_MANIFEST(plane_pods[i].name), YAMLTREE_MAX_BYTES);
-        if (rc || (before && after && strcmp(before, after) == 0))
+        const char *name = plane_pods[i].name;
+        cleanup_free char *before = files_text(ctx, COMPONENT_MANIFEST(name), YAMLTREE_MAX_BYTES);
+        if (affected[i])
+            rc = plane_phase(ctx, &plane_pods[i].phase, "config", document, err);
+        cleanup_free char *after = files_text(ctx, COMPONENT_MANIFEST(name), YAMLTREE_MAX_BYTES);
+        if (rc || (!has_worked && before && after && strcmp(before, after) == 0))
             continue;
-        exec_say(ctx, "config", -1, "waiting for %s", plane_pods[i].name);
-        rc = component_await_stable(ctx, plane_pods[i].name, address, err);
+        exec_say(ctx, "config", -1, "waiting for %s", name);
+        rc = has_worked ? component_await(ctx, name, err) : component_await_stable(ctx, name, address, err);
+        if (rc == 0 && has_worked && i == PLANE_API)
+            rc = plane_await_api(ctx, address, err);
     }
     return rc;
 }
 
-/* A configuration that has worked before gets all the time it needs, even if its components exit at first. */
 static int regenerate_plane(struct exec_ctx *ctx, const struct step *step, json_t *custom,
-                            const json_t *replaced, bool has_worked, struct err *err)
+                            const json_t *replaced, const bool *affected, bool has_worked, struct err *err)
 {
     cleanup_text char *document = NULL;
     struct kubeadm k;
@@ -184,10 +214,7 @@ static int regenerate_plane(struct exec_ctx *ctx, const struct step *step, json_
     if (rc == 0)
         rc = custom_install(ctx, custom, &document, err);
     if (rc == 0)
-        rc = has_worked ? plane_etcd(ctx, NULL, "config", document, err)
-                        : try_components(ctx, step->address, document, err);
-    if (rc == 0 && has_worked)
-        rc = plane_run_api(ctx, "config", step->address, document, err);
+        rc = replace_components(ctx, step->address, document, affected, has_worked, err);
     custom_end(ctx, rc == 0);
     return rc ? rc : exec_sync(ctx, err);
 }
@@ -202,12 +229,14 @@ int plane_reconfigure(struct exec_ctx *ctx, const struct step *step, const json_
     if (rc)
         return rc;
     json_object_set_new(next, "edits", json_deep_copy(json_object_get(before, "edits")));
-    rc = regenerate_plane(ctx, step, next, before, false, err);
+    bool affected[PLANE_PODS];
+    find_affected(ctx, step, before, next, affected);
+    rc = regenerate_plane(ctx, step, next, before, affected, false, err);
     if (rc == 0 || rc == KPEER_ECANCELED)
         return rc;
     exec_say(ctx, "config", -1, "rolling back");
     patience_begin(ctx, 0);
-    if (regenerate_plane(ctx, step, before, next, true, &why) != 0) {
+    if (regenerate_plane(ctx, step, before, next, affected, true, &why) != 0) {
         err_hint(err, "on that host: `sudo kpeer why`");
         return err_wrap(err, "the rollback failed (%.80s)", why.text);
     }

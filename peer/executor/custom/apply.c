@@ -165,6 +165,8 @@ void custom_end(struct exec_ctx *ctx, bool generated)
         json_t *edits = yamljson_object(yamljson_object(custom, "edits"), edits_components[i]);
         char digest[CAPTURE_DIGEST_BYTES] = "";
         (void)capture_digest(ctx, edits_components[i], digest);
+        if (digest[0] && yamljson_is(edits, "digest", digest) && json_object_get(edits, "lost"))
+            continue; /* it was not regenerated, and still has those edits */
         json_object_set_new(edits, "digest", json_string(digest));
         json_object_del(edits, "lost");
         json_object_del(edits, "manifest");

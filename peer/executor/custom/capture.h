@@ -4,7 +4,7 @@
  *   digest    of the manifest that they describe; a manifest that still has it need not be compared again
  *   manifest  its text, while it has edits of which no copy was saved yet
  *
- * Used by this directory.
+ * Used by this directory and by controlplane/reconfigure.c.
  */
 #ifndef KPEER_CAPTURE_H
 #define KPEER_CAPTURE_H

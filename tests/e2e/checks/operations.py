@@ -127,6 +127,23 @@ def test_config_apply(trial: Trial) -> None:
 
 
 @seldom
+def test_config_apply_keeps_manifests_that_it_does_not_change(trial: Trial) -> None:
+    """etcd has a flag of a promoted master, and the scheduler a hand edit that kpeer cannot carry."""
+    lab = trial.lab(1)
+    lab.form("--expect", "1", "--interface", "eth1")
+    master, = lab.hosts
+    master.sh(r"""cd /etc/kubernetes/manifests &&
+        sed -i 's/^\( *- \)--name=.*/&\n\1--initial-cluster-state=existing/' etcd.yaml && grep existing etcd.yaml &&
+        sed -i 's/^spec:/&\n  dnsPolicy: Default/' kube-scheduler.yaml""").expect(0)
+    before = master.sh("cat /etc/kubernetes/manifests/*").expect(0).out
+    master.put("/etc/kpeer/kubeadm.yaml",
+               "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nmaxPods: 99\n")
+    assert master.kpeer("config", "apply", "-o", "json", seconds=SECONDS).expect(0).json()["applied"]
+    assert master.sh("cat /etc/kubernetes/manifests/*").out == before
+    master.kpeer("backup").expect(0, "dnsPolicy")
+
+
+@seldom
 def test_a_failed_apply_is_rolled_back(trial: Trial) -> None:
     cluster = form(trial.lab(2))
     master, worker = cluster.hosts
