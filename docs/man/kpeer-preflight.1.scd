@@ -157,7 +157,8 @@ It takes the agent's flags, such as *--role* and *--name*; see *kpeer-up*(1). Fo
 
 # EXIT STATUS
 
-See *kpeer*(1). *5*: a check is red, on this host or between hosts. *6*: *--undo* with a running agent, or checks
+See *kpeer*(1). *5*: a check is red, on this host or between hosts; with *--fix*, also if the replacement of containerd
+was refused or rolled back. *6*: *--undo* with a running agent, or checks
 between hosts were requested without root.
 
 # FILES

@@ -14,10 +14,12 @@
 #define RED_STATUS  5  /* of KPEER_EPREFLIGHT */
 #define TITLE_WIDTH 19 /* as below the table of checks */
 #define ANSWER_MS   5000
+#define SWAP_CHECK  "runtime-package"
 
 struct preflight {
-    struct inspect in; /* first: the lines of its steps lead back here */
-    size_t back, left; /* --undo: put back, left alone */
+    struct inspect in;   /* first: the lines of its steps lead back here */
+    size_t back, left;   /* --undo: put back, left alone */
+    struct finding swap; /* --fix: red if containerd could not be replaced */
 };
 
 /* ---- steps ---- */
@@ -160,6 +162,9 @@ static int fix_host(struct preflight *f, enum step_role role, struct err *err)
     code = inspect_run(&f->in, STEP_FIX, role, &res, err);
     if (code == 0 && res.code != KPEER_EPREFLIGHT) /* what stays red is in the table that follows */
         code = local_outcome(&res, err);
+    for (size_t i = 0; i < res.finding_count; i++)
+        if (res.findings[i].level == FINDING_RED && strcmp(res.findings[i].check, SWAP_CHECK) == 0)
+            f->swap = res.findings[i];
     return code;
 }
 
@@ -183,7 +188,11 @@ static int check_host(struct preflight *f, struct step_result *res, struct err *
     code = inspect_group(&f->in, &group, err);
     if (code)
         return code;
-    fit = res->code == 0 && (!group || json_is_true(json_object_get(group, "green")));
+    for (size_t i = 0; i < res->finding_count; i++) /* a check cannot see that its fix has failed */
+        if (strcmp(res->findings[i].check, f->swap.check) == 0)
+            res->findings[i] = f->swap;
+    fit = res->code == 0 && f->swap.level != FINDING_RED &&
+          (!group || json_is_true(json_object_get(group, "green")));
     json_auto_t *answer = make_report(f, role, res);
     folders_tree(answer);
     json_object_set_new(answer, "group", group ? group : json_null());

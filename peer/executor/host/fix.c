@@ -90,7 +90,10 @@ static int fix_one(struct check_run *s, int32_t percent, struct err *err)
         code = host_facts(s->ctx, s->facts, err);
     s->stale = false;
     s->count = at;
-    if (code == 0)
+    /* The old runtime is only a warning, but the user has asked for its replacement. */
+    if (!done && s->check == &check_runtime_package && s->ctx->cfg->by_command)
+        check_tell(s, FINDING_RED, e.hint, "%s", e.text);
+    else if (code == 0)
         s->check->look(s);
     replace_advice(s, at, &e);
     if (code == 0 && done)

@@ -43,7 +43,7 @@ def test_members_get_containerd_2(trial: Trial) -> None:
 
         config = worker.get(CONTAINERD)
         worker.put(CONTAINERD, config + ONLY_FOR_1)
-        worker.kpeer("preflight", "--fix", seconds=SECONDS).expect(0, "rolled back: the new containerd does not work")
+        worker.kpeer("preflight", "--fix", seconds=SECONDS).expect(5, "rolled back: the new containerd does not work")
         worker.run("ctr", "version").expect(0, r"Server:\s+Version: +1\.")
         worker.put(CONTAINERD, config)
 
