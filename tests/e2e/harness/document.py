@@ -18,8 +18,8 @@ read -r status <{ANSWERED} && rm {ANSWERED} && exit "$status"
 """
 
 
-def block(name):
-    found = [text for document in ("README.md", "docs/tutorial.md")
+def block(name, documents=("README.md", "docs/tutorial.md")):
+    found = [text for document in documents
              for mark, text in MARK.findall((TESTS.parent / document).read_text(encoding="utf-8")) if mark == name]
     assert len(found) == 1, f"{len(found)} blocks are marked as {name!r}"
     return found[0]
