@@ -377,6 +377,8 @@ int kube_reset(struct exec_ctx *ctx, const struct step *step, struct step_result
     }
     (void)exec_systemctl(ctx, "stop", "kubelet", NULL);
     remove_pods(ctx);
+    if (etcd_is_ours && !ctx->dry_run)
+        (void)stop_control_plane(ctx); /* etcd would write its files again */
     remove_each(ctx, our_links(ctx), remove_link);
     remove_namespaces(ctx);
     remove_rules(ctx, exec_tool(ctx, TOOL_IPTABLES_SAVE), exec_tool(ctx, TOOL_IPTABLES_RESTORE));
