@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/migrate/placement.h"
+#include "peer/executor/drain/placement.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/objects.h"
 

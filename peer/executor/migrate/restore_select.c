@@ -7,7 +7,7 @@
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/drain/rules.h"
 #include "peer/executor/kube/parse.h"
-#include "peer/executor/migrate/placement.h"
+#include "peer/executor/drain/placement.h"
 #include "peer/executor/migrate/restore.h"
 #include "peer/executor/repository/catalog.h"
 #include "peer/executor/repository/history.h"

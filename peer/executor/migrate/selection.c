@@ -6,7 +6,7 @@
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/drain/rules.h"
 #include "peer/executor/kube/parse.h"
-#include "peer/executor/migrate/placement.h"
+#include "peer/executor/drain/placement.h"
 
 struct search {
     struct exec_ctx *ctx;

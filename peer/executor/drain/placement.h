@@ -1,6 +1,6 @@
 /* Whether the scheduler would place a pod on a Node. Topology spread constraints are not checked. Pure. */
-#ifndef KPEER_MIGRATE_PLACEMENT_H
-#define KPEER_MIGRATE_PLACEMENT_H
+#ifndef KPEER_DRAIN_PLACEMENT_H
+#define KPEER_DRAIN_PLACEMENT_H
 
 #include <jansson.h>
 #include <stdbool.h>

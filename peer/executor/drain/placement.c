@@ -1,4 +1,4 @@
-#include "peer/executor/migrate/placement.h"
+#include "peer/executor/drain/placement.h"
 
 #include <string.h>
 
