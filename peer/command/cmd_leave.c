@@ -170,7 +170,7 @@ int cmd_leave(struct call *call, struct err *err)
 
     if (code)
         return code;
-    bool moves = command_flag(call, "move-volumes");
+    bool moves = command_flag(call, "move-volumes"), drains_first = false;
     if (moves && command_flag(call, "force"))
         return err_set(err, KPEER_EINVAL, "--move-volumes cannot be combined with --force");
     code = command_ask(call, "status", NULL, ANSWER_MS, &status, err);
@@ -182,7 +182,7 @@ int cmd_leave(struct call *call, struct err *err)
     bool has_volumes = !rehearsal && !has_left(&call->cfg);
     code = has_volumes && !moves ? refuse_volumes(call, err) : 0;
     if (!code && !rehearsal)
-        code = leave_check_pods(call, status, &l.progress, findings, err);
+        code = leave_check_pods(call, status, &l.progress, findings, &drains_first, err);
     if (!code && has_volumes && moves)
         code = move_volumes(call, status, err);
     if (code || command_flag(call, "dry-run"))
@@ -191,7 +191,9 @@ int cmd_leave(struct call *call, struct err *err)
     l.until_ms = l.begun_ms + timeout_ms;
     l.unit = !rehearsal && daemon_owns(&call->cfg);
     (void)kubeconfigs_read(call->cfg.state_dir, &l.kubeconfigs, NULL); /* the list goes */
-    code = leave_cluster(call, &l, err);
+    code = drains_first ? leave_drain(call, status, err) : 0;
+    if (!code)
+        code = leave_cluster(call, &l, err);
     if (!code && l.unit)
         code = daemon_remove(&call->cfg, err);
     if (!code) {

@@ -3,10 +3,12 @@
 #include "peer/base/text.h"
 #include "peer/command/kubeconfig.h"
 #include "peer/command/local.h"
+#include "peer/command/operate.h"
 #include "protocol/base/mem.h"
 
 #define FETCH_MS 5000
 #define CHECK_MS 20000
+#define ABANDON  "resolve that, or stop such pods anyway: `sudo kpeer leave --abandon-pods`"
 
 /* An older master cannot make the check, so this host makes it with the admin kubeconfig. */
 static int run_check(const struct call *call, const char *node, struct step_result *res, struct err *err)
@@ -16,7 +18,8 @@ static int run_check(const struct call *call, const char *node, struct step_resu
                         .force = command_flag(call, "force") || command_flag(call, "abandon-pods")};
     json_auto_t *answer = NULL;
     int code = command_ask(call, "kubeconfig", NULL, FETCH_MS, &answer, err);
-    const struct executor_staging staging = {.kubeconfig = writer_text(answer, "kubeconfig")};
+    const struct executor_staging staging = {.kubeconfig = writer_text(answer, "kubeconfig"),
+                                             .moves_volumes = command_flag(call, "move-volumes")};
 
     mem_clip_text(step.node_name, sizeof step.node_name, node);
     if (code == 0)
@@ -25,7 +28,7 @@ static int run_check(const struct call *call, const char *node, struct step_resu
 }
 
 int leave_check_pods(const struct call *call, const json_t *status, struct progress *progress,
-                     json_t *findings, struct err *err)
+                     json_t *findings, bool *drains_first, struct err *err)
 {
     bool dry_run = command_flag(call, "dry-run"), force = command_flag(call, "force");
     cleanup_step struct step_result res = {0};
@@ -45,11 +48,31 @@ int leave_check_pods(const struct call *call, const json_t *status, struct progr
         json_array_append_new(findings, json_string(lines.line));
     }
     if (code == KPEER_EREFUSED && res.blob)
-        return err_hint(err, "resolve that, or stop such pods anyway: `sudo kpeer leave --abandon-pods`");
+        return err_hint(err, ABANDON);
+    *drains_first =
+        !command_flag(call, "abandon-pods") && (code ? code == KPEER_EREFUSED : res.text[0] != '\0');
     if (code == 0 || code == KPEER_ECANCELED)
         return code;
     err_wrap(err, "cannot check which pods would be lost");
     if (!dry_run)
         progress_say(progress, TINT_WARN, "%s", err->text);
     return dry_run ? code : 0;
+}
+
+static bool is_own_drain(const struct operating *op)
+{
+    return writer_is(op->plan, "host", writer_text(op->ctx, "name"));
+}
+
+int leave_drain(struct call *call, json_t *status, struct err *err)
+{
+    cleanup_operating struct operating op = {
+        call, {.kind = OPERATION_LEAVE}, .is_same = is_own_drain, .ctx = status};
+    int code = operate_run(&op, err);
+
+    if (code != KPEER_EVERSION)
+        return code == KPEER_EREFUSED || code == KPEER_EIO ? err_hint(err, ABANDON) : code;
+    operate_say(&op,
+                "the master has an older kpeer, which waits for a disruption budget for a minute at most");
+    return 0;
 }

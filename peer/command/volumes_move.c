@@ -29,7 +29,8 @@ static bool is_same_move(const struct operating *op)
 
 static int confirm_move(struct operating *op, struct err *err)
 {
-    operate_show_notes(op);
+    if (!(op->order.options & OPTION_DRY_RUN) || command_flag(op->call, "dry-run"))
+        operate_show_notes(op);
     return op->order.options & OPTION_ASK && volumes_planned(op).volume_count
                ? command_confirm(op->call, "Move the data?", "nothing was changed", "add --yes", err)
                : 0;
@@ -126,7 +127,7 @@ static void update_report(const json_t *report, const struct migration *m)
 }
 
 static int move_anywhere(struct call *call, const json_t *report, const char *claim, const char *source,
-                         struct err *err)
+                         uint32_t options, struct err *err)
 {
     json_auto_t *tried = json_pack("{s:b}", source, true);
     struct err why = {0};
@@ -138,7 +139,7 @@ static int move_anywhere(struct call *call, const json_t *report, const char *cl
         mem_clip_text(m.claim, sizeof m.claim, claim);
         mem_clip_text(m.source, sizeof m.source, source);
         mem_clip_text(m.target, sizeof m.target, target);
-        int code = run_move(call, &m, operate_options(call), &rejected, err);
+        int code = run_move(call, &m, options, &rejected, err);
         update_report(report, &m);
         if (!rejected || json_object_set_new(tried, target, json_true()))
             return code;
@@ -151,7 +152,7 @@ static int move_anywhere(struct call *call, const json_t *report, const char *cl
     return err_hint(err, "%s", why.hint);
 }
 
-int volumes_move_all(struct call *call, const char *host, struct err *err)
+static int move_each(struct call *call, const char *host, uint32_t options, struct err *err)
 {
     json_auto_t *report = NULL;
     const json_t *volume;
@@ -159,6 +160,15 @@ int volumes_move_all(struct call *call, const char *host, struct err *err)
 
     for (size_t i = 0; !code && (volume = json_array_get(json_object_get(report, "volumes"), i)) != NULL; i++)
         if (writer_is(volume, "host", host) && writer_is(volume, "state", "bound"))
-            code = move_anywhere(call, report, writer_text(volume, "claim"), host, err);
+            code = move_anywhere(call, report, writer_text(volume, "claim"), host, options, err);
     return code;
+}
+
+/* All moves are checked before the first one. KPEER_ESTATE: one may be in progress, to attach to. */
+int volumes_move_all(struct call *call, const char *host, struct err *err)
+{
+    int code = move_each(call, host, OPTION_DRY_RUN, err);
+
+    return command_flag(call, "dry-run") || (code && code != KPEER_ESTATE) ? code
+                                                                           : move_each(call, host, 0, err);
 }

@@ -136,6 +136,7 @@ struct executor_staging {
     bool exports;   /* answer the documents of the configuration in force instead */
     bool validates; /* only check the files, without the cluster */
     bool is_member;
+    bool moves_volumes; /* leave --move-volumes */
 };
 
 struct executor_config {

@@ -93,6 +93,12 @@ void work_leave(struct node *n, const struct node_event *ev)
 void work_leave_tick(struct node *n)
 {
     struct work *w = &n->work;
+    const struct operation_plan *p = n->operation.plan;
+    if (p && p->id == n->operation.leaves_after && p->state == OPERATION_ENDED) {
+        n->operation.leaves_after = 0;
+        if (!p->code && w->leaving == LEAVE_NONE) /* also if the command's terminal is gone */
+            work_leave(n, &(struct node_event){0});
+    }
     if (w->leaving == LEAVE_REMOVAL && n->now_ms >= w->leave_until_ms) {
         out_reply(n, w->leave_request, KPEER_ETIMEOUT,
                   "the master did not drain and delete this host's Node in time",

@@ -58,6 +58,7 @@ struct operation {
     uint8_t *order_data;
     uint64_t attendant;                    /* the request of a command that has yet to confirm … */
     uint32_t attended;                     /* … this plan */
+    uint32_t leaves_after;                 /* this plan, which drains this host */
     struct running_task task, parked_task; /* the second runs on during a dry run */
 
     struct rpc_call probe; /* of an older member */

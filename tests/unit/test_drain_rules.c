@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/drain/plan.h"
 #include "peer/executor/drain/rules.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/objects.h"
@@ -19,6 +20,9 @@
 #define JOB      OWNER("batch/v1", "Job")
 #define CLAIM    "volumes: [{name: d, persistentVolumeClaim: {claimName: data}}]"
 #define SELECTS  "selector: {matchLabels: {role: primary}}"
+#define READY    "conditions: [{type: Ready, status: 'True'}]"
+#define ONE_OF_3 "expectedPods: 3, desiredHealthy: 2, currentHealthy: 3, disruptionsAllowed: 1"
+#define PINNED   "nodeSelector: {host: here}"
 #define NEVER    "expectedPods: 1, desiredHealthy: 1"
 
 static struct drain_view view;
@@ -26,16 +30,29 @@ static struct drain_view view;
 static json_t *add_pod(const char *node, const char *role, const char *metadata, const char *spec)
 {
     json_t *pod = object_of("{metadata: {name: p, namespace: shop, labels: {role: %s}, %s}, "
-                            "spec: {nodeName: %s, %s}, status: {phase: Running}}",
+                            "spec: {nodeName: %s, %s}, status: {phase: Running, " READY "}}",
                             role, metadata, node, spec);
 
     json_array_append(view.pods, pod);
     return pod;
 }
 
+static json_t *add_node(const char *name)
+{
+    json_t *node = object_of("{metadata: {name: %s, labels: {host: %s, k: zone-a}}, status: {" READY
+                             ", allocatable: {pods: '110', cpu: '2'}}}",
+                             name, name);
+
+    json_array_append(view.nodes, node);
+    return node;
+}
+
 static json_t *begin_with(const char *metadata, const char *spec)
 {
-    view = (struct drain_view){"here", object_of("[]"), object_of("[]"), object_of("[]"), object_of("[]")};
+    view = (struct drain_view){"here",          object_of("[]"), object_of("[]"),
+                               object_of("[]"), object_of("[]"), .nodes = object_of("[]")};
+    add_node("here");
+    add_node("elsewhere");
     return add_pod("here", "primary", metadata, spec);
 }
 
@@ -52,6 +69,8 @@ static void assert_finds(const char *blocker, const char *note)
     json_t *found[] = {object_of("[]"), object_of("[]")};
     const char *expected[] = {blocker, note};
 
+    view.tied = plan_find_tied(&view);
+    json_array_append_new(object_of("[]"), view.tied);
     rules_find(&view, found[0], found[1]);
     for (size_t i = 0; i < 2; i++) {
         const char *first = json_string_value(json_array_get(found[i], 0));
@@ -86,7 +105,8 @@ static void test_budgets(void **state)
         {"selector: {}", NEVER, "never"},
         {"", NEVER},
         {"selector: {matchExpressions: [{key: role, operator: NotIn, values: [primary]}]}", NEVER},
-        {SELECTS ", unhealthyPodEvictionPolicy: AlwaysAllow", NEVER},
+        {SELECTS ", unhealthyPodEvictionPolicy: AlwaysAllow", NEVER, "never"},
+        {SELECTS, "conditions: [{reason: SyncFailed}]", "cannot evaluate"},
         {SELECTS, "expectedPods: 2, desiredHealthy: 1, currentHealthy: 1", NULL, "needs more healthy pods"},
         {SELECTS, "expectedPods: 2, desiredHealthy: 1, disruptionsAllowed: 1"},
     };
@@ -162,12 +182,99 @@ static void test_data_is_only_named(void **state)
     }
 }
 
+/* Two replicas are here, and one is elsewhere. */
+static void begin_with_trio(const char *spec)
+{
+    begin_with(SET, spec);
+    add_pod("here", "primary", SET, spec);
+    add_pod("elsewhere", "primary", SET, spec);
+    add_object(view.budgets, SELECTS, ONE_OF_3);
+    json_array_append(
+        view.volumes,
+        object_of("{kind: PersistentVolume, metadata: {name: local-0123456789ab, labels: {kpeer/host: here}, "
+                  "annotations: {pv.kubernetes.io/provisioned-by: kpeer}}, spec: {claimRef: {name: data, "
+                  "namespace: shop}, "
+                  "nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: host, operator: "
+                  "In, values: [here]}]}]}}}}"));
+}
+
+static void test_a_budget_must_allow_all_tied_pods_at_once(void **state)
+{
+#define SIBLINGS "topologyKey: host, labelSelector: {matchLabels: {role: primary}}"
+    static const char *const ties[] = {
+        CLAIM, PINNED, "containers: [{resources: {requests: {cpu: 1001m}}}]",
+        "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{" SIBLINGS "}]}}",
+        "topologySpreadConstraints: [{maxSkew: 1, whenUnsatisfiable: DoNotSchedule, " SIBLINGS "}]"};
+
+    for (size_t i = 0; i < COUNT_OF(ties); i++) {
+        begin_with_trio(ties[i]);
+        assert_finds("lets only 1 of its pods be down, but 2 cannot", "is down");
+    }
+    begin_with_trio("containers: [{resources: {requests: {cpu: '1'}}}]");
+    assert_finds(NULL, "fits no other host");
+    assert_int_equal(json_array_size(view.tied), 1);
+    begin_with_trio(CLAIM);
+    view.moves_volumes = true;
+    assert_finds(NULL, NULL);
+    json_object_set(json_array_get(view.nodes, 1), "spec", object_of("unschedulable: true"));
+    assert_finds("lets only 1", "is down");
+}
+
+static void test_only_a_move_that_helps_is_suggested(void **state)
+{
+    struct err err = {0};
+
+    begin_with_trio(CLAIM);
+    assert_finds("lets only 1", "is down");
+    plan_advise(&view, &err);
+    assert_non_null(strstr(err.hint, "no other host"));
+    add_node("spare");
+    plan_advise(&view, &err);
+    assert_non_null(strstr(err.hint, "volumes move shop/data spare"));
+}
+
+static void test_a_failing_replica_is_not_waited_for(void **state)
+{
+    static const char *const failures[] = {
+        "containerStatuses: [{state: {waiting: {reason: CrashLoopBackOff}}}]",
+        "initContainerStatuses: [{state: {terminated: {exitCode: 1}}}]",
+        "conditions: [{type: PodScheduled, status: 'False'}]"};
+
+    for (size_t i = 0; i < COUNT_OF(failures); i++) {
+        begin_with(SET, "");
+        json_object_set(add_pod("elsewhere", "primary", SET, ""), "status", object_of("%s", failures[i]));
+        add_object(view.budgets, SELECTS, "expectedPods: 2, desiredHealthy: 1, currentHealthy: 1");
+        assert_finds("some of its pods fail", NULL);
+        view.node = "elsewhere";
+        assert_finds(NULL, NULL);
+    }
+    json_object_set(begin_with(SET, ""), "status", object_of("%s", failures[0]));
+    add_object(view.budgets, SELECTS ", unhealthyPodEvictionPolicy: AlwaysAllow", NEVER);
+    assert_finds(NULL, NULL);
+}
+
+static void test_an_application_that_goes_down_is_stopped_last(void **state)
+{
+    const json_t *replica = begin_with(SET, PINNED), *single = add_pod("here", "a", SET, PINNED),
+                 *movable = add_pod("here", "b", SET, "");
+
+    add_object(view.budgets, SELECTS, ONE_OF_3);
+    assert_finds(NULL, "is down");
+    assert_int_equal(rules_stage(&view, movable), DRAIN_MOVABLE);
+    assert_int_equal(rules_stage(&view, replica), DRAIN_PROTECTED);
+    assert_int_equal(rules_stage(&view, single), DRAIN_TIED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_only_a_live_pod_without_a_controller_is_lost, objects_free),
         cmocka_unit_test_teardown(test_budgets, objects_free),
         cmocka_unit_test_teardown(test_budgets_that_an_operator_lifts_do_not_block, objects_free),
+        cmocka_unit_test_teardown(test_a_budget_must_allow_all_tied_pods_at_once, objects_free),
+        cmocka_unit_test_teardown(test_only_a_move_that_helps_is_suggested, objects_free),
+        cmocka_unit_test_teardown(test_a_failing_replica_is_not_waited_for, objects_free),
+        cmocka_unit_test_teardown(test_an_application_that_goes_down_is_stopped_last, objects_free),
         cmocka_unit_test_teardown(test_jobs, objects_free),
         cmocka_unit_test_teardown(test_data_is_only_named, objects_free),
     };

@@ -262,6 +262,22 @@ static void test_a_stuck_rollback_is_retried_or_skipped(void **state)
     }
 }
 
+static void test_a_host_leaves_only_after_its_drain(void **state)
+{
+    struct lab l = {.fails = TASK_POWER_DRAIN}, m = {0};
+    form(&l, HOSTS);
+    order(&l, ORDER_START, OPERATION_LEAVE, 0);
+    assert_int_equal(l.w->peer[1].node->work.leaving, LEAVE_NONE);
+    assert_end(&l, KPEER_EREFUSED, "drain2 release2 ");
+
+    form(&m, HOSTS);
+    const struct peer_id id = m.w->peer[1].node->me->id;
+    order(&m, ORDER_START, OPERATION_LEAVE, 0);
+    assert_string_equal(m.log, "drain2 ");
+    assert_int_equal(node_member(m.w->peer[0].node, &id)->state, STATE_LEFT);
+    world_free(m.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -276,6 +292,7 @@ int main(void)
         cmocka_unit_test(test_the_host_refuses_an_old_plan_if_the_masters_clock_stood_still),
         cmocka_unit_test(test_a_cancellation_without_a_master_allows_a_restore),
         cmocka_unit_test(test_a_stuck_rollback_is_retried_or_skipped),
+        cmocka_unit_test(test_a_host_leaves_only_after_its_drain),
     };
     return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -95,7 +95,7 @@ int api_list(struct exec_ctx *ctx, unsigned how, const char *path, json_t *items
 int api_delete_each(struct exec_ctx *ctx, unsigned how, const char *path, const char *options,
                     struct err *err);
 
-#define API_WATCHES_MAX 5
+#define API_WATCHES_MAX 6
 
 /* Reports progress (phase "changed") whenever an object at one of the paths changes, and at the start. Any
  * but the first may be NULL. Returns when the watch of the first ends, after 50 minutes at the latest. */

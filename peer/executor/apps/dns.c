@@ -140,6 +140,27 @@ bool dns_is_rolled_out(const json_t *deployment)
            json_integer_value(json_object_get(status, "availableReplicas")) > 0;
 }
 
+/* Except for a plain number in minAvailable, a budget needs the scale of its pods' controllers. A DaemonSet
+ * has none, so the budget would refuse every eviction (getExpectedScale in pkg/controller/disruption). */
+bool dns_breaks_budget(const json_t *daemonset, const json_t *budget)
+{
+    json_auto_t *pod = json_pack("{s:{s:s,s:O}}", "metadata", "namespace", "kube-system", "labels",
+                                 yamljson_at(daemonset, "spec.template.metadata.labels"));
+
+    return parse_budget_covers(budget, pod) && !json_is_integer(yamljson_at(budget, "spec.minAvailable"));
+}
+
+static int find_conflict(struct exec_ctx *ctx, const json_t *daemonset, bool *found, struct err *err)
+{
+    json_auto_t *list = NULL;
+    int rc = daemonset ? api_get(ctx, API_QUICK | API_OPTIONAL, DNS_BUDGETS, &list, err) : 0;
+    const json_t *budgets = json_object_get(list, "items");
+
+    for (size_t i = 0; i < json_array_size(budgets); i++)
+        *found |= dns_breaks_budget(daemonset, json_array_get(budgets, i));
+    return rc;
+}
+
 static int find_original(const struct apps_look *l, json_t **deployment, struct err *err)
 {
     json_auto_t *is_on = NULL;
@@ -157,7 +178,11 @@ int dns_keep(struct apps_look *l, struct err *err)
     if (!json_array_size(l->items))
         return 0;
     int rc = find_original(l, &deployment, err);
-    json_auto_t *wanted = dns_daemonset(deployment);
+    json_auto_t *copy = dns_daemonset(deployment);
+    bool conflicts = false;
+    if (rc == 0)
+        rc = find_conflict(l->ctx, copy, &conflicts, err);
+    const json_t *wanted = conflicts ? NULL : copy;
     if (rc == 0)
         rc = api_get(l->ctx, API_QUICK | API_OPTIONAL, DAEMONSET, &present, err);
     if (rc == 0 && wanted)
@@ -193,18 +218,21 @@ bool dns_depends_on_one_host(const json_t *nodes, const json_t *endpoints)
     return json_array_size(nodes) > 1 && (serving == 1 || (masters == 1 && master_serves));
 }
 
-bool dns_is_at_risk(struct exec_ctx *ctx)
+const char *dns_find_remedy(struct exec_ctx *ctx)
 {
-    json_auto_t *is_on = NULL;
+    json_auto_t *is_on = NULL, *service = api_read_as_admin(ctx, SERVICE);
+    bool conflicts = false;
 
-    if (api_get(ctx, API_QUICK | API_OPTIONAL, SWITCH, &is_on, NULL) != 0 || is_on)
-        return false;
-    json_auto_t *service = api_read_as_admin(ctx, SERVICE);
+    if (has_routing(service) || api_get(ctx, API_QUICK | API_OPTIONAL, SWITCH, &is_on, NULL) != 0)
+        return NULL;
     json_auto_t *deployment = api_read_as_admin(ctx, DEPLOYMENT);
     json_auto_t *wanted = dns_daemonset(deployment);
-    if (!wanted || has_routing(service))
-        return false;
+    if (!wanted || find_conflict(ctx, wanted, &conflicts, NULL) != 0 || (is_on && !conflicts))
+        return NULL;
     json_auto_t *nodes = api_read_as_admin(ctx, API_NODES);
     json_auto_t *endpoints = api_read_as_admin(ctx, ENDPOINTS);
-    return dns_depends_on_one_host(json_object_get(nodes, "items"), endpoints);
+    if (!dns_depends_on_one_host(json_object_get(nodes, "items"), endpoints))
+        return NULL;
+    return is_on ? "to run CoreDNS on each host, give its PodDisruptionBudget a number in minAvailable"
+                 : "run CoreDNS on each host: `" DNS_ENABLE "`";
 }

@@ -17,14 +17,14 @@
     "spec: {clusterIP: None, selector: {app: " DNS_LOCAL "}}\n"
 #define DNS_ENABLE "kubectl -n kube-system create service clusterip " DNS_LOCAL " --clusterip=None"
 
+#define DNS_BUDGETS         "/apis/policy/v1/namespaces/kube-system/poddisruptionbudgets"
 #define DNS_ENDPOINTS_WATCH "/api/v1/namespaces/kube-system/endpoints?fieldSelector=metadata.name%3Dkube-dns"
 
 /* A part of STEP_APPS. */
 int dns_keep(struct apps_look *l, struct err *err);
 
-/* For a master's health check: whether losing one host takes DNS from the others, and DNS_ENABLE would help.
- */
-bool dns_is_at_risk(struct exec_ctx *ctx);
+/* For a master's health check: the next step if losing one host takes DNS from the others; else NULL. */
+const char *dns_find_remedy(struct exec_ctx *ctx);
 
 /* ---- pure; public for the tests ---- */
 
@@ -42,6 +42,9 @@ json_t *dns_routing_patch(const json_t *service, enum dns_routing routing);
 
 /* The DaemonSet for this Deployment; NULL if there is to be none. */
 json_t *dns_daemonset(const json_t *deployment);
+
+/* Then there is no DaemonSet either. */
+bool dns_breaks_budget(const json_t *daemonset, const json_t *budget);
 
 /* Whether the Deployment's current pods have replaced the old ones and work. Only then are they copied. */
 bool dns_is_rolled_out(const json_t *deployment);

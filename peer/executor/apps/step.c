@@ -200,8 +200,11 @@ int kube_apps_watch(struct exec_ctx *ctx, const struct step *step, struct step_r
     if (ctx->dry_run)
         return err_set(err, KPEER_ESTATE, "a dry run has no cluster");
     int rc = kube_need_admin(ctx, err);
-    const char *const paths[API_WATCHES_MAX] = {
-        WATCHED_PATH, DNS_ENDPOINTS_WATCH, ctx->cfg->volumes ? APPS_VOLUMES_PATH : NULL,
-        ctx->cfg->volumes ? APPS_CLAIMS_PATH : NULL, ctx->cfg->volumes ? APPS_CLASSES_PATH : NULL};
+    const char *const paths[API_WATCHES_MAX] = {WATCHED_PATH,
+                                                DNS_ENDPOINTS_WATCH,
+                                                DNS_BUDGETS,
+                                                ctx->cfg->volumes ? APPS_VOLUMES_PATH : NULL,
+                                                ctx->cfg->volumes ? APPS_CLAIMS_PATH : NULL,
+                                                ctx->cfg->volumes ? APPS_CLASSES_PATH : NULL};
     return rc ? rc : api_watch(ctx, paths, err);
 }

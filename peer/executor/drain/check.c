@@ -3,6 +3,10 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
+#include "peer/executor/apps/apps.h"
+#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/drain/plan.h"
+#include "protocol/base/mem.h"
 
 #define FINDINGS_BYTES 1480
 
@@ -20,12 +24,20 @@ void drain_view_fini(struct drain_view *view)
     json_decref(view->budgets);
     json_decref(view->jobs);
     json_decref(view->volumes);
+    json_decref(view->nodes);
+    json_decref(view->tied);
 }
 
 int drain_view_read(struct exec_ctx *ctx, struct drain_view *view, struct err *err)
 {
     drain_view_fini(view);
-    *view = (struct drain_view){view->node, json_array(), json_array(), json_array(), json_array()};
+    *view = (struct drain_view){view->node,
+                                json_array(),
+                                json_array(),
+                                json_array(),
+                                json_array(),
+                                json_array(),
+                                .moves_volumes = ctx->cfg->staging && ctx->cfg->staging->moves_volumes};
     int rc = api_list(ctx, API_RETRY, "/apis/policy/v1/poddisruptionbudgets", view->budgets, err);
 
     if (rc == KPEER_ENOTFOUND) /* before Kubernetes 1.21 */
@@ -34,7 +46,12 @@ int drain_view_read(struct exec_ctx *ctx, struct drain_view *view, struct err *e
         rc = drain_list_pods(ctx, NULL, view->pods, err);
     if (rc == 0)
         rc = api_list(ctx, API_RETRY, "/apis/batch/v1/jobs", view->jobs, err);
-    return rc ? rc : api_list(ctx, API_RETRY, "/api/v1/persistentvolumes", view->volumes, err);
+    if (rc == 0)
+        rc = api_list(ctx, API_RETRY, APPS_VOLUMES_PATH, view->volumes, err);
+    if (rc == 0)
+        rc = api_list(ctx, API_RETRY, API_NODES, view->nodes, err);
+    view->tied = plan_find_tied(view);
+    return rc;
 }
 
 int drain_is_only_node(struct exec_ctx *ctx, bool *is_only, struct err *err)
@@ -44,6 +61,22 @@ int drain_is_only_node(struct exec_ctx *ctx, bool *is_only, struct err *err)
 
     *is_only = json_array_size(json_object_get(list, "items")) == 1;
     return rc;
+}
+
+const json_t *drain_find_budget(const struct drain_view *view, enum budget_verdict first,
+                                enum budget_verdict last)
+{
+    const json_t *pod;
+
+    for (size_t i = 0; (pod = json_array_get(view->pods, i)) != NULL; i++) {
+        struct budget_use use;
+        if (!rules_is_evicted(view, pod) || yamljson_at(pod, "metadata.deletionTimestamp"))
+            continue;
+        enum budget_verdict verdict = rules_judge_budget(view, pod, &use);
+        if (use.budget && verdict >= first && verdict <= last)
+            return use.budget;
+    }
+    return NULL;
 }
 
 static int answer_findings(const json_t *lines, struct step_result *result, struct err *err)
@@ -73,13 +106,15 @@ int drain_check(struct exec_ctx *ctx, const char *node, bool force, struct step_
     if (rc != 0)
         return rc;
     rules_find(&view, lines, notes);
+    mem_clip_text(result->text, sizeof result->text,
+                  apps_name(drain_find_budget(&view, BUDGET_ALLOWS, BUDGET_VERDICTS)));
     const char *blocker = json_string_value(json_array_get(lines, 0));
     json_array_extend(lines, notes);
     rc = answer_findings(lines, result, err);
     if (rc != 0 || force || !blocker)
         return rc;
     err_set(err, KPEER_EREFUSED, "%s", blocker);
-    return err_hint(err, DRAIN_FORCE_HINT);
+    return plan_advise(&view, err);
 }
 
 int drain_check_step(struct exec_ctx *ctx, const struct step *step, struct step_result *result,

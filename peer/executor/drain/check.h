@@ -5,12 +5,14 @@
 #include "peer/executor/drain/drain.h"
 #include "peer/executor/drain/rules.h"
 
-#define DRAIN_FORCE_HINT "resolve that, or repeat this command with --force to stop such pods anyway"
-
 /* Fills, or refreshes, a view whose `node` is set. */
 int drain_view_read(struct exec_ctx *ctx, struct drain_view *view, struct err *err);
 void drain_view_fini(struct drain_view *view);
 #define cleanup_view __attribute__((cleanup(drain_view_fini)))
+
+/* A budget of an evicted pod with a verdict in this range; NULL if there is none. */
+const json_t *drain_find_budget(const struct drain_view *view, enum budget_verdict first,
+                                enum budget_verdict last);
 
 /* The pods of the only Node have nowhere to go, and keep running through an upgrade. */
 int drain_is_only_node(struct exec_ctx *ctx, bool *is_only, struct err *err);

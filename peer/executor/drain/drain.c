@@ -4,6 +4,7 @@
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/drain/check.h"
 #include "peer/executor/drain/evict.h"
+#include "peer/executor/drain/plan.h"
 #include "peer/executor/drain/replicas.h"
 #include "peer/executor/kube/workload.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -100,6 +101,11 @@ static int wait_for_blockers(struct exec_ctx *ctx, struct drain_view *view, stru
         json_auto_t *blockers = json_array(), *notes = json_array();
 
         rules_find(view, blockers, notes);
+        const json_t *budget = drain_find_budget(view, BUDGET_WAITS, BUDGET_WAITS);
+        if (budget)
+            json_array_append_new(
+                blockers, json_sprintf("the PodDisruptionBudget %s/%s needs more healthy pods",
+                                       yamljson_text(budget, "metadata.namespace"), apps_name(budget)));
         if (!json_array_size(blockers))
             return 0;
         rc = waiting_pause(ctx, &wait, err, "%s", json_string_value(json_array_get(blockers, 0)));
@@ -107,7 +113,7 @@ static int wait_for_blockers(struct exec_ctx *ctx, struct drain_view *view, stru
     if (rc != KPEER_ETIMEOUT)
         return rc;
     err->code = KPEER_EIO; /* a blocked drain has the exit status 1, as in evict_all */
-    return err_hint(err, DRAIN_FORCE_HINT);
+    return plan_advise(view, err);
 }
 
 /* ---- the steps ---- */
@@ -130,8 +136,10 @@ static int drain_node(struct exec_ctx *ctx, const json_t *node, json_t *marks, b
     if (rc == 0)
         rc = replicas_record(ctx, &view, err);
     if (rc == 0)
-        rc = replicas_spread(ctx, &view, force, DRAIN_WAIT_S, err);
-    return rc ? rc : evict_all(ctx, &view, force, DRAIN_WAIT_S, err);
+        rc = replicas_spread(ctx, &view, force, DRAIN_WAIT_S / (force ? EVICT_FORCE_PART : 1), err);
+    if (rc != 0 && !(force && rc == KPEER_ETIMEOUT))
+        return rc;
+    return evict_all(ctx, &view, EVICT_BYPASS(force), DRAIN_WAIT_S, err);
 }
 
 int power_drain(struct exec_ctx *ctx, const char *name, bool force, struct err *err)
@@ -176,7 +184,8 @@ int drain_for_removal(struct exec_ctx *ctx, const struct step *step, struct step
         rc = drain_view_read(ctx, &view, err);
     if (rc == 0)
         (void)replicas_spread(ctx, &view, true, REMOVAL_SPREAD_S, NULL);
-    return rc ? rc : evict_all(ctx, &view, true, REMOVAL_EVICT_S, err);
+    json_array_clear(view.tied); /* there is no time for stages */
+    return rc ? rc : evict_all(ctx, &view, BUDGET_BLOCKS, REMOVAL_EVICT_S, err);
 }
 
 /* Pods cannot return to a Node that its administrator has cordoned. */

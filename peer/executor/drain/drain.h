@@ -2,6 +2,7 @@
  * The one way to empty a host, for upgrade, reboot, leave and evict. It needs the administrator's
  * credentials. Each function can be repeated and canceled, and limits its own waits. `err` must not be NULL.
  *
+ *   plan.c      which pods no other Node can take, by the scheduler's rules (placement.c); pure
  *   rules.c     what an eviction would do to a pod; pure
  *   check.c     those findings for a Node
  *   evict.c     evicting its pods
@@ -25,7 +26,7 @@
 #define DRAIN_WAIT_S 600 /* a Deployment's default progress deadline */
 
 /* Changes nothing. result->blob gets one line for each finding, blockers first, also with KPEER_EREFUSED:
- * something blocks the drain, and `force` is false. */
+ * something blocks the drain, and `force` is false. result->text names a budget of these pods, if any. */
 int drain_check(struct exec_ctx *ctx, const char *node, bool force, struct step_result *result,
                 struct err *err);
 step_function drain_check_step;

@@ -10,8 +10,12 @@
 int evict_pod(struct exec_ctx *ctx, const struct drain_view *view, const json_t *pod,
               enum budget_verdict bypassed, struct err *err);
 
-/* Evicts the pods of the view's Node, and waits until they are gone. */
-int evict_all(struct exec_ctx *ctx, const struct drain_view *view, bool force, unsigned limit_s,
-              struct err *err);
+#define EVICT_BYPASS(force) ((force) ? BUDGET_BLOCKS : BUDGET_VERDICTS)
+#define EVICT_FORCE_PART    5
+
+/* Evicts the view's pods, and waits until they are gone, `limit_s` for each stage. If any budget is bypassed,
+ * all are after 1/EVICT_FORCE_PART of that time. */
+int evict_all(struct exec_ctx *ctx, const struct drain_view *view, enum budget_verdict bypassed,
+              unsigned limit_s, struct err *err);
 
 #endif

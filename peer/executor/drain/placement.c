@@ -18,6 +18,12 @@ static const json_t *node_of(const json_t *pod, const json_t *nodes)
     return yamljson_find(nodes, "metadata.name", yamljson_text(pod, "spec.nodeName"));
 }
 
+/* NULL: it has none. */
+static const char *label_of(const json_t *node, const char *key)
+{
+    return json_string_value(json_object_get(yamljson_at(node, "metadata.labels"), key));
+}
+
 static bool tolerates_taint(const json_t *pod, const json_t *taint)
 {
     const json_t *tolerations = yamljson_at(pod, "spec.tolerations");
@@ -85,6 +91,35 @@ static bool meets_affinity(const json_t *pod, const json_t *term, const json_t *
         alone = false;
     }
     return alone;
+}
+
+/* A cordoned or tainted Node counts as a domain. A constraint that leaves such Nodes out is not checked. */
+static bool meets_spread(const json_t *pod, const json_t *rule, const json_t *pods, const json_t *nodes)
+{
+    const char *key = yamljson_text(rule, "topologyKey");
+    json_auto_t *counts = json_object();
+    json_t *each;
+
+    if (!yamljson_is(rule, "whenUnsatisfiable", "DoNotSchedule") ||
+        yamljson_is(rule, "nodeTaintsPolicy", "Honor"))
+        return true;
+    for (size_t i = 0; (each = json_array_get(nodes, i)) != NULL; i++)
+        if (label_of(each, key) &&
+            (parse_selects_node(pod, each) || yamljson_is(rule, "nodeAffinityPolicy", "Ignore")))
+            json_object_set_new(counts, label_of(each, key), json_integer(0));
+    for (size_t i = 0; (each = json_array_get(pods, i)) != NULL; i++) {
+        json_t *count = selects_pod(pod, rule, each) && !yamljson_at(each, "metadata.deletionTimestamp")
+                            ? json_object_get(counts, label_of(node_of(each, nodes), key))
+                            : NULL;
+        json_integer_set(count, json_integer_value(count) + 1);
+    }
+    const json_t *own = json_object_get(counts, label_of(node_of(pod, nodes), key));
+    json_object_foreach(counts, key, each)
+    {
+        if (json_integer_value(own) - json_integer_value(each) > yamljson_number(rule, "maxSkew"))
+            return false;
+    }
+    return own != NULL;
 }
 
 /* ---- resources ---- */
@@ -163,5 +198,9 @@ int placement_check(const json_t *pod, const json_t *pods, const json_t *nodes, 
     for (size_t i = 0; (each = json_array_get(pods, i)) != NULL; i++)
         if (each != pod && (repels_pod(pod, each, nodes) || repels_pod(each, pod, nodes)))
             return err_set(err, KPEER_EREFUSED, "anti-affinity with pod %s", apps_name(each));
+    for (size_t i = 0; (each = json_array_get(yamljson_at(pod, "spec.topologySpreadConstraints"), i)) != NULL;
+         i++)
+        if (!meets_spread(pod, each, pods, nodes))
+            return err_set(err, KPEER_EREFUSED, "its topology spread constraint is not met");
     return check_resources(pod, pods, node, err);
 }

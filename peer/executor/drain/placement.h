@@ -1,4 +1,4 @@
-/* Whether the scheduler would place a pod on a Node. Topology spread constraints are not checked. Pure. */
+/* Whether the scheduler would place a pod on a Node. Pure. */
 #ifndef KPEER_DRAIN_PLACEMENT_H
 #define KPEER_DRAIN_PLACEMENT_H
 

@@ -140,8 +140,8 @@ int replicas_spread(struct exec_ctx *ctx, const struct drain_view *view, bool fo
     {
         const json_t *pod = replicas_find_crowded(view->pods, workload, view->node);
 
-        if (rules_is_evicted(view, pod) &&
-            evict_pod(ctx, view, pod, force ? BUDGET_BLOCKS : BUDGET_VERDICTS, NULL) == 0)
+        if (rules_is_evicted(view, pod) && !rules_is_tied(view, pod) &&
+            evict_pod(ctx, view, pod, EVICT_BYPASS(force), NULL) == 0)
             json_array_append_new(moving, json_string(workload));
     }
     for (size_t i = 0; i < json_array_size(moving); i++) {

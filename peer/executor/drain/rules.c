@@ -1,4 +1,4 @@
-/* Sources in Kubernetes: pkg/registry/core/pod/storage/eviction.go, pkg/controller/job. */
+/* Sources in Kubernetes: pkg/registry/core/pod/storage/eviction.go, pkg/controller/{disruption,job}. */
 #include "peer/executor/drain/rules.h"
 
 #include <stdlib.h>
@@ -12,11 +12,6 @@
 #include "protocol/base/mem.h"
 
 #define EXIT_SIGTERM 143
-
-static json_int_t number_at(const json_t *object, const char *path)
-{
-    return json_integer_value(yamljson_at(object, path));
-}
 
 static const char *namespace_of(const json_t *object)
 {
@@ -33,34 +28,34 @@ static const json_t *controller_of(const json_t *pod)
     return NULL;
 }
 
-static bool is_finished(const json_t *pod)
+bool rules_is_finished(const json_t *pod)
 {
     return yamljson_is(pod, "status.phase", "Succeeded") || yamljson_is(pod, "status.phase", "Failed");
 }
 
 static bool is_sibling(const json_t *pod, const json_t *other)
 {
-    return other != pod && json_equal(controller_of(pod), controller_of(other)) && !is_finished(other);
+    return other != pod && json_equal(controller_of(pod), controller_of(other)) && !rules_is_finished(other);
+}
+
+bool rules_is_tied(const struct drain_view *view, const json_t *pod)
+{
+    for (size_t i = 0; i < json_array_size(view->tied); i++)
+        if (json_array_get(view->tied, i) == pod)
+            return true;
+    return false;
 }
 
 bool rules_is_evicted(const struct drain_view *view, const json_t *pod)
 {
-    return yamljson_is(pod, "spec.nodeName", view->node) && !is_finished(pod) &&
-           !yamljson_is(controller_of(pod), "kind", "DaemonSet") &&
+    bool is_chosen = view->only_tied ? rules_is_tied(view, pod) && !yamljson_is(pod, "spec.nodeName", "")
+                                     : yamljson_is(pod, "spec.nodeName", view->node);
+
+    return is_chosen && !rules_is_finished(pod) && !yamljson_is(controller_of(pod), "kind", "DaemonSet") &&
            !apps_annotation(pod, "kubernetes.io/config.mirror")[0];
 }
 
 /* ---- budgets ---- */
-
-static bool covers_pod(const json_t *budget, const json_t *pod)
-{
-    const json_t *selector = yamljson_at(budget, "spec.selector");
-    const json_t *labels = yamljson_at(pod, "metadata.labels");
-
-    return selector && strcmp(namespace_of(budget), namespace_of(pod)) == 0 &&
-           parse_has_labels(json_object_get(selector, "matchLabels"), labels) &&
-           parse_meets_requirements(json_object_get(selector, "matchExpressions"), labels);
-}
 
 /* A database's operator moves the primary's role to another pod, and Longhorn deletes the budget of a pod
  * that serves no volume any more. Nothing helps a database with one instance. */
@@ -72,31 +67,104 @@ static bool may_be_lifted(const struct drain_view *view, const json_t *budget, c
     for (size_t i = 0; i < json_array_size(view->pods); i++) {
         const json_t *other = json_array_get(view->pods, i);
 
-        if (is_sibling(pod, other) && (has_operator || !covers_pod(budget, other)))
+        if (is_sibling(pod, other) && (has_operator || !parse_budget_covers(budget, other)))
             return true;
     }
     return has_operator && !parse_has_claim(pod);
 }
 
-enum budget_verdict rules_judge_budget(const struct drain_view *view, const json_t *pod, const char **name)
+static bool has_failing_container(const json_t *statuses)
 {
-    const json_t *budget = NULL;
+    const json_t *each;
 
-    for (size_t i = 0; i < json_array_size(view->budgets); i++) {
-        if (yamljson_is(pod, "status.phase", "Pending") || !covers_pod(json_array_get(view->budgets, i), pod))
-            continue;
-        if (budget)
-            return BUDGET_OVERLAPS;
-        budget = json_array_get(view->budgets, i);
-        *name = apps_name(budget);
+    for (size_t i = 0; (each = json_array_get(statuses, i)) != NULL; i++) {
+        const char *reason = yamljson_text(each, "state.waiting.reason");
+        if (strstr(reason, "BackOff") || strstr(reason, "Err") ||
+            yamljson_number(each, "state.terminated.exitCode"))
+            return true;
     }
-    if (!budget || number_at(budget, "status.disruptionsAllowed") > 0 ||
-        (!parse_has_condition(pod, "Ready", "True") &&
-         yamljson_is(budget, "spec.unhealthyPodEvictionPolicy", "AlwaysAllow")))
+    return false;
+}
+
+/* Waiting does not make such a pod healthy. */
+static bool is_stuck(const struct drain_view *view, const json_t *pod)
+{
+    const json_t *node = yamljson_find(view->nodes, "metadata.name", yamljson_text(pod, "spec.nodeName"));
+
+    return parse_has_condition(pod, "PodScheduled", "False") ||
+           parse_has_condition(node, "Ready", "Unknown") ||
+           has_failing_container(yamljson_at(pod, "status.containerStatuses")) ||
+           has_failing_container(yamljson_at(pod, "status.initContainerStatuses"));
+}
+
+/* Movable pods go first, one at a time if need be. The tied ones are then down together. */
+static void count_use(const struct drain_view *view, const json_t *pod, struct budget_use *use)
+{
+    json_int_t stuck = 0, sound = 0;
+    const json_t *other;
+
+    for (size_t i = 0; (other = json_array_get(view->pods, i)) != NULL; i++) {
+        if (!parse_budget_covers(use->budget, other) || rules_is_finished(other))
+            continue;
+        if (is_stuck(view, other)) {
+            stuck++;
+        } else if (!yamljson_at(other, "metadata.deletionTimestamp")) {
+            sound++;
+            use->needed += other != pod && rules_is_tied(view, pod) && rules_is_tied(view, other);
+        }
+    }
+    use->spare = (stuck ? sound : yamljson_number(use->budget, "status.expectedPods")) -
+                 yamljson_number(use->budget, "status.desiredHealthy");
+}
+
+static bool is_exempt(const json_t *budget, const json_t *pod)
+{
+    json_int_t desired = yamljson_number(budget, "status.desiredHealthy");
+
+    return !parse_has_condition(pod, "Ready", "True") &&
+           (yamljson_is(budget, "spec.unhealthyPodEvictionPolicy", "AlwaysAllow") ||
+            (desired > 0 && yamljson_number(budget, "status.currentHealthy") >= desired));
+}
+
+enum budget_verdict rules_judge_budget(const struct drain_view *view, const json_t *pod,
+                                       struct budget_use *use)
+{
+    *use = (struct budget_use){.needed = 1};
+    for (size_t i = 0; i < json_array_size(view->budgets); i++) {
+        if (yamljson_is(pod, "status.phase", "Pending") ||
+            !parse_budget_covers(json_array_get(view->budgets, i), pod))
+            continue;
+        if (use->budget)
+            return BUDGET_OVERLAPS;
+        use->budget = json_array_get(view->budgets, i);
+    }
+    const json_t *status = json_object_get(use->budget, "status");
+    if (!use->budget || is_exempt(use->budget, pod))
         return BUDGET_ALLOWS;
-    if (number_at(budget, "status.desiredHealthy") < number_at(budget, "status.expectedPods"))
-        return BUDGET_WAITS;
-    return may_be_lifted(view, budget, pod) ? BUDGET_OPERATED : BUDGET_BLOCKS;
+    if (yamljson_find(json_object_get(status, "conditions"), "reason", "SyncFailed"))
+        return BUDGET_BROKEN;
+    count_use(view, pod, use);
+    if (yamljson_number(status, "disruptionsAllowed") >= use->needed)
+        return BUDGET_ALLOWS;
+    if (use->spare > 0)
+        return use->spare >= use->needed ? BUDGET_WAITS : BUDGET_EXCEEDED;
+    if (yamljson_number(status, "desiredHealthy") < yamljson_number(status, "expectedPods"))
+        return BUDGET_DEGRADED;
+    return may_be_lifted(view, use->budget, pod) ? BUDGET_OPERATED : BUDGET_BLOCKS;
+}
+
+/* A storage system's pod is released only after the pods that use its volumes, so it is among the last. */
+enum drain_stage rules_stage(const struct drain_view *view, const json_t *pod)
+{
+    struct budget_use use;
+    enum budget_verdict verdict = rules_judge_budget(view, pod, &use);
+
+    if (view->only_tied || (verdict == BUDGET_OPERATED && !parse_has_claim(pod)))
+        return DRAIN_TIED;
+    if (!rules_is_tied(view, pod))
+        return DRAIN_MOVABLE;
+    bool protects = verdict != BUDGET_ALLOWS || yamljson_number(use.budget, "status.desiredHealthy") > 0;
+    return protects && verdict < BUDGET_BLOCKS ? DRAIN_PROTECTED : DRAIN_TIED;
 }
 
 /* ---- Jobs ---- */
@@ -118,7 +186,7 @@ static bool fails_job(const struct drain_view *view, const json_t *job, const js
     const json_t *rules = yamljson_at(job, "spec.podFailurePolicy.rules"), *rule = NULL;
     const json_t *per_index = yamljson_at(job, "spec.backoffLimitPerIndex");
     const char *of_index = apps_annotation(pod, "batch.kubernetes.io/job-index-failure-count");
-    json_int_t failed = number_at(job, "status.failed") + 1;
+    json_int_t failed = yamljson_number(job, "status.failed") + 1;
 
     for (size_t i = 0; !rule && i < json_array_size(rules); i++)
         rule = matches_eviction(json_array_get(rules, i)) ? json_array_get(rules, i) : NULL;
@@ -127,26 +195,31 @@ static bool fails_job(const struct drain_view *view, const json_t *job, const js
     for (size_t i = 0; i < json_array_size(view->pods); i++)
         failed += is_sibling(pod, json_array_get(view->pods, i)) &&
                   rules_is_evicted(view, json_array_get(view->pods, i));
-    return failed > number_at(job, "spec.backoffLimit") ||
+    return failed > yamljson_number(job, "spec.backoffLimit") ||
            (per_index && strtol(of_index, NULL, 10) >= json_integer_value(per_index));
 }
 
 /* ---- findings ---- */
 
-static bool is_local_claim(const struct drain_view *view, const json_t *pod, const char *claim)
+const json_t *rules_find_volume(const struct drain_view *view, const json_t *pod, const json_t *entry)
 {
-    for (size_t i = 0; claim[0] && i < json_array_size(view->volumes); i++) {
-        const json_t *spec = json_object_get(json_array_get(view->volumes, i), "spec");
+    const char *claim = yamljson_text(entry, "persistentVolumeClaim.claimName");
+    const json_t *volume = NULL;
 
-        if (!yamljson_is(spec, "claimRef.name", claim) ||
-            !yamljson_is(spec, "claimRef.namespace", namespace_of(pod)))
-            continue;
-        /* Each CSI driver has a label of its own for the Node's name. */
-        cleanup_free char *affinity = json_dumps(json_object_get(spec, "nodeAffinity"), JSON_COMPACT);
-        if (affinity && strstr(affinity, TEXTF("[\"%s\"]", view->node)))
-            return true;
-    }
-    return false;
+    for (size_t i = 0; claim[0] && (volume = json_array_get(view->volumes, i)) != NULL; i++)
+        if (yamljson_is(volume, "spec.claimRef.name", claim) &&
+            yamljson_is(volume, "spec.claimRef.namespace", namespace_of(pod)) &&
+            !yamljson_is(volume, "status.phase", "Released"))
+            break;
+    return volume;
+}
+
+/* Each CSI driver has a label of its own for the Node's name. */
+static bool is_local(const struct drain_view *view, const json_t *volume)
+{
+    cleanup_free char *affinity = json_dumps(yamljson_at(volume, "spec.nodeAffinity"), JSON_COMPACT);
+
+    return affinity && strstr(affinity, TEXTF("[\"%s\"]", view->node));
 }
 
 static void add_finding(json_t *list, const json_t *pod, const char *text)
@@ -167,11 +240,13 @@ static void find_data(const struct drain_view *view, const json_t *pod, json_t *
             text_append(lost, sizeof lost, ", ", "%s", yamljson_text(volume, "name"));
         else if (json_object_get(volume, "hostPath"))
             text_append(left, sizeof left, ", ", "%s", yamljson_text(volume, "hostPath.path"));
-        else if (is_local_claim(view, pod, claim))
+        else if (rules_is_tied(view, pod) && is_local(view, rules_find_volume(view, pod, volume)))
             text_append(local, sizeof local, ", ", "%s", claim);
     }
     if (local[0])
         add_finding(notes, pod, TEXTF("is down while this host is away: its claim %s is local", local));
+    else if (rules_is_tied(view, pod) && !view->only_tied && controller_of(pod))
+        add_finding(notes, pod, "is down while this host is away: it fits no other host");
     if (lost[0])
         add_finding(notes, pod, TEXTF("loses its emptyDir or ephemeral data: %s", lost));
     if (left[0] && !strpbrk(left, "\n\033"))
@@ -184,12 +259,20 @@ static void find_for_pod(const struct drain_view *view, const json_t *pod, json_
         [BUDGET_WAITS] = "needs more healthy pods first",
         [BUDGET_OPERATED] = "allows no eviction until an operator reacts to the cordon",
         [BUDGET_BLOCKS] = "never allows an eviction",
+        [BUDGET_DEGRADED] = "allows no eviction while some of its pods fail, cannot be scheduled or are on a "
+                            "host that is down",
+        [BUDGET_BROKEN] = "Kubernetes cannot evaluate: it may select a DaemonSet's or a Job's pods",
         [BUDGET_OVERLAPS] = "overlaps with another one, so no eviction is possible",
     };
     const json_t *owner = controller_of(pod);
     const json_t *job = yamljson_find(view->jobs, "metadata.uid", yamljson_text(owner, "uid"));
-    const char *budget = "";
-    enum budget_verdict verdict = rules_judge_budget(view, pod, &budget);
+    struct budget_use use;
+    enum budget_verdict verdict = rules_judge_budget(view, pod, &use);
+    const char *reason =
+        verdict == BUDGET_EXCEEDED
+            ? TEXTF("lets only %lld of its pods be down, but %lld cannot start on another host", use.spare,
+                    use.needed)
+            : reasons[verdict];
 
     if (!owner)
         add_finding(blockers, pod, "has no controller and would be lost");
@@ -199,7 +282,7 @@ static void find_for_pod(const struct drain_view *view, const json_t *pod, json_
         add_finding(notes, pod, TEXTF("runs the Job %s, and has to start again", apps_name(job)));
     if (verdict != BUDGET_ALLOWS)
         add_finding(verdict >= BUDGET_BLOCKS ? blockers : notes, pod,
-                    TEXTF("has the PodDisruptionBudget %s, which %s", budget, reasons[verdict]));
+                    TEXTF("has the PodDisruptionBudget %s, which %s", apps_name(use.budget), reason));
     find_data(view, pod, notes);
 }
 

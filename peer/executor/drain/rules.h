@@ -7,23 +7,51 @@
 
 struct drain_view {
     const char *node;
-    json_t *pods, *budgets, *jobs, *volumes; /* all of the cluster */
+    json_t *pods, *budgets, *jobs, *volumes, *nodes; /* all of the cluster */
+    json_t *tied;       /* those of `pods` that stop, and that no other Node can replace */
+    bool only_tied;     /* no other pod stops, and these may be on any Node */
+    bool moves_volumes; /* kpeer's volumes leave the Node first */
 };
+
+bool rules_is_finished(const json_t *pod);
+bool rules_is_tied(const struct drain_view *view, const json_t *pod);
 
 /* All unfinished pods of the Node are evicted, except static pods and those of DaemonSets. */
 bool rules_is_evicted(const struct drain_view *view, const json_t *pod);
+
+/* The PersistentVolume for an entry of the pod's spec.volumes; NULL if there is none. */
+const json_t *rules_find_volume(const struct drain_view *view, const json_t *pod, const json_t *entry);
 
 enum budget_verdict {
     BUDGET_ALLOWS,
     BUDGET_WAITS,    /* until more of its pods are healthy */
     BUDGET_OPERATED, /* allows no eviction, but an operator may change that after the cordon */
     BUDGET_BLOCKS,
+    BUDGET_DEGRADED, /* too many of its pods cannot become healthy */
+    BUDGET_EXCEEDED, /* it allows fewer evictions than it has tied pods */
+    BUDGET_BROKEN,   /* Kubernetes cannot count its pods */
     BUDGET_OVERLAPS, /* the API server evicts no pod that has two budgets */
     BUDGET_VERDICTS,
 };
 
-/* *name: the pod's PodDisruptionBudget, if it has one. */
-enum budget_verdict rules_judge_budget(const struct drain_view *view, const json_t *pod, const char **name);
+struct budget_use {
+    const json_t *budget; /* NULL: the pod has none */
+    json_int_t needed;    /* how many of its pods are down when this one is */
+    json_int_t spare;     /* how many may be, once those that are starting are healthy */
+};
+
+enum budget_verdict rules_judge_budget(const struct drain_view *view, const json_t *pod,
+                                       struct budget_use *use);
+
+/* The pods of one stage are gone before the next stage begins. */
+enum drain_stage {
+    DRAIN_MOVABLE,
+    DRAIN_PROTECTED, /* tied, but a budget keeps its application available, and may delay the eviction */
+    DRAIN_TIED,
+    DRAIN_STAGES,
+};
+
+enum drain_stage rules_stage(const struct drain_view *view, const json_t *pod);
 
 /* Appends sentences to the two arrays. */
 void rules_find(const struct drain_view *view, json_t *blockers, json_t *notes);

@@ -22,11 +22,13 @@ static void add_hand_edits(const struct exec_ctx *ctx, struct step_result *resul
 
 static void check_dns_redundancy(struct exec_ctx *ctx, struct step_result *result)
 {
-    if (files_exists(ctx, KUBE_ADMIN) && dns_is_at_risk(ctx))
+    const char *remedy = files_exists(ctx, KUBE_ADMIN) ? dns_find_remedy(ctx) : NULL;
+
+    if (remedy)
         probe_add(result, probe_finding(PROBE_DNS_REDUNDANCY, FINDING_WARN,
                                         "cluster DNS depends on one host: if that host fails, pods on the "
                                         "others cannot resolve names",
-                                        "run CoreDNS on each host: `" DNS_ENABLE "`"));
+                                        remedy));
 }
 
 int health_look(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)

@@ -57,6 +57,9 @@ const json_t *parse_find_controller(const json_t *object, const char *kind);
 bool parse_has_labels(json_t *wanted, const json_t *labels);
 bool parse_meets_requirements(const json_t *requirements, const json_t *labels);
 
+/* Whether a PodDisruptionBudget selects the pod. */
+bool parse_budget_covers(const json_t *budget, const json_t *pod);
+
 /* Whether a Node matches nodeSelectorTerms, which may be NULL; or a pod's nodeSelector and node affinity. */
 bool parse_meets_node_terms(const json_t *terms, const json_t *node);
 bool parse_selects_node(const json_t *pod, const json_t *node);

@@ -101,6 +101,16 @@ bool parse_has_labels(json_t *wanted, const json_t *labels)
     return true;
 }
 
+bool parse_budget_covers(const json_t *budget, const json_t *pod)
+{
+    const json_t *selector = yamljson_at(budget, "spec.selector");
+    const json_t *labels = yamljson_at(pod, "metadata.labels");
+
+    return selector && yamljson_is(budget, "metadata.namespace", yamljson_text(pod, "metadata.namespace")) &&
+           parse_has_labels(json_object_get(selector, "matchLabels"), labels) &&
+           parse_meets_requirements(json_object_get(selector, "matchExpressions"), labels);
+}
+
 bool parse_meets_node_terms(const json_t *terms, const json_t *node)
 {
     const json_t *labels = yamljson_at(node, "metadata.labels");

@@ -103,7 +103,7 @@ static int list_users(const struct migrate_task *t, json_t *pods, struct err *er
 int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err)
 {
     json_auto_t *pods = json_array();
-    const struct drain_view view = {.node = t->order.source, .pods = pods, .budgets = budgets};
+    const struct drain_view view = {t->order.source, pods, budgets, .tied = pods, .only_tied = true};
     const json_t *pod;
     int code = rebind_all(t, t->order.source, true, err) ? err->code : list_users(t, pods, err);
 
@@ -114,7 +114,9 @@ int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err)
                           TEXTF("/api/v1/namespaces/%s/pods/%s?gracePeriodSeconds=0",
                                 yamljson_text(pod, "metadata.namespace"), apps_name(pod)),
                           err);
-    return code ? code : evict_all(t->ctx, &view, t->force, STOP_S, err);
+    return code ? code
+                : evict_all(t->ctx, &view, t->force || t->order.restores ? BUDGET_ALLOWS : BUDGET_VERDICTS,
+                            STOP_S, err);
 }
 
 int migrate_stop(struct migrate_task *t, struct err *err)

@@ -156,9 +156,9 @@ static int check_evictions(const struct search *x, struct err *err)
 
     if (!code || code == KPEER_ENOTFOUND) /* before 1.21, only the eviction shows a budget */
         code = api_list(x->ctx, API_RETRY, TEXTF("/apis/batch/v1/namespaces/%s/jobs", x->space), jobs, err);
-    rules_find(
-        &(struct drain_view){.node = x->m->source, .pods = x->s->users, .budgets = budgets, .jobs = jobs},
-        x->objections, x->s->notes);
+    rules_find(&(struct drain_view){x->m->source, x->s->pods, budgets, jobs, .nodes = x->s->nodes,
+                                    .tied = x->s->users, .only_tied = true},
+               x->objections, x->s->notes);
     return code;
 }
 
