@@ -41,6 +41,9 @@ refused while an operation is in progress. With *-o json*: _documents_.
 
 # FLAGS
 
+*--skip-unreachable*
+	With *apply*: leave out workers that do not respond. *kpeer status* shows what they lack.
+
 *--force*
 	With *apply*: also accept missing and older files, and store changes that it cannot make.
 

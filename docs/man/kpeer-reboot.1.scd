@@ -29,6 +29,9 @@ With *-o json* it prints _dry_run_, _message_ (what the checks found), and _host
 *--needed*
 	Reboot only the hosts that have _/run/reboot-required_.
 
+*--skip-unreachable*
+	Leave out workers that do not respond. *kpeer status* shows what they lack.
+
 *--force*
 	Proceed although a pod without a controller would be lost, a Job would fail, or a PodDisruptionBudget allows no eviction.
 

@@ -92,6 +92,9 @@ With *-o json* it prints one object: _version_ (of this host's kpeer) and _hosts
 *--kpeer*
 	Install this host's kpeer on the others; do not upgrade Kubernetes.
 
+*--skip-unreachable*
+	Leave out workers that do not respond. *kpeer status* shows what they lack.
+
 *--force*
 	Proceed although a pod without a controller would be lost, a Job would fail, or a PodDisruptionBudget allows no eviction.
 

@@ -28,8 +28,9 @@ static void show_plan(const struct operating *op, const json_t *answer)
     json_array_foreach(hosts, i, one) fprintf(to, "%2zu. %s (%s, now %s)\n", i + 1, writer_text(one, "name"),
                                               writer_text(one, "role"), writer_text(one, "version"));
     operate_show_notes(op);
-    fprintf(to, "to do it:\n  sudo kpeer upgrade %s%s\n", last,
-            op->order.options & OPTION_FORCE ? " --force" : "");
+    fprintf(to, "to do it:\n  sudo kpeer upgrade %s%s%s\n", last,
+            op->order.options & OPTION_FORCE ? " --force" : "",
+            op->order.options & OPTION_SKIP ? " --skip-unreachable" : "");
 }
 
 static int show_notes(struct operating *op, struct err *err)
@@ -60,7 +61,7 @@ static int show_answer(const struct operating *op, struct err *err)
     else if (command_flag(call, "dry-run"))
         show_plan(op, answer);
     else
-        fprintf(to, "all hosts have Kubernetes %s\n", writer_text(answer, "version"));
+        fprintf(to, "%s have Kubernetes %s\n", operate_all_hosts(op), writer_text(answer, "version"));
     return 0;
 }
 

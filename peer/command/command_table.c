@@ -163,6 +163,7 @@ const struct command command_table[] = {
      .args = "VERSION",
      .flags = FLAGS({"kpeer", NULL, "install this host's kpeer on the others; do not upgrade Kubernetes"},
                     {"force", NULL, "proceed although pods would be lost, or a budget allows no eviction"},
+                    {"skip-unreachable", NULL, "leave out workers that do not respond"},
                     {"dry-run", NULL, "show the versions and hosts, and change nothing"}),
      .max_args = 1,
      .about = "The master checks all hosts, downloads packages and images on each, and takes a backup. Then "
@@ -177,6 +178,7 @@ const struct command command_table[] = {
      .flags = FLAGS({"needed", NULL, "only the hosts that have /run/reboot-required"},
                     {"dry-run", NULL, "show the hosts in their order, and change nothing"},
                     {"force", NULL, "proceed although pods would be lost, or a budget allows no eviction"},
+                    {"skip-unreachable", NULL, "leave out workers that do not respond"},
                     {"timeout", "DURATION", "how long a host may take to return (default 15m)"},
                     {"yes", NULL, "do not ask for confirmation"}),
      .about =
@@ -277,7 +279,8 @@ const struct command command_table[] = {
      .summary = "show or check kpeer's configuration, or apply kubeadm's",
      .run = cmd_config,
      .args = "print|validate|export|apply",
-     .flags = FLAGS({"force", NULL, "apply even if a missing or older file removes settings"}),
+     .flags = FLAGS({"force", NULL, "apply even if a missing or older file removes settings"},
+                    {"skip-unreachable", NULL, "apply: leave out workers that do not respond"}),
      .min_args = 1,
      .max_args = 2,
      .about = "print shows each setting's value and its source: default, file, environment or flag; -o yaml "

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/report/advice.h"
 #include "peer/command/kubeconfig.h"
 #include "peer/command/local.h"
@@ -102,6 +103,7 @@ static bool changes_kind(const struct applying *a, const char *kind)
 static int review_changes(struct operating *op, struct err *err)
 {
     struct applying *a = op->ctx;
+    operate_show_notes(op);
     if (stage_changes(a, a->file, true, err) != 0)
         return err->code;
     for (size_t i = 0; !a->exports && i < json_array_size(a->changes); i++)
@@ -157,7 +159,11 @@ int config_apply(struct call *call, struct err *err)
 {
     char file[PATH_MAX];
     __attribute__((cleanup(release_applying))) struct applying a = {
-        {call, {.kind = OPERATION_CONFIG, .options = OPTION_ASK}, review_changes, may_attach, .ctx = &a},
+        {call,
+         {.kind = OPERATION_CONFIG, .options = OPTION_ASK | (operate_options(call) & OPTION_SKIP)},
+         review_changes,
+         may_attach,
+         .ctx = &a},
         .file = call->arg_count > 1 ? file : NULL,
         .dry_run = call->cfg.dry_run,
         .exports = strcmp(call->args[0], "export") == 0,
@@ -180,7 +186,7 @@ int config_apply(struct call *call, struct err *err)
     if (writer_is_data(&call->out))
         return writer_value_new(&call->out,
                                 json_pack("{s:O, s:b}", "changes", a.changes, "applied", !a.dry_run), err);
-    operate_say(&a.op, !a.dry_run ? "all hosts have this configuration"
+    operate_say(&a.op, !a.dry_run ? TEXTF("%s have this configuration", operate_all_hosts(&a.op))
                        : json_array_size(a.changes)
                            ? "nothing was changed; repeat it without --dry-run to apply it"
                            : "there are no differences");

@@ -35,6 +35,7 @@ uint32_t operate_options(const struct call *call)
 {
     return (command_flag(call, "dry-run") ? OPTION_DRY_RUN : 0U) |
            (command_flag(call, "force") ? OPTION_FORCE : 0U) |
+           (command_flag(call, "skip-unreachable") ? OPTION_SKIP : 0U) |
            (command_flag(call, "needed") ? OPTION_NEEDED : 0U);
 }
 
@@ -43,6 +44,11 @@ size_t operate_data(const struct operating *op, uint8_t *out)
     const char *hex = writer_text(op->plan, "data");
     size_t size = 0;
     return sodium_hex2bin(out, STEP_BLOB_MAX, hex, strlen(hex), NULL, &size, NULL) ? 0 : size;
+}
+
+const char *operate_all_hosts(const struct operating *op)
+{
+    return writer_number(op->plan, "options") & OPTION_SKIP ? "all reachable hosts" : "all hosts";
 }
 
 void operate_say(const struct operating *op, const char *text)

@@ -26,7 +26,7 @@ struct operating {
 #define cleanup_operating __attribute__((cleanup(operate_fini)))
 void operate_fini(struct operating *op);
 
-/* The options that the command's --dry-run, --force and --needed stand for. */
+/* The options that the command's flags stand for. */
 uint32_t operate_options(const struct call *call);
 
 /* Returns when the operation has ended, with its failure. */
@@ -34,6 +34,9 @@ int operate_run(struct operating *op, struct err *err);
 
 /* The plan's data, in `out` of STEP_BLOB_MAX bytes. Returns its size. */
 size_t operate_data(const struct operating *op, uint8_t *out);
+
+/* "all hosts", or "all reachable hosts". */
+const char *operate_all_hosts(const struct operating *op);
 
 /* These print nothing if the output is data. */
 void operate_say(const struct operating *op, const char *text);

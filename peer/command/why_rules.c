@@ -357,6 +357,17 @@ static void note_operation(struct why *w)
                        *step ? step : writer_text(op, "state")));
 }
 
+static void note_missed(struct why *w)
+{
+    const json_t *missed = json_object_get(json_object_get(w->status, "operation"), "missed"), *each;
+
+    for (size_t i = 0; (each = json_array_get(missed, i)) != NULL; i++)
+        why_note(w, "operation", NULL,
+                 why_is(each, "name", "reboot") ? "when it is back: `sudo kpeer reboot --needed`"
+                                                : "when it is back, repeat that command",
+                 TEXTF("%s has missed kpeer %s", writer_text(each, "host"), writer_text(each, "name")));
+}
+
 static void note_repository(struct why *w)
 {
     const json_t *r = json_object_get(w->status, "repository");
@@ -409,6 +420,7 @@ void why_find(struct why *w)
             rules[i].find(w);
     }
     note_operation(w);
+    note_missed(w);
     note_repository(w);
     why_find_notes(w);
     why_find_warning(w);

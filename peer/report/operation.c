@@ -18,16 +18,28 @@ static const char *describe_state(const struct operation_plan *p)
     return words[p->state][p->code != 0];
 }
 
+static json_t *list_missed(const struct operation_plan *p)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < p->host_count; i++)
+        for (enum operation_kind kind = OPERATION_NONE; kind < OPERATION_KIND_COUNT; kind++)
+            if (p->host[i].missed & 1U << kind)
+                json_array_append_new(
+                    list, json_pack("{s:s, s:s}", "host", p->host[i].name, "name", operation_name(kind)));
+    return list;
+}
+
 json_t *report_operation(const struct node *node)
 {
     const char *doing, *host;
     const struct operation_plan *p = node_operation(node, &doing, &host);
     if (!p)
         return json_null();
-    return json_pack("{s:s, s:s, s:s?, s:s?, s:b, s:s?, s:s?, s:s?, s:s?}", "name", operation_name(p->kind),
-                     "state", describe_state(p), "step", doing, "host", host, "changed", p->changed, "code",
-                     p->code ? err_word(p->code) : NULL, "error", or_null(p->error), "hint", or_null(p->hint),
-                     "cleanup_error", p->stuck ? p->cleanup_error : NULL);
+    return json_pack("{s:s, s:s, s:s?, s:s?, s:b, s:s?, s:s?, s:s?, s:s?, s:o}", "name",
+                     operation_name(p->kind), "state", describe_state(p), "step", doing, "host", host,
+                     "changed", p->changed, "code", p->code ? err_word(p->code) : NULL, "error",
+                     or_null(p->error), "hint", or_null(p->hint), "cleanup_error",
+                     p->stuck ? p->cleanup_error : NULL, "missed", list_missed(p));
 }
 
 static json_t *report_host(const struct node *node, const struct operation_host *h)

@@ -32,7 +32,8 @@ static int admit_host(const struct step_context *c, struct err *err)
 /* The bits are inherited from a rollback that is stuck. */
 static bool changes_kubelet(const struct step_context *c)
 {
-    return c->plan->options & OPTION_KUBELET || c->host->changes & (KUBELET | KUBELET_MAP);
+    return c->plan->options & OPTION_KUBELET || c->host->changes & (KUBELET | KUBELET_MAP) ||
+           c->host->missed & 1U << OPERATION_CONFIG;
 }
 
 static bool changes_proxy(const struct step_context *c)
@@ -57,6 +58,11 @@ static int ignore_failure(const struct step_context *c, const struct rpc_reply *
     (void)reply;
     (void)err;
     return 0;
+}
+
+static void record_missed(const struct step_context *c)
+{
+    operation_record_missed(c, !c->plan->code && c->plan->options & OPTION_KUBELET);
 }
 
 static const struct operation_step steps[] = {
@@ -91,4 +97,4 @@ static const struct operation_step cleanup[] = {
 };
 
 const struct operation_type operation_config = {OPERATION_TABLES(steps, cleanup), .timeout_ms = WAIT_MS,
-                                                .resumes = true, .admit = admit_host};
+                                                .resumes = true, .admit = admit_host, .ended = record_missed};

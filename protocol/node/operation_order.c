@@ -39,15 +39,22 @@ static int list_hosts(struct node *n, struct operation_plan *p, struct err *err)
     return 0;
 }
 
-static void inherit_changes(struct operation_plan *p, const struct operation_plan *stuck)
+static void inherit_host(struct operation_host *h, const struct operation_host *before, bool stuck)
 {
-    p->cluster.changes = stuck->cluster.changes;
-    for (size_t i = 0; i < stuck->host_count; i++)
-        for (size_t j = 0; stuck->host[i].changes && j < p->host_count; j++)
-            if (peer_id_equal(&stuck->host[i].id, &p->host[j].id)) {
-                p->host[j].changes = stuck->host[i].changes;
-                memcpy(p->host[j].version, stuck->host[i].version, sizeof p->host[j].version);
-            }
+    h->missed = before->missed;
+    if (!stuck || !before->changes)
+        return;
+    h->changes = before->changes;
+    memcpy(h->version, before->version, sizeof h->version);
+}
+
+static void inherit_plan(struct operation_plan *p, const struct operation_plan *last)
+{
+    p->cluster.changes = last->stuck ? last->cluster.changes : 0;
+    for (size_t i = 0; i < last->host_count; i++)
+        for (size_t j = 0; j < p->host_count; j++)
+            if (peer_id_equal(&last->host[i].id, &p->host[j].id))
+                inherit_host(&p->host[j], &last->host[i], last->stuck);
 }
 
 static int start_plan(struct node *n, const struct member *from, const struct operation_order *order,
@@ -72,8 +79,8 @@ static int start_plan(struct node *n, const struct member *from, const struct op
         free(p);
         return err->code;
     }
-    if (last && last->stuck)
-        inherit_changes(p, last);
+    if (last)
+        inherit_plan(p, last);
     if (last && last->state != OPERATION_ENDED && operation_yields(last)) {
         free(n->operation.parked);
         n->operation.parked = last;

@@ -34,8 +34,11 @@ static const struct schema_field host_fields[] = {
     SCHEMA_FIELD(operation_host, version),
     SCHEMA_FIELD(operation_host, problem),
     SCHEMA_FIELD(operation_host, hint),
+    SCHEMA_FIELD(operation_host, absent),
+    SCHEMA_FIELD(operation_host, missed),
 };
-static const struct schema host_schema = SCHEMA(operation_host, host_fields, .fields_max = FIELDS_MAX);
+static const struct schema host_schema =
+    SCHEMA(operation_host, host_fields, .fields_min = 10, .fields_max = FIELDS_MAX);
 
 static const struct schema_field plan_fields[] = {
     SCHEMA_VERSION(1),

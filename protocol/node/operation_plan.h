@@ -32,6 +32,7 @@ enum operation_option {
     OPTION_PROXY = 1 << 5,     /* … or kube-proxy */
     OPTION_EXPORT = 1 << 6,    /* config export, which needs only the master, and never confirms */
     OPTION_SCHEDULED = 1 << 7, /* a backup that no user has asked for */
+    OPTION_SKIP = 1 << 8,      /* workers that do not respond */
 };
 
 struct operation_order {
@@ -71,6 +72,8 @@ struct operation_host {
     char version[STEP_VERSION_BYTES];
     char problem[160];
     char hint[160];
+    bool absent;     /* it is skipped because of OPTION_SKIP */
+    uint32_t missed; /* a bit for each kind of operation that it has yet to get; passed from plan to plan */
 
     /* Only on the driver, for the current step. */
     int rank;

@@ -31,7 +31,7 @@ static int choose_host(const struct step_context *c, const struct rpc_reply *rep
 static int await_others(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
 {
     for (const struct operation_host *h = c->plan->host; h < c->plan->host + c->plan->host_count; h++) {
-        if (h == c->host || is_ready(c->n, h))
+        if (h == c->host || h->absent || is_ready(c->n, h))
             continue;
         err_set(err, KPEER_ESTATE, "%s is not ready", h->name);
         err_hint(err, "on that host: `sudo kpeer why`; " OPERATION_REPEAT);
@@ -87,6 +87,11 @@ static int await_shutdown(const struct step_context *c, const struct rpc_reply *
                                                                                          : 0;
 }
 
+static void record_missed(const struct step_context *c)
+{
+    operation_record_missed(c, c->plan->changed);
+}
+
 static const struct operation_step steps[] = {
     {FOR_ALL, TASK_POWER_CHECK, .judge = choose_host},
     {FOR_EACH, TASK_DRAIN_CHECK, .tolerant = true, .judge = operation_keep_notes},
@@ -105,5 +110,9 @@ static const struct operation_step cleanup[] = {
     {FOR_EACH, TASK_POWER_RELEASE, "uncordoning", .clears = CORDONED},
 };
 
-const struct operation_type operation_reboot = {OPERATION_TABLES(steps, cleanup), .timeout_ms = RETURN_MS,
-                                                .expires = true, .resumes = true, .admit = admit_host};
+const struct operation_type operation_reboot = {OPERATION_TABLES(steps, cleanup),
+                                                .timeout_ms = RETURN_MS,
+                                                .expires = true,
+                                                .resumes = true,
+                                                .admit = admit_host,
+                                                .ended = record_missed};

@@ -19,10 +19,29 @@ bool operation_is_alive(const struct step_context *c)
 
 int operation_need_host(const struct step_context *c, int code, struct err *err)
 {
+    static const char skipped[] = "does not respond, and is skipped";
+
     if (operation_is_alive(c))
         return 0;
+    if (c->plan->options & OPTION_SKIP && !c->host->master) {
+        c->host->skipped = c->host->absent = true;
+        operation_add_notes(c, skipped, strlen(skipped));
+        return 0;
+    }
     err_set(err, code, "%s does not respond", c->host->name);
-    return err_hint(err, "switch it on, or remove it: `sudo kpeer evict HOST`; " OPERATION_REPEAT);
+    return err_hint(err, "switch it on, or remove it: `sudo kpeer evict HOST`; " OPERATION_REPEAT "%s",
+                    c->host->master ? ". A master cannot be skipped" : ". Or add --skip-unreachable");
+}
+
+void operation_record_missed(const struct step_context *c, bool absent_have_missed)
+{
+    struct operation_plan *p = c->plan;
+
+    for (size_t i = 0; p->state == OPERATION_RUNNING && i < p->host_count; i++)
+        if (p->host[i].absent && absent_have_missed)
+            p->host[i].missed |= 1U << p->kind;
+        else if (!p->host[i].absent && !p->code)
+            p->host[i].missed &= ~(1U << p->kind);
 }
 
 void operation_set_problem(const struct step_context *c, const char *text, const char *hint)

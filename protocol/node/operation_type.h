@@ -6,7 +6,8 @@
  * set (without any: everywhere), and is retried until it succeeds. For a point of no return, let one step
  * without a task clear the bits of the rollback and make those of the remaining work.
  *
- * Stored plans refer to steps by position, so a released table must not be reordered.
+ * Stored plans refer to steps by position, and old and new agents drive the same plan. So a released table
+ * never changes (test_operation_tables.c): other steps need a new row in operations.def.
  */
 #ifndef KPEER_NODE_OPERATION_TYPE_H
 #define KPEER_NODE_OPERATION_TYPE_H
@@ -83,8 +84,10 @@ struct operation_type {
 
 bool operation_is_master(const struct step_context *c);
 bool operation_is_alive(const struct step_context *c);
-/* Fails with `code` if the host does not respond. */
+/* Fails with `code` if the host does not respond, or skips it by OPTION_SKIP. */
 int operation_need_host(const struct step_context *c, int code, struct err *err);
+/* For `ended`. After a success, the hosts that took part have caught up. */
+void operation_record_missed(const struct step_context *c, bool absent_have_missed);
 void operation_set_problem(const struct step_context *c, const char *text, const char *hint);
 /* Adds each line of `text` to the plan's notes, after the host's name. */
 void operation_add_notes(const struct step_context *c, const char *text, size_t length);

@@ -27,6 +27,14 @@ static void write_nodes(struct operation_plan *p, const uint8_t *bytes, size_t s
         memcpy(p->data, bytes, size);
 }
 
+static void store_nodes(const struct step_context *c, const struct nodes *nodes)
+{
+    cleanup_free uint8_t *bytes = NULL;
+    size_t size = 0;
+    c->n->no_memory |= nodes_encode(nodes, &bytes, &size, NULL) != 0;
+    write_nodes(c->plan, bytes, size);
+}
+
 static struct operation_host *find_host(struct operation_plan *p, const char *name)
 {
     for (size_t i = 0; i < p->host_count; i++)
@@ -73,6 +81,19 @@ static int note_health(const struct step_context *c, const struct rpc_reply *rep
     return unhealthy ? 0 : operation_keep_result(c, reply, err);
 }
 
+/* kubeadm supports no upgrade of a Node across a minor version. */
+static int check_absent(const struct node_at *node, const char *target, struct err *err)
+{
+    struct version has = {0}, gets = {0};
+    if (!version_parse(node->version, &has) || !version_parse(target, &gets) || gets.minor <= has.minor + 1)
+        return 0;
+    err_set(err, KPEER_EREFUSED,
+            "%s cannot be skipped: with %s, it would be more than one minor version behind", node->name,
+            node->version);
+    return err_hint(err, "switch it on, or go only this far: `sudo kpeer upgrade %u.%u --skip-unreachable`",
+                    has.major, has.minor + 1);
+}
+
 static int check_node(const struct step_context *c, const struct node_at *node, const char *target,
                       struct err *err)
 {
@@ -82,6 +103,8 @@ static int check_node(const struct step_context *c, const struct node_at *node, 
         err_set(err, KPEER_EREFUSED, "the Node %s is not a member of this group", node->name);
         return err_hint(err, "if that host is gone: `kubectl delete node NAME`");
     }
+    if (h->absent)
+        return check_absent(node, target, err);
     if ((!node->ready || h->problem[0]) && !node->begun[0]) { /* else the upgrade is the fix */
         err_set(err, KPEER_EREFUSED, "%s is not eligible: %s", node->name,
                 h->problem[0] ? h->problem : "its Node is not Ready");
@@ -105,9 +128,15 @@ static int check_nodes(const struct step_context *c, const struct rpc_reply *rep
         return err_set(err, KPEER_EINVAL, "cannot read the list of Nodes");
     memcpy(c->host->version, nodes->way_count ? nodes->way[nodes->way_count - 1] : nodes->version,
            sizeof c->host->version);
-    for (size_t i = 0; i < nodes->count; i++)
+    size_t present = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
         if (check_node(c, &nodes->node[i], c->host->version, err))
             return err->code;
+        if (!find_host(c->plan, nodes->node[i].name)->absent)
+            nodes->node[present++] = nodes->node[i];
+    }
+    nodes->count = present;
+    store_nodes(c, nodes);
     return 0;
 }
 
@@ -146,13 +175,10 @@ static bool next_version(const struct step_context *c)
 static bool next_host(const struct step_context *c)
 {
     cleanup_free struct nodes *nodes = read_nodes(c);
-    cleanup_free uint8_t *bytes = NULL;
     struct upgrade_next next;
-    size_t size = 0;
     if (nodes && c->plan->round && upgrade_next(nodes, &next)) {
         upgrade_done(nodes, &next);
-        c->n->no_memory |= nodes_encode(nodes, &bytes, &size, NULL) != 0;
-        write_nodes(c->plan, bytes, size);
+        store_nodes(c, nodes);
     }
     struct operation_host *h =
         nodes && upgrade_next(nodes, &next) ? find_host(c->plan, nodes->node[next.node].name) : NULL;
@@ -205,6 +231,12 @@ static void advise_resuming(const struct step_context *c)
         c->n->operation.stopped_upgrade = rpc_done(p->code, p->error, p->hint);
 }
 
+static void end_upgrade(const struct step_context *c)
+{
+    operation_record_missed(c, c->plan->changed);
+    advise_resuming(c);
+}
+
 static const struct operation_step steps[] = {
     {FOR_CLUSTER, TASK_UPGRADE_PLAN, .applies = delegates_plan, .judge = end_delegation},
     {FOR_CLUSTER, TASK_UPGRADE_CLUSTER, .applies = delegates_upgrade, .judge = end_delegation},
@@ -230,5 +262,4 @@ static const struct operation_step cleanup[] = {
 };
 
 const struct operation_type operation_upgrade = {OPERATION_TABLES(steps, cleanup), .timeout_ms = WAIT_MS,
-                                                 .resumes = true, .admit = admit_host,
-                                                 .ended = advise_resuming};
+                                                 .resumes = true, .admit = admit_host, .ended = end_upgrade};

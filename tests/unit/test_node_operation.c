@@ -278,6 +278,33 @@ static void test_a_host_leaves_only_after_its_drain(void **state)
     world_free(m.w);
 }
 
+static uint32_t missed_by_node3(const struct lab *l)
+{
+    const struct operation_host *h = plan_of(l)->host;
+    while (strcmp(h->name, "node3") != 0)
+        h++;
+    return h->missed;
+}
+
+static void test_a_skipped_worker_catches_up(void **state)
+{
+    struct lab l = {0};
+    form(&l, HOSTS);
+    world_stop(l.w, 2);
+    world_run(l.w, MINUTE_MS);
+    assert_int_equal(order(&l, ORDER_START, OPERATION_CONFIG, OPTION_KUBELET), KPEER_ESTATE);
+    assert_int_equal(order(&l, ORDER_START, OPERATION_CONFIG, OPTION_KUBELET | OPTION_SKIP), 0);
+    assert_int_equal(order(&l, ORDER_START, OPERATION_REBOOT, OPTION_SKIP), 0);
+    assert_int_equal(missed_by_node3(&l), 1U << OPERATION_CONFIG | 1U << OPERATION_REBOOT);
+    world_start(l.w, 2);
+    assert_true(world_run_ready(l.w, MINUTE_MS));
+    assert_int_equal(order(&l, ORDER_START, OPERATION_CONFIG, 0), 0);
+    assert_int_equal(missed_by_node3(&l), 1U << OPERATION_REBOOT);
+    assert_end(
+        &l, 0,
+        "plane1 kubelet1 kubelet2 end1 drain1 reboot1 await1 drain2 reboot2 await2 plane1 kubelet3 end1 ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -293,6 +320,7 @@ int main(void)
         cmocka_unit_test(test_a_cancellation_without_a_master_allows_a_restore),
         cmocka_unit_test(test_a_stuck_rollback_is_retried_or_skipped),
         cmocka_unit_test(test_a_host_leaves_only_after_its_drain),
+        cmocka_unit_test(test_a_skipped_worker_catches_up),
     };
     return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }

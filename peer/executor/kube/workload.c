@@ -2,6 +2,7 @@
 
 #include "peer/executor/apps/apps.h"
 #include "peer/executor/custom/yamljson.h"
+#include "peer/executor/kube/parse.h"
 
 #define ROLLOUT_MS 300000
 #define POLL_MS    500
@@ -13,9 +14,36 @@ int workload_restart(struct exec_ctx *ctx, const char *path, struct err *err)
     return api_patch(ctx, API_RETRY, path, patch, err);
 }
 
-static json_int_t number_at(const json_t *object, const char *path)
+/* A Node that is down uses up the DaemonSet's maxUnavailable, so the rollout stalls (rollingUpdate in
+ * pkg/controller/daemon). This deletes the next outdated pod of the other Nodes. True: there is none left. */
+static bool roll_past_absent(struct exec_ctx *ctx, const json_t *set)
 {
-    return json_integer_value(yamljson_at(object, path));
+    const char *path = TEXTF("/api/v1/namespaces/%s/pods", yamljson_text(set, "metadata.namespace"));
+    const char *generation = apps_annotation(set, "deprecated.daemonset.template.generation");
+    json_auto_t *nodes = json_array(), *pods = json_array();
+    json_int_t absent = 0, ready = 0;
+    const json_t *each, *outdated = NULL;
+
+    (void)api_list(ctx, API_ONCE, API_NODES, nodes, NULL);
+    for (size_t i = json_array_size(nodes); i-- > 0;)
+        absent += parse_has_condition(json_array_get(nodes, i), "Ready", "Unknown") &&
+                  json_array_remove(nodes, i) == 0;
+    if (!absent || api_list(ctx, API_ONCE, path, pods, NULL) != 0)
+        return false;
+    for (size_t i = 0; (each = json_array_get(pods, i)) != NULL; i++) {
+        if (!yamljson_is(parse_find_controller(each, "DaemonSet"), "name", apps_name(set)) ||
+            !yamljson_find(nodes, "metadata.name", yamljson_text(each, "spec.nodeName")))
+            continue;
+        ready +=
+            parse_has_condition(each, "Ready", "True") && !yamljson_at(each, "metadata.deletionTimestamp");
+        if (!yamljson_is(each, "metadata.labels.pod-template-generation", generation))
+            outdated = each;
+    }
+    if (ready + absent < yamljson_number(set, "status.desiredNumberScheduled"))
+        return false;
+    if (outdated && yamljson_is(set, "spec.updateStrategy.type", "RollingUpdate"))
+        (void)api_delete(ctx, API_ONCE, TEXTF("%s/%s", path, apps_name(outdated)), NULL);
+    return !outdated;
 }
 
 int workload_await_daemonset(struct exec_ctx *ctx, const char *path, struct err *err)
@@ -24,12 +52,13 @@ int workload_await_daemonset(struct exec_ctx *ctx, const char *path, struct err 
     for (uint64_t until_ms = clock_ms() + ROLLOUT_MS; rc == 0; rc = exec_pause(ctx, POLL_MS, err)) {
         json_auto_t *set = NULL;
         rc = api_get(ctx, API_RETRY, path, &set, err);
-        json_int_t desired = number_at(set, "status.desiredNumberScheduled");
-        json_int_t updated = number_at(set, "status.updatedNumberScheduled");
-        json_int_t available = number_at(set, "status.numberAvailable");
+        json_int_t desired = yamljson_number(set, "status.desiredNumberScheduled");
+        json_int_t updated = yamljson_number(set, "status.updatedNumberScheduled");
+        json_int_t available = yamljson_number(set, "status.numberAvailable");
         bool is_current =
-            number_at(set, "status.observedGeneration") >= number_at(set, "metadata.generation");
-        if (rc || (is_current && updated >= desired && available >= desired))
+            yamljson_number(set, "status.observedGeneration") >= yamljson_number(set, "metadata.generation");
+        if (rc ||
+            (is_current && ((updated >= desired && available >= desired) || roll_past_absent(ctx, set))))
             break;
         if (clock_ms() >= until_ms)
             return err_set(err, KPEER_EIO, "of %lld pods of %s, %lld are up to date and %lld available",
