@@ -20,6 +20,8 @@ struct restoring {
     struct migration request;
     uint32_t options;
     bool awaits_hosts;
+    bool by_application;  /* else by host */
+    bool confirmed;       /* after a dry run of all batches */
     bool follows_cluster; /* whose objects are restored from the same backup */
     const json_t *wanted; /* {CLAIM: true}; NULL: all */
     struct err failure;   /* of a claim; the others are restored all the same */
@@ -40,12 +42,41 @@ static bool is_same_claim(const struct operating *op)
            backup_name_matches(running.from, wanted->from);
 }
 
+static int ask_user(struct call *call, struct err *err)
+{
+    return command_confirm(call, "Restore the data?", "these claims were not changed", "add --yes", err);
+}
+
 static int confirm_restore(struct operating *op, struct err *err)
 {
     operate_show_notes(op);
-    return op->order.options & OPTION_ASK ? command_confirm(op->call, "Restore the data?",
-                                                            "these claims were not changed", "add --yes", err)
-                                          : 0;
+    return op->order.options & OPTION_ASK ? ask_user(op->call, err) : 0;
+}
+
+static void report_restore(const struct restoring *r, const struct migration *m)
+{
+    char targets[ERR_TEXT_BYTES] = "", sources[ERR_TEXT_BYTES] = "";
+    json_t *hosts = json_array();
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i <= m->more_count; i++) {
+        const struct migration_part part = migration_part(m, i);
+        bytes += part.used_bytes;
+        json_array_append_new(hosts, json_string(part.target));
+        text_append(targets, sizeof targets, ", ", "%s", part.target);
+        if (part.source[0] && !m->missing && !part.source_down)
+            text_append(sources, sizeof sources, ", ", "%s", part.source);
+    }
+    json_array_append_new(r->done, json_pack("{s:s,s:i,s:s,s:s,s:o,s:I}", "claim", m->claim, "volumes",
+                                             (int)m->volume_count, "backup", m->from, "host", m->target,
+                                             "hosts", hosts, "bytes", (json_int_t)bytes));
+    if (r->options & OPTION_DRY_RUN)
+        return;
+    say_line(r, TEXTF("restored %zu claim%s on %s%s", m->volume_count, m->volume_count == 1 ? "" : "s",
+                      targets, m->pods_unready ? ", but the pods are not ready yet" : ""));
+    if (sources[0])
+        say_line(
+            r, TEXTF("any replaced data is kept on %s until you delete it: see sudo kpeer volumes", sources));
 }
 
 static int run_restore(const struct restoring *r, struct migration m, struct err *err)
@@ -54,7 +85,7 @@ static int run_restore(const struct restoring *r, struct migration m, struct err
     cleanup_operating struct operating op = {
         r->call,
         {.kind = OPERATION_RESTORE_VOLUMES, .options = r->options, .data = data},
-        confirm_restore,
+        r->confirmed ? NULL : confirm_restore,
         is_same_claim,
         .only_detaches = true,
         .ctx = &m};
@@ -72,20 +103,11 @@ static int run_restore(const struct restoring *r, struct migration m, struct err
         return err_set(err, KPEER_ESTATE,
                        "the master has selected only %zu of %zu claims: repeat this command", m.volume_count,
                        wanted);
-    json_array_append_new(r->done,
-                          json_pack("{s:s,s:i,s:s,s:s,s:I}", "claim", m.claim, "volumes", (int)m.volume_count,
-                                    "backup", m.from, "host", m.target, "bytes", (json_int_t)m.used_bytes));
-    if (r->options & OPTION_DRY_RUN)
-        return 0;
-    say_line(r, TEXTF("restored %zu claim%s on %s%s", m.volume_count, m.volume_count == 1 ? "" : "s",
-                      m.target, m.pods_unready ? ", but the pods are not ready yet" : ""));
-    if (m.source[0] && !m.missing && !m.source_down)
-        say_line(r, TEXTF("any replaced data is kept on %s until you delete it: see sudo kpeer volumes",
-                          m.source));
+    report_restore(r, &m);
     return 0;
 }
 
-/* ---- many claims: one operation for those of each host ---- */
+/* ---- many claims: one operation for those of each application, or for the missing ones of each host ---- */
 
 static const json_t *find_row(const json_t *report, const char *list, const char *name,
                               const char *unless_state)
@@ -158,22 +180,25 @@ static bool can_place(const json_t *members, const char *host, long long hosts_b
     return false;
 }
 
-/* Moves the claims of one host from the answer into `batch`. The request has no volumes if all are waiting.
+/* Moves the claims of one operation from the answer into `batch`. The request has no volumes if all are
+ * waiting.
  */
 static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, struct migration *m,
                       struct err *err)
 {
     json_t *claims = json_object_get(answer, "claims");
     json_auto_t *members = NULL, *volumes = NULL;
+    const char *key = r->by_application ? "application" : "host";
 
     if (command_ask(r->call, "members", NULL, ANSWER_MS, &members, err) ||
         volumes_ask(r->call, false, &volumes, err) || select_claims(r, claims, volumes, err))
         return err->code;
     for (size_t i = json_array_size(claims); i-- > 0 && m->volume_count < MIGRATION_VOLUMES_MAX;) {
         const json_t *claim = json_array_get(claims, i);
-        if (m->source[0] ? !writer_is(claim, "host", m->source)
-                         : r->awaits_hosts && !can_place(members, writer_text(claim, "host"),
-                                                         writer_number(answer, "hosts")))
+        if (m->volume_count
+                ? !json_equal(json_object_get(claim, key), json_object_get(json_array_get(batch, 0), key))
+                : r->awaits_hosts &&
+                      !can_place(members, writer_text(claim, "host"), writer_number(answer, "hosts")))
             continue;
         mem_clip_text(m->source, sizeof m->source, writer_text(claim, "host"));
         mem_clip_text(m->claim, sizeof m->claim, writer_text(claim, "claim"));
@@ -184,7 +209,8 @@ static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, 
     return 0;
 }
 
-/* If one claim's backup is damaged, the others return to `claims`. */
+/* If one claim's backup is damaged, its application keeps its data, or the other claims of its host return to
+ * `claims`. */
 static int run_batch(struct restoring *r, const struct migration *m, json_t *batch, json_t *claims,
                      struct err *err)
 {
@@ -196,7 +222,7 @@ static int run_batch(struct restoring *r, const struct migration *m, json_t *bat
             say_line(r, err->text);
             r->failure = *err;
             json_array_remove(batch, i);
-            return json_array_extend(claims, batch) ? code : 0;
+            return !r->by_application && json_array_extend(claims, batch) ? code : 0;
         }
     return code;
 }
@@ -231,6 +257,37 @@ static int run_batches(struct restoring *r, const json_t *answer, struct err *er
     return code || !r->failure.code ? code : (*err = r->failure).code;
 }
 
+static int check_batches(struct restoring r, const json_t *answer, struct err *err)
+{
+    json_auto_t *copy = json_deep_copy(answer);
+
+    json_array_clear(r.done);
+    r.options = (r.options | OPTION_DRY_RUN) & ~(uint32_t)OPTION_ASK;
+    return run_batches(&r, copy, err);
+}
+
+/* No pod stops before every application has passed its checks. */
+static int run_applications(struct restoring *r, const json_t *answer, struct err *err)
+{
+    r->by_application = true;
+    int code = check_batches(*r, answer, err);
+    if (code && strstr(err->text, MIGRATION_APART)) {
+        say_line(r, TEXTF("warning: replicas are restored one host at a time, so scale them to 0 first: %s",
+                          err->text));
+        r->by_application = false;
+        code = check_batches(*r, answer, err);
+    }
+    if (r->options & OPTION_DRY_RUN || (code && code != KPEER_ESTATE)) /* that may be one to attach to */
+        return code;
+    r->confirmed = !code && json_array_size(r->done);
+    if (r->confirmed && r->options & OPTION_ASK && ask_user(r->call, err))
+        return err->code;
+    if (r->confirmed)
+        r->options &= ~(uint32_t)OPTION_ASK;
+    json_array_clear(r->done);
+    return run_batches(r, answer, err);
+}
+
 static int restore_many(struct restoring *r, const char *made, struct err *err)
 {
     json_auto_t *answer = NULL;
@@ -248,7 +305,7 @@ static int restore_many(struct restoring *r, const char *made, struct err *err)
     r->request.only = true;
     mem_clip_text(r->request.from, sizeof r->request.from, writer_text(answer, "made"));
     backup_repository_hold(r->call, r->request.from, true);
-    if (run_batches(r, answer, err))
+    if (r->request.missing ? run_batches(r, answer, err) : run_applications(r, answer, err))
         return err->code;
     backup_repository_hold(r->call, r->request.from, false);
     return 0;

@@ -128,7 +128,8 @@ enum capability {
     CAN_OPERATE = 1 << 1, /* it stores plans, and can drive them */
     CAN_PROVISION = 1 << 2,
     CAN_LOAD_IMAGES = 1 << 3,
-    CAN_ALL = CAN_RPC | CAN_OPERATE | CAN_PROVISION | CAN_LOAD_IMAGES,
+    CAN_RESTORE_PARTS = 1 << 4,
+    CAN_ALL = CAN_RPC | CAN_OPERATE | CAN_PROVISION | CAN_LOAD_IMAGES | CAN_RESTORE_PARTS,
 };
 #define CAPABILITY_SHIFT 40
 

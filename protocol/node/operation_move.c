@@ -26,7 +26,11 @@ static bool is_source(const struct step_context *c)
 
 static bool is_target(const struct step_context *c)
 {
-    return strcmp(c->host->name, migration_of(c->plan).target) == 0;
+    const struct migration m = migration_of(c->plan);
+    for (size_t i = 0; i <= m.more_count; i++)
+        if (strcmp(c->host->name, migration_part(&m, i).target) == 0)
+            return true;
+    return false;
 }
 
 static bool has_failed(const struct step_context *c)
@@ -100,6 +104,17 @@ static int include_host(const struct step_context *c, const char *name, struct e
     return err_hint(err, "switch it on, " OPERATION_REPEAT);
 }
 
+/* Among the hosts that take part, and the masters. */
+static const struct operation_host *find_lacking(const struct step_context *c, enum capability capability)
+{
+    for (const struct operation_host *h = c->plan->host; h < c->plan->host + c->plan->host_count; h++) {
+        const struct member *m = node_member(c->n, &h->id);
+        if ((h->master || !h->skipped) && m && member_lacks(m, capability))
+            return h;
+    }
+    return NULL;
+}
+
 static int choose_hosts(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
 {
     if (keep_findings(c, reply, err))
@@ -164,12 +179,19 @@ static int choose_restoring_hosts(const struct step_context *c, const struct rpc
     struct migration m = migration_of(c->plan);
     for (size_t i = 0; i < c->plan->host_count; i++)
         c->plan->host[i].skipped = true;
-    int code = m.source[0] ? include_host(c, m.source, err) : 0;
-    if (code == KPEER_EVERSION)
-        return code;
-    m.source_down |= code != 0;
+    for (size_t i = 0; i <= m.more_count; i++) {
+        struct migration_part part = migration_part(&m, i);
+        int code = part.source[0] ? include_host(c, part.source, err) : 0;
+        if (code == KPEER_EVERSION || include_host(c, part.target, err))
+            return err->code;
+        part.source_down |= code != 0;
+        migration_set_part(&m, i, &part);
+    }
     c->plan->data_bytes = schema_encode_into(&migration_schema, &m, c->plan->data, sizeof c->plan->data);
-    return include_host(c, m.target, err);
+    const struct operation_host *older = m.more_count ? find_lacking(c, CAN_RESTORE_PARTS) : NULL;
+    return older ? err_set(err, KPEER_EVERSION,
+                           "the claims of %s" MIGRATION_APART "others: it has an older kpeer", older->name)
+                 : 0;
 }
 
 static const struct operation_step restore_steps[] = {

@@ -19,6 +19,35 @@ bool migration_is_claim(const char *claim)
            is_name(slash + 1, strlen(slash + 1), CLAIM_MAX, ALPHANUMERIC "-.");
 }
 
+struct migration_part migration_part(const struct migration *m, size_t index)
+{
+    struct migration_part first = {.used_bytes = m->used_bytes, .source_down = m->source_down};
+
+    memcpy(first.source, m->source, sizeof first.source);
+    memcpy(first.target, m->target, sizeof first.target);
+    return index ? m->more[index - 1] : first;
+}
+
+void migration_set_part(struct migration *m, size_t index, const struct migration_part *part)
+{
+    if (index) {
+        m->more[index - 1] = *part;
+        return;
+    }
+    memcpy(m->source, part->source, sizeof m->source);
+    memcpy(m->target, part->target, sizeof m->target);
+    m->used_bytes = part->used_bytes;
+    m->source_down = part->source_down;
+}
+
+static const struct schema_field part_fields[] = {
+    SCHEMA_FIELD(migration_part, source, .valid = field_name, .optional = true),
+    SCHEMA_FIELD(migration_part, target, .valid = field_name),
+    SCHEMA_FIELD(migration_part, used_bytes),
+    SCHEMA_FIELD(migration_part, source_down),
+};
+static const struct schema part_schema = SCHEMA(migration_part, part_fields, .fields_max = 16);
+
 static const struct schema_field fields[] = {
     SCHEMA_VERSION(1),
     SCHEMA_FIELD(migration, id),
@@ -33,6 +62,7 @@ static const struct schema_field fields[] = {
     SCHEMA_FIELD(migration, only),
     SCHEMA_FIELD(migration, missing),
     SCHEMA_FIELD(migration, source_down),
+    SCHEMA_LIST(migration, more, more_count, .schema = &part_schema),
 };
 const struct schema migration_schema =
-    SCHEMA(migration, fields, .depth = 2, .fields_min = 9, .fields_max = 16);
+    SCHEMA(migration, fields, .depth = 3, .fields_min = 9, .fields_max = 16);

@@ -12,6 +12,16 @@
 #define MIGRATION_VOLUMES_MAX 64
 #define MIGRATION_BYTES       8192
 
+#define MIGRATION_PARTS_MAX 16
+#define MIGRATION_APART     " cannot be restored together with "
+
+/* The claims of one host in a restore. */
+struct migration_part {
+    char source[STEP_NAME_BYTES], target[STEP_NAME_BYTES];
+    uint64_t used_bytes;
+    bool source_down;
+};
+
 struct migration {
     uint32_t id; /* random */
     char claim[VOLUME_CLAIM_BYTES];
@@ -29,9 +39,16 @@ struct migration {
     bool only;     /* the claim and the listed volumes, without the other claims of their pods */
     bool missing;  /* no host has their data */
     bool source_down;
+    /* The first part is in the fields above. Further ones need CAN_RESTORE_PARTS. */
+    struct migration_part more[MIGRATION_PARTS_MAX - 1];
+    size_t more_count;
 };
 
 extern const struct schema migration_schema;
+
+/* `index` is at most more_count. */
+struct migration_part migration_part(const struct migration *m, size_t index);
+void migration_set_part(struct migration *m, size_t index, const struct migration_part *part);
 
 /* Whether this is a valid "NAMESPACE/NAME". */
 bool migration_is_claim(const char *claim);

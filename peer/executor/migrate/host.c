@@ -27,7 +27,7 @@
 #define PEER_MS      60000
 #define RESERVE_PART 0.15 /* the kubelet evicts pods if less of its disk is free */
 
-static bool is_this_host(const struct migrate_task *t, const char *name)
+bool migrate_is_this_host(const struct migrate_task *t, const char *name)
 {
     char own[STEP_NAME_BYTES];
 
@@ -49,7 +49,10 @@ static bool is_marked(const struct migrate_task *t, const char *id)
 
 bool migrate_is_marked_target(const struct migrate_task *t)
 {
-    return is_this_host(t, t->order.target) && id_at(t, 0) && is_marked(t, id_at(t, 0));
+    for (size_t i = 0; id_at(t, i); i++)
+        if (migrate_is_this_host(t, order_target(&t->order, i)))
+            return is_marked(t, id_at(t, i));
+    return false;
 }
 
 /* Data that a restore replaces gets a name that no claim is bound to. */
@@ -130,7 +133,7 @@ int migrate_check_space(const struct migrate_task *t, struct volume_store *store
 int migrate_check_host(struct migrate_task *t, struct err *err)
 {
     cleanup_volume_store struct volume_store store = {.fd = -1};
-    bool is_source = is_this_host(t, t->request.source);
+    bool is_source = migrate_is_this_host(t, t->request.source);
     int code = host_volumes_open(t->ctx, &store, err);
 
     for (size_t i = 0; !code && i < t->request.volume_count; i++)
@@ -153,7 +156,8 @@ static int mark_volume(const struct migrate_task *t, const struct volume_store *
 {
     const char *id = id_at(t, index);
     const struct volume *record = volume_find(&store->records, id);
-    int code = t->order.restores ? 0 : check_directory(store, id, is_this_host(t, t->order.source), err);
+    int code =
+        t->order.restores ? 0 : check_directory(store, id, migrate_is_this_host(t, t->order.source), err);
 
     if (!code && record && record->uid[0] &&
         !yamljson_is(json_array_get(t->order.volumes, index), "uid", record->uid))
@@ -164,12 +168,17 @@ static int mark_volume(const struct migrate_task *t, const struct volume_store *
                            err);
 }
 
+static bool takes_part(const struct migrate_task *t, size_t index)
+{
+    return migrate_is_this_host(t, order_source(&t->order, index)) ||
+           migrate_is_this_host(t, order_target(&t->order, index));
+}
+
 int migrate_prepare(struct migrate_task *t, struct err *err)
 {
     cleanup_volume_store struct volume_store store = {.fd = -1};
 
-    if (!order_is(&t->order, ORDER_COPYING) ||
-        !(is_this_host(t, t->order.source) || is_this_host(t, t->order.target)))
+    if (!order_is(&t->order, ORDER_COPYING) || (!t->order.restores && !takes_part(t, 0)))
         return order_refuse(&t->order, err);
     int code =
         t->order.restores || exec_has_program("rsync") ? 0 : packages_install_program(t->ctx, "rsync", err);
@@ -178,7 +187,7 @@ int migrate_prepare(struct migrate_task *t, struct err *err)
     if (!code)
         code = host_volumes_open(t->ctx, &store, err);
     for (size_t i = 0; !code && id_at(t, i); i++)
-        code = mark_volume(t, &store, i, err);
+        code = takes_part(t, i) ? mark_volume(t, &store, i, err) : 0;
     return code;
 }
 
@@ -189,9 +198,13 @@ int migrate_install(const struct migrate_task *t, struct err *err)
     json_auto_t *receipt =
         json_pack("{s:{s:{s:s}}}", "metadata", "annotations", ORDER_RECEIPT, t->order.token);
     int code = host_volumes_open(t->ctx, &store, err);
+    char own[STEP_NAME_BYTES];
 
+    node_name_read(t->ctx, own);
     for (size_t i = 0; !code && id_at(t, i); i++) {
         const char *copy = TEXTF(SCRATCH "/%s", id_at(t, i));
+        if (strcmp(own, order_target(&t->order, i)) != 0)
+            continue;
         if (t->order.restores && faccessat(store.fd, copy, F_OK, 0) &&
             volume_find(&store.directories, id_at(t, i)))
             continue; /* the task is repeated */
@@ -200,13 +213,13 @@ int migrate_install(const struct migrate_task *t, struct err *err)
             code = err_errno(err, errno, "cannot create " VOLUMES_DIR "/%s", id_at(t, i));
     }
     volumes_close(&store);
-    return code ? code : api_patch(t->ctx, API_KUBELET, API_NODE(t->order.target), receipt, err);
+    return code ? code : api_patch(t->ctx, API_KUBELET, API_NODE(own), receipt, err);
 }
 
 int migrate_copy(struct migrate_task *t, struct err *err)
 {
     const struct order *o = &t->order;
-    bool is_source = is_this_host(t, o->source);
+    bool is_source = migrate_is_this_host(t, o->source);
     const struct transfer transfer = {
         .ctx = t->ctx,
         .route = {.own_address = is_source ? o->source_address : o->target_address,
@@ -247,7 +260,7 @@ static int record_owner(const struct migrate_task *t, struct volume_store *store
     mem_clip_text(record.id, sizeof record.id, id_at(t, index));
     mem_clip_text(record.claim, sizeof record.claim, yamljson_text(entry, "claim"));
     mem_clip_text(record.uid, sizeof record.uid, yamljson_text(entry, "uid"));
-    mem_clip_text(record.node, sizeof record.node, t->order.target);
+    mem_clip_text(record.node, sizeof record.node, order_target(&t->order, index));
     volume_drop(&store->records, record.id);
     if (!code && !volume_add(&store->records, &record))
         code = err_set(err, KPEER_ELIMIT, VOLUMES_DIR " has too many volumes");
@@ -281,11 +294,11 @@ static int clean_volume(const struct migrate_task *t, size_t index, bool moved, 
 
     if (code || !is_marked(t, id))
         return code;
-    if (is_this_host(t, moved ? t->order.target : t->order.source)) {
+    if (migrate_is_this_host(t, moved ? order_target(&t->order, index) : order_source(&t->order, index))) {
         code = moved ? record_owner(t, &store, index, err) : 0;
     } else if (t->order.restores) {
         code = moved ? retire_volume(t, &store, index, err) : 0;
-    } else if (is_this_host(t, moved ? t->order.source : t->order.target)) {
+    } else if (migrate_is_this_host(t, moved ? t->order.source : t->order.target)) {
         volumes_close(&store);
         code = discard_volume(t, id, err);
     } else {

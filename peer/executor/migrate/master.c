@@ -74,11 +74,12 @@ int migrate_begin(struct migrate_task *t, struct err *err)
 }
 
 /* A volume that the user has deleted meanwhile stays deleted. */
-static int rebind_all(const struct migrate_task *t, const char *host, bool held, struct err *err)
+static int rebind_all(const struct migrate_task *t, const char *(*host_of)(const struct order *, size_t),
+                      bool held, struct err *err)
 {
     for (size_t i = 0; i < json_array_size(t->order.ids); i++) {
         const char *name = TEXTF(VOLUME_PREFIX "%s", json_string_value(json_array_get(t->order.ids, i)));
-        int code = rebind_volume(t->ctx, name, host, held, err);
+        int code = rebind_volume(t->ctx, name, host_of(&t->order, i), held, err);
         if (code && ((held && !t->order.restores) || code != KPEER_ENOTFOUND))
             return code;
     }
@@ -99,21 +100,32 @@ static int list_users(const struct migrate_task *t, json_t *pods, struct err *er
     return code;
 }
 
+static bool is_on_lost_source(const struct migration *m, const json_t *pod)
+{
+    for (size_t i = 0; i <= m->more_count; i++) {
+        const struct migration_part part = migration_part(m, i);
+        if (part.source_down && yamljson_is(pod, "spec.nodeName", part.source))
+            return true;
+    }
+    return false;
+}
+
 /* Lists the pods after the hold: a later one cannot mount the volumes, even if it has a Node. */
 int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err)
 {
     json_auto_t *pods = json_array();
-    const struct drain_view view = {t->order.source, pods, budgets, .tied = pods, .only_tied = true};
+    const struct drain_view view = {t->order.restores ? NULL : t->order.source, pods, budgets, .tied = pods,
+                                    .only_tied = true};
     const json_t *pod;
-    int code = rebind_all(t, t->order.source, true, err) ? err->code : list_users(t, pods, err);
+    int code = rebind_all(t, order_source, true, err) ? err->code : list_users(t, pods, err);
 
     /* No kubelet confirms their end, and they cannot reach the restored data. */
-    for (size_t i = 0;
-         !code && t->request.source_down && t->order.restores && (pod = json_array_get(pods, i)); i++)
-        code = api_delete(t->ctx, API_RETRY,
-                          TEXTF("/api/v1/namespaces/%s/pods/%s?gracePeriodSeconds=0",
-                                yamljson_text(pod, "metadata.namespace"), apps_name(pod)),
-                          err);
+    for (size_t i = 0; !code && t->order.restores && (pod = json_array_get(pods, i)); i++)
+        if (is_on_lost_source(&t->request, pod))
+            code = api_delete(t->ctx, API_RETRY,
+                              TEXTF("/api/v1/namespaces/%s/pods/%s?gracePeriodSeconds=0",
+                                    yamljson_text(pod, "metadata.namespace"), apps_name(pod)),
+                              err);
     return code ? code
                 : evict_all(t->ctx, &view, t->force || t->order.restores ? BUDGET_ALLOWS : BUDGET_VERDICTS,
                             STOP_S, err);
@@ -133,13 +145,15 @@ int migrate_stop(struct migrate_task *t, struct err *err)
 
 static int commit_order(struct exec_ctx *ctx, struct order *o, struct err *err)
 {
-    json_auto_t *node = NULL;
-    int code = order_is(o, ORDER_STOPPED) ? api_get(ctx, API_RETRY, API_NODE(o->target), &node, err)
-                                          : order_refuse(o, err);
+    int code = order_is(o, ORDER_STOPPED) ? 0 : order_refuse(o, err);
 
-    if (!code && (o->restores || strcmp(o->source, o->target) != 0) &&
-        strcmp(apps_annotation(node, ORDER_RECEIPT), o->token) != 0)
-        code = err_set(err, KPEER_ESTATE, "%s has not verified its copy", o->target);
+    for (size_t i = 0; !code && i < json_array_size(o->ids); i++) {
+        json_auto_t *node = NULL;
+        code = api_get(ctx, API_RETRY, API_NODE(order_target(o, i)), &node, err);
+        if (!code && (o->restores || strcmp(o->source, o->target) != 0) &&
+            strcmp(apps_annotation(node, ORDER_RECEIPT), o->token) != 0)
+            code = err_set(err, KPEER_ESTATE, "%s has not verified its copy", order_target(o, i));
+    }
     return code ? code : order_advance(ctx, o, ORDER_COMMITTED, err);
 }
 
@@ -149,7 +163,7 @@ int migrate_commit(struct migrate_task *t, struct err *err)
         return 0;
     int code = order_is(&t->order, ORDER_COMMITTED) ? 0 : commit_order(t->ctx, &t->order, err);
     if (!code)
-        code = rebind_all(t, t->order.target, false, err);
+        code = rebind_all(t, order_target, false, err);
     return code ? code : order_advance(t->ctx, &t->order, ORDER_MOVED, err);
 }
 
@@ -158,7 +172,14 @@ int migrate_abort(struct migrate_task *t, struct err *err)
     if (order_is(&t->order, ORDER_COMMITTED) || order_is(&t->order, ORDER_MOVED))
         return order_refuse(&t->order, err);
     int code = order_advance(t->ctx, &t->order, ORDER_ABORTED, err);
-    return code ? code : rebind_all(t, t->order.source, false, err);
+    return code ? code : rebind_all(t, order_source, false, err);
+}
+
+static bool is_on_target(const struct order *o, const json_t *pod)
+{
+    const char *node = yamljson_text(pod, "spec.nodeName");
+
+    return strcmp(node, o->target) == 0 || yamljson_find(o->volumes, "target", node);
 }
 
 /* The move is complete even if the application does not start. A pod on the source was scheduled just
@@ -169,7 +190,7 @@ static int await_users(struct migrate_task *t, struct err *err)
         json_auto_t *pods = json_array();
         int code = list_users(t, pods, err);
         for (size_t i = 0; i < json_array_size(pods); i++)
-            if (!yamljson_is(json_array_get(pods, i), "spec.nodeName", t->order.target))
+            if (!is_on_target(&t->order, json_array_get(pods, i)))
                 (void)evict_pod(t->ctx, &(struct drain_view){0}, json_array_get(pods, i), BUDGET_VERDICTS,
                                 &(struct err){0});
         if (code || migrate_count_ready(pods) >= t->order.ready_pods)
@@ -189,7 +210,7 @@ int migrate_end(struct migrate_task *t, struct err *err)
 
     if (!order_is(&t->order, ORDER_ABORTED))
         code = order_is(&t->order, ORDER_MOVED) ? await_users(t, err) : order_refuse(&t->order, err);
-    if (!code)
-        code = api_patch(t->ctx, API_OPTIONAL, API_NODE(t->order.target), patch, err);
+    for (size_t i = 0; !code && i < json_array_size(t->order.ids); i++)
+        code = api_patch(t->ctx, API_OPTIONAL, API_NODE(order_target(&t->order, i)), patch, err);
     return code ? code : order_delete(t->ctx, err);
 }

@@ -43,6 +43,8 @@ int migrate_count_ready(const json_t *pods);
 /* Holds the volumes, and waits until their pods are gone. */
 int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err);
 
+bool migrate_is_this_host(const struct migrate_task *t, const char *name);
+/* Whether this host is a target, and has marked its volumes. */
 bool migrate_is_marked_target(const struct migrate_task *t);
 int migrate_check_space(const struct migrate_task *t, struct volume_store *store, struct err *err);
 /* Moves the copies out of the scratch directory, and confirms that to the master. */

@@ -43,6 +43,16 @@ int order_read(struct exec_ctx *ctx, uint32_t id, struct order *o, struct err *e
     return valid ? 0 : err_set(err, KPEER_EINVAL, "the ConfigMap " PROBE_NAMESPACE "/" NAME " is invalid");
 }
 
+const char *order_source(const struct order *o, size_t index)
+{
+    return o->source[0] ? o->source : yamljson_text(json_array_get(o->volumes, index), "source");
+}
+
+const char *order_target(const struct order *o, size_t index)
+{
+    return o->target[0] ? o->target : yamljson_text(json_array_get(o->volumes, index), "target");
+}
+
 bool order_is(const struct order *o, const char *phase)
 {
     return yamljson_is(o->object, "data.phase", phase);

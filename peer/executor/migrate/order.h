@@ -41,6 +41,10 @@ void order_fini(struct order *o);
 /* KPEER_ENOTFOUND: the move with this id has no order. */
 int order_read(struct exec_ctx *ctx, uint32_t id, struct order *o, struct err *err);
 
+/* The hosts of one volume. In a restore each has its own, and with several parts the order's are empty. */
+const char *order_source(const struct order *o, size_t index);
+const char *order_target(const struct order *o, size_t index);
+
 bool order_is(const struct order *o, const char *phase);
 
 /* Returns KPEER_ESTATE, for a task that does not fit the phase. */

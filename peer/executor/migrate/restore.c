@@ -32,17 +32,22 @@ int restore_begin(struct migrate_task *t, struct err *err)
         return code;
     if (settings_load(t->ctx, &settings, err) || restore_select(t, settings, &s, err))
         return err->code;
-    if (m->volume_count != confirmed.volume_count ||
-        memcmp(m->volume, confirmed.volume, sizeof m->volume) != 0 ||
-        strcmp(m->source, confirmed.source) != 0)
+    json_auto_t *hosts = json_object();
+    bool same = m->volume_count == confirmed.volume_count && m->more_count == confirmed.more_count &&
+                memcmp(m->volume, confirmed.volume, sizeof m->volume) == 0;
+    for (size_t i = 0; i <= m->more_count; i++) {
+        same &= strcmp(migration_part(m, i).source, migration_part(&confirmed, i).source) == 0;
+        json_object_set_new(hosts, migration_part(m, i).target, json_true());
+    }
+    if (!same)
         return err_set(err, KPEER_ESTATE, "claim %s has changed: repeat this command", m->claim);
-    const struct order o = {m->source[0] ? m->source : m->target,
+    const json_t *common = m->more_count ? NULL : json_array_get(s.volumes, 0);
+    const struct order o = {yamljson_text(common, "source"),
                             "",
-                            m->target,
+                            yamljson_text(common, "target"),
                             "",
                             .ready_pods = m->missing ? 0 : migrate_count_ready(s.users),
                             .volumes = s.volumes};
-    json_auto_t *hosts = json_pack("{s:b}", m->target, true);
     if (settings_open_to_read(t->ctx, settings, err) ||
         settings_write_order(t->ctx, settings, hosts, NULL, err))
         return err->code;
@@ -81,14 +86,14 @@ int restore_stop(struct migrate_task *t, struct err *err)
     return order_advance(t->ctx, &t->order, ORDER_STOPPED, err);
 }
 
-static int create_volume(const struct migrate_task *t, const json_t *entry, const json_t *spec,
-                         struct err *err)
+static int create_volume(const struct migrate_task *t, size_t index, const json_t *spec, struct err *err)
 {
     static struct apps_node node;
+    const json_t *entry = json_array_get(t->order.volumes, index);
     struct volume v = {.flags = json_is_true(json_object_get(entry, "retain")) ? VOLUME_RETAIN : 0};
     const char *uid = yamljson_text(entry, "uid");
 
-    mem_clip_text(node.host.name, sizeof node.host.name, t->order.target);
+    mem_clip_text(node.host.name, sizeof node.host.name, order_target(&t->order, index));
     mem_clip_text(v.id, sizeof v.id, yamljson_text(entry, "id"));
     mem_clip_text(v.claim, sizeof v.claim, yamljson_text(entry, "claim"));
     json_auto_t *object = volume_object(&node, &v);
@@ -137,7 +142,7 @@ int restore_commit(struct migrate_task *t, struct err *err)
 
     for (size_t i = 0; !code && (entry = json_array_get(t->order.volumes, i)) != NULL; i++) {
         json_t *manifest = json_object_get(entry, "manifest");
-        code = manifest ? create_volume(t, entry, json_object_get(manifest, "spec"), err) : 0;
+        code = manifest ? create_volume(t, i, json_object_get(manifest, "spec"), err) : 0;
         if (!code && manifest && yamljson_is(entry, "uid", ""))
             code = create_claim(t, entry, manifest, err);
         if (!code)
@@ -157,8 +162,12 @@ int restore_check_host(struct migrate_task *t, struct err *err)
     for (size_t i = 0; t->request.missing && i < t->request.volume_count; i++)
         if (volume_find(&store.directories, t->request.volume[i]))
             return err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s exists already", t->request.volume[i]);
-    if (t->force) /* the size may be too high, and restic is stopped before the disk is full */
-        t->request.used_bytes = 0;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i <= t->request.more_count; i++)
+        if (migrate_is_this_host(t, migration_part(&t->request, i).target))
+            bytes += migration_part(&t->request, i).used_bytes;
+    /* The size may be too high, and restic is stopped before the disk is full. */
+    t->request.used_bytes = t->force ? 0 : bytes;
     return migrate_check_space(t, &store, err);
 }
 

@@ -3,8 +3,8 @@
  * order and the other tasks of migrate.h. The source may be the target, or gone. Data that is replaced is
  * never deleted: it gets another name.
  *
- * The order's volumes also have `snapshot`, `origin` if the claim has another UID by now, and `manifest` if
- * their PersistentVolume must be created.
+ * The order's volumes also have `snapshot`, `source`, `target`, `origin` if the claim has another UID by now,
+ * and `manifest` if their PersistentVolume must be created.
  */
 #ifndef KPEER_MIGRATE_RESTORE_H
 #define KPEER_MIGRATE_RESTORE_H

@@ -110,6 +110,7 @@ int restore_fetch(struct migrate_task *t, struct err *err)
                    : order_refuse(&t->order, err);
 
     for (size_t i = 0; !code && i < json_array_size(t->order.volumes); i++)
-        code = restore_fetch_volume(t->ctx, order, json_array_get(t->order.volumes, i), err);
+        if (migrate_is_this_host(t, order_target(&t->order, i)))
+            code = restore_fetch_volume(t->ctx, order, json_array_get(t->order.volumes, i), err);
     return code;
 }

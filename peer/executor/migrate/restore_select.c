@@ -43,6 +43,12 @@ static char *new_volume_id(const struct migration *m, const char *claim, char ou
     return out;
 }
 
+static int refuse_together(const struct migration *m, const char *claim, struct err *err)
+{
+    err_set(err, KPEER_EREFUSED, "claim %s" MIGRATION_APART "%s", claim, m->claim);
+    return err_hint(err, "restore one claim at a time, with --only");
+}
+
 static int add_claim(struct migrate_task *t, const struct selection *s, const json_t *saved, struct err *err)
 {
     struct migration *m = &t->request;
@@ -61,17 +67,11 @@ static int add_claim(struct migrate_task *t, const struct selection *s, const js
     if (bound[0] && (!id || !apps_is_volume(id) ||
                      (volume && !(volume_read(volume, &v) && yamljson_is(claim, "metadata.uid", v.uid)))))
         return err_set(err, KPEER_EREFUSED, "kpeer did not create the volume %s for claim %s", bound, name);
-    if (m->volume_count == MIGRATION_VOLUMES_MAX ||
-        (volume && m->source[0] && strcmp(m->source, volume_host_of(volume)) != 0)) {
-        err_set(err, KPEER_EREFUSED, "claim %s cannot be restored together with %s", name, m->claim);
-        return err_hint(err, "restore one claim at a time, with --only");
-    }
-    if (volume)
-        mem_clip_text(m->source, sizeof m->source, volume_host_of(volume));
+    if (m->volume_count == MIGRATION_VOLUMES_MAX)
+        return refuse_together(m, name, err);
     new_volume_id(m, name, v.id);
     mem_clip_text(m->volume[m->volume_count++], APPS_VOLUME_BYTES, id ? id : v.id);
     json_int_t bytes = yamljson_number(saved, "bytes"), on_disk = yamljson_number(saved, "disk_bytes");
-    m->used_bytes += (uint64_t)(on_disk ? MIN(bytes, on_disk) : bytes);
     describe_snapshot(s, saved, claim != NULL);
     json_t *entry = json_pack("{s:s,s:s,s:s,s:b,s:O,s:O*}", "id", id ? id : v.id, "claim", name, "uid",
                               yamljson_text(claim, "metadata.uid"), "retain", (v.flags & VOLUME_RETAIN) != 0,
@@ -79,6 +79,9 @@ static int add_claim(struct migrate_task *t, const struct selection *s, const js
                               volume  ? NULL
                               : claim ? claim
                                       : json_object_get(saved, "manifest"));
+    json_object_update_new(entry, json_pack("{s:s,s:I}", "home",
+                                            volume ? volume_host_of(volume) : yamljson_text(saved, "host"),
+                                            "bytes", on_disk ? MIN(bytes, on_disk) : bytes));
     if (!yamljson_is(claim, "metadata.uid", yamljson_text(saved, "uid")))
         json_object_set_new(entry, "origin", json_string(catalog_origin(saved)));
     return json_array_append_new(s->volumes, entry)
@@ -109,8 +112,7 @@ static int add_claims(struct migrate_task *t, const struct selection *s, const j
     const json_t *first = yamljson_find(all, "claim", asked.claim), *saved;
     int code = 0;
 
-    t->request.volume_count = t->request.used_bytes = 0;
-    t->request.source[0] = '\0';
+    t->request.volume_count = 0;
     for (size_t i = 0; !code && (saved = json_array_get(all, i)) != NULL; i++)
         if (saved == first ||
             (asked.only ? is_listed(&asked, volumes, saved)
@@ -178,33 +180,110 @@ static const char *choose_target(const struct selection *s, const json_t *volume
     return best;
 }
 
-static int find_users(const struct migrate_task *t, const struct selection *s, json_t *objections,
-                      struct err *err)
+/* ---- the parts ---- */
+
+struct planning {
+    struct migration *m;
+    struct selection *all;
+    json_t *volumes, *jobs; /* of the cluster */
+    json_t *objections;
+};
+
+/* A restore is no drain: the user confirms that these pods stop, so their budgets do not count. */
+static void find_users(const struct planning *p, const struct selection *s, const struct migration_part *part)
 {
-    const struct migration *m = &t->request;
-    json_auto_t *jobs = json_array();
+    const struct drain_view view = {part->source, s->pods, .jobs = p->jobs, .tied = s->users,
+                                    .only_tied = true};
     json_t *pod;
 
-    if (api_list(t->ctx, API_RETRY, "/api/v1/" SELECTION_UNFINISHED, s->pods, err) ||
-        api_list(t->ctx, API_RETRY, "/apis/batch/v1/jobs", jobs, err))
-        return err->code;
-    (void)api_list(t->ctx, API_RETRY, SELECTION_BUDGETS, s->budgets, NULL);
-    for (size_t i = 0; (pod = json_array_get(s->pods, i)) != NULL; i++)
-        if (selection_is_used_by(s->volumes, pod) && json_array_append(s->users, pod) == 0 && !m->missing &&
-            yamljson_text(pod, "spec.nodeName")[0])
-            NOTE(s, "pod %s/%s is stopped once the data is fetched", yamljson_text(pod, "metadata.namespace"),
-                 apps_name(pod));
-    if (!m->missing && !m->source_down && m->source[0])
-        rules_find(&(struct drain_view){m->source, s->users, s->budgets, .jobs = jobs}, objections, s->notes);
+    for (size_t i = 0; (pod = json_array_get(s->pods, i)) != NULL; i++) {
+        if (!selection_is_used_by(s->volumes, pod) || json_array_append(s->users, pod) || p->m->missing ||
+            !yamljson_text(pod, "spec.nodeName")[0])
+            continue;
+        struct budget_use use;
+        (void)rules_judge_budget(&(struct drain_view){.budgets = s->budgets}, pod, &use);
+        NOTE(s, "pod %s/%s stops once all data is fetched%s%s", yamljson_text(pod, "metadata.namespace"),
+             apps_name(pod), use.budget ? ", regardless of the PodDisruptionBudget " : "",
+             apps_name(use.budget));
+    }
+    if (!p->m->missing && !part->source_down && part->source[0])
+        rules_find(&view, p->objections, s->notes);
+    json_array_extend(p->all->users, s->users);
+}
+
+/* `s` has the volumes of this part only. A volume with a manifest does not exist now. */
+static int plan_part(const struct planning *p, const struct selection *s, struct migration_part *part,
+                     struct err *err)
+{
+    struct err why = {0};
+    json_t *v;
+
+    for (size_t i = 0; (v = json_array_get(s->volumes, i)) != NULL; i++) {
+        part->used_bytes += (uint64_t)yamljson_number(v, "bytes");
+        if (json_object_get(v, "manifest"))
+            continue;
+        if (part->source[0] && !yamljson_is(v, "home", part->source))
+            return refuse_together(p->m, yamljson_text(v, "claim"), err);
+        mem_clip_text(part->source, sizeof part->source, yamljson_text(v, "home"));
+    }
+    part->source_down |= part->source[0] && !is_ready(s, part->source);
+    find_users(p, s, part);
+    const char *home = part->source[0] ? part->source : yamljson_text(json_array_get(s->volumes, 0), "home");
+    if (!part->target[0])
+        mem_clip_text(part->target, sizeof part->target,
+                      is_ready(s, home) ? home : choose_target(s, p->volumes));
+    if (!is_ready(s, part->target)) {
+        err_set(err, KPEER_EREFUSED, "there is no ready Node %s", part->target);
+        return err_hint(err, "to list the hosts: `sudo kpeer members`");
+    }
+    if (strcmp(home, part->target) != 0 && check_target(s, p->volumes, part->target, &why))
+        json_array_append_new(p->m->missing ? s->notes : p->objections, json_string(why.text));
+    NOTE(s, "the target is %s", part->target);
+    if (part->source_down && !p->m->missing)
+        NOTE(s, "%s is not ready: make sure that its pods no longer run there", part->source);
+    for (size_t i = 0; (v = json_array_get(s->volumes, i)) != NULL; i++)
+        json_object_update_new(v,
+                               json_pack("{s:s,s:s}", "source", part->source[0] ? part->source : part->target,
+                                         "target", part->target));
+    return 0;
+}
+
+/* Listed claims form one part for each host. After the check, each part keeps its target. */
+static int plan_parts(const struct planning *p, struct err *err)
+{
+    const struct migration asked = *p->m;
+    json_auto_t *by_home = json_object();
+    const char *home;
+    size_t count = 0;
+    json_t *each;
+
+    for (size_t i = 0; (each = json_array_get(p->all->volumes, i)) != NULL; i++)
+        json_array_append(
+            yamljson_array(by_home, asked.only && !asked.missing ? yamljson_text(each, "home") : ""), each);
+    json_object_foreach(by_home, home, each)
+    {
+        json_auto_t *users = json_array();
+        struct selection s = *p->all;
+        struct migration_part part = migration_part(&asked, count <= asked.more_count ? count : 0);
+        if (count == MIGRATION_PARTS_MAX)
+            return refuse_together(p->m, yamljson_text(json_array_get(each, 0), "claim"), err);
+        s.volumes = each;
+        s.users = users;
+        part.source[0] = '\0';
+        part.used_bytes = 0;
+        if (plan_part(p, &s, &part, err))
+            return err->code;
+        p->m->more_count = count;
+        migration_set_part(p->m, count++, &part);
+    }
     return 0;
 }
 
 int restore_select(struct migrate_task *t, const json_t *settings, struct selection *s, struct err *err)
 {
     struct migration *m = &t->request;
-    json_auto_t *catalog = NULL, *volumes = json_array(), *objections = json_array();
+    json_auto_t *catalog = NULL, *volumes = json_array(), *jobs = json_array(), *objections = json_array();
     cleanup_history struct history h = {0};
-    struct err why = {0};
 
     *s = (struct selection){json_array(), json_array(), json_array(),
                             json_array(), json_array(), json_array()};
@@ -218,24 +297,11 @@ int restore_select(struct migrate_task *t, const json_t *settings, struct select
     if (!yamljson_flag(catalog, "past"))
         NOTE(s, "this backup is from another cluster, %s", yamljson_text(catalog, "cluster"));
     mem_clip_text(m->from, sizeof m->from, yamljson_text(catalog, "made"));
-    m->source_down |= m->source[0] && !is_ready(s, m->source);
-    if (find_users(t, s, objections, err))
+    (void)api_list(t->ctx, API_RETRY, SELECTION_BUDGETS, s->budgets, NULL);
+    if (api_list(t->ctx, API_RETRY, "/api/v1/" SELECTION_UNFINISHED, s->pods, err) ||
+        api_list(t->ctx, API_RETRY, "/apis/batch/v1/jobs", jobs, err) ||
+        plan_parts(&(struct planning){m, s, volumes, jobs, objections}, err))
         return err->code;
-    const char *home =
-        m->source[0]
-            ? m->source
-            : yamljson_text(yamljson_find(json_object_get(catalog, "claims"), "claim", m->claim), "host");
-    if (!m->target[0])
-        mem_clip_text(m->target, sizeof m->target, is_ready(s, home) ? home : choose_target(s, volumes));
-    if (!is_ready(s, m->target)) {
-        err_set(err, KPEER_EREFUSED, "there is no ready Node %s", m->target);
-        return err_hint(err, "to list the hosts: `sudo kpeer members`");
-    }
-    if (strcmp(home, m->target) != 0 && check_target(s, volumes, m->target, &why))
-        json_array_append_new(m->missing ? s->notes : objections, json_string(why.text));
-    NOTE(s, "the target is %s", m->target);
-    if (m->source_down && !m->missing)
-        NOTE(s, "%s is not ready: make sure that its pods no longer run there", m->source);
     json_array_extend(s->notes, objections);
     if (t->force || json_array_size(objections) == 0)
         return 0;

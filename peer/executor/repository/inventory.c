@@ -59,6 +59,47 @@ int inventory_list(struct exec_ctx *ctx, json_t *claims, struct err *err)
     return 0;
 }
 
+/* Merges the claim's application with that of the previous claim that had this key in its namespace. */
+static void join_application(json_t *claims, json_t *seen, json_t *claim, const char *key)
+{
+    const char *name = yamljson_text(claim, "claim"),
+               *scoped = TEXTF("%.*s %s", (int)strcspn(name, "/"), name, key);
+    json_t *other = json_object_get(json_object_get(seen, scoped), "application"), *each;
+    json_int_t own = yamljson_number(claim, "application");
+
+    for (size_t i = 0; other && (each = json_array_get(claims, i)) != NULL; i++)
+        if (yamljson_number(each, "application") == own)
+            json_object_set(each, "application", other);
+    if (key[0])
+        json_object_set(seen, scoped, claim);
+}
+
+void inventory_find_applications(json_t *claims, const json_t *pods)
+{
+    json_auto_t *seen = json_object();
+    json_t *claim, *pod;
+    const char *name;
+
+    for (size_t i = 0; (claim = json_array_get(claims, i)) != NULL; i++) {
+        char *stem = TEXTF("%s", yamljson_text(claim, "claim")), *dash = strrchr(stem, '-');
+        if (dash && !dash[strspn(dash, "-0123456789")])
+            *dash = '\0';
+        json_object_set_new(claim, "application", json_integer((json_int_t)i + 1));
+        join_application(claims, seen, claim, stem);
+    }
+    for (size_t i = 0; (pod = json_array_get(pods, i)) != NULL; i++) {
+        const json_t *metadata = json_object_get(pod, "metadata");
+        const json_t *owner = json_array_get(json_object_get(metadata, "ownerReferences"), 0);
+        for (size_t k = 0; (name = selection_claim_at(pod, k)) != NULL; k++) {
+            claim =
+                yamljson_find(claims, "claim", TEXTF("%s/%s", yamljson_text(metadata, "namespace"), name));
+            join_application(claims, seen, claim, yamljson_text(owner ? owner : metadata, "uid"));
+            join_application(claims, seen, claim,
+                             apps_text(metadata, "labels", "app.kubernetes.io/instance", NULL));
+        }
+    }
+}
+
 /* A request waits for the end of the pause, but runc refuses to run a command in a frozen container. */
 static void respect_probe(json_t *claim, const json_t *probe)
 {

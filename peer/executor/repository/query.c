@@ -148,15 +148,17 @@ static int query_claims(struct query *q, struct err *err)
 {
     const struct history_query query = {yamljson_text(q->request, "made"),
                                         .or_earlier = yamljson_flag(q->request, "or_earlier")};
-    json_auto_t *catalog = NULL, *bound = json_object(),
+    json_auto_t *catalog = NULL, *bound = json_object(), *pods = json_array(),
                 *versions = query.made[0] ? NULL : history_versions(&q->history);
     json_t *claims = yamljson_array(q->answer, "claims"), *each;
     int code = history_find(&q->history, &query, &catalog, err);
     const char *name;
 
     if ((code && !(code == KPEER_ENOTFOUND && query.or_earlier)) || inventory_list(q->ctx, claims, err) ||
-        add_deleted(q->ctx, catalog, claims, bound, err))
+        add_deleted(q->ctx, catalog, claims, bound, err) ||
+        api_list(q->ctx, API_BRIEF, "/api/v1/pods", pods, err))
         return err->code;
+    inventory_find_applications(claims, pods);
     for (size_t i = 0; (each = json_array_get(claims, i)) != NULL; i++) {
         const json_t *saved = catalog_data(catalog, "claim", name = yamljson_text(each, "claim"));
         struct err doubt = {0};
