@@ -119,14 +119,18 @@ static int choose_hosts(const struct step_context *c, const struct rpc_reply *re
 {
     if (keep_findings(c, reply, err))
         return err->code;
-    const struct migration m = migration_of(c->plan);
+    struct migration m = migration_of(c->plan);
     for (size_t i = 0; i < c->plan->host_count; i++)
         c->plan->host[i].skipped = true;
     if (m.volume_count == 0) { /* it is there already */
         c->plan->options |= OPTION_DRY_RUN;
         return 0;
     }
-    return include_host(c, m.source, err) ? err->code : include_host(c, m.target, err);
+    if (include_host(c, m.source, err) || include_host(c, m.target, err))
+        return err->code;
+    m.compares_digests = !find_lacking(c, CAN_COMPARE_DIGESTS);
+    c->plan->data_bytes = schema_encode_into(&migration_schema, &m, c->plan->data, sizeof c->plan->data);
+    return 0;
 }
 
 static int recheck_volumes(const struct step_context *c, const struct rpc_reply *reply, struct err *err)

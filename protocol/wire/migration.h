@@ -42,6 +42,8 @@ struct migration {
     /* The first part is in the fields above. Further ones need CAN_RESTORE_PARTS. */
     struct migration_part more[MIGRATION_PARTS_MAX - 1];
     size_t more_count;
+
+    bool compares_digests; /* both hosts of a move have CAN_COMPARE_DIGESTS */
 };
 
 extern const struct schema migration_schema;

@@ -51,7 +51,7 @@ static void create_source(const char *line)
 static void begin_capture(const char *line)
 {
     assert_int_equal(spawn_pause(1200, &err), 0);
-    c.synced_ns = capture_clock();
+    c.synced_ns = changes_clock();
     run_shell(line);
     assert_int_equal(capture_survey(&c, INT64_MAX, &err), 0);
     assert_int_equal(capture_copy(&c, UINT64_MAX, &err), 0);
@@ -113,7 +113,7 @@ static void test_a_mapped_write_without_a_timestamp_is_copied(void **state)
     cleanup_fd int fd = open(in_root("/source/log"), O_RDWR);
     char *page = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 
-    c.synced_ns = capture_clock();
+    c.synced_ns = changes_clock();
     *page = '2';
     assert_int_equal(spawn_pause(1200, &err), 0);
     assert_int_equal(capture_survey(&c, INT64_MAX, &err) || capture_copy(&c, UINT64_MAX, &err), 0);
@@ -152,7 +152,7 @@ static void test_an_overlay_keeps_the_names_of_the_pause(void **state)
 static void test_a_quiet_volume_needs_no_copy(void **state)
 {
     create_source(":");
-    c.quiet_ns = c.synced_ns = capture_clock() + 1;
+    c.quiet_ns = c.synced_ns = changes_clock() + 1;
     assert_int_equal(capture_survey(&c, 0, &err) || capture_copy(&c, UINT64_MAX, &err), 0);
     assert_int_equal(c.copy_bytes + json_object_size(c.copied), 0);
     run_shell("echo 2 >> log");

@@ -1,4 +1,6 @@
 /* Two hosts below one root copy a volume over loopback, with the real rsync. Needs root for its chroot. */
+#include <fcntl.h>
+#include <linux/magic.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +9,10 @@
 #include <cmocka.h>
 #include <netinet/in.h>
 #include <signal.h>
+#include <sys/inotify.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -25,6 +30,7 @@
 #define WAIT_MS  60000
 #define SHORT_MS 500
 
+static bool compares_digests;
 static struct ca ca;
 static struct err err;
 
@@ -44,7 +50,9 @@ static int create_hosts(void **state)
     certify_host("target", "target", &ca);
     put_file("/source/proc/1/mountinfo", "", 0644);
     put_file(ORIGINAL "/file", "one", 0640);
-    return mkdir(in_root("/source/run"), 0700) || mkdir(in_root("/target/data"), 0700);
+    compares_digests = true;
+    return mkdir(in_root("/source/run"), 0700) || mkdir(in_root("/target/run"), 0700) ||
+           mkdir(in_root("/target/data"), 0700);
 }
 
 static void run_shell(const char *directory, const char *script)
@@ -66,7 +74,8 @@ static int run_host(bool serves, bool final, uint16_t port, uint32_t wait_ms)
         .route = {"127.0.0.1", "127.0.0.1", serves ? "target" : "source", port, wait_ms},
         .directory = TEXTF("%s/data", cfg.root),
         .ids = ids,
-        .final = final};
+        .final = final,
+        .compares_digests = compares_digests};
     return serves ? transfer_serve(&t, &err) : transfer_fetch(&t, &err);
 }
 
@@ -132,6 +141,52 @@ static void test_final_copy_does_not_trust_timestamps(void **state)
     run_shell(COPY, "test ! -e gone; test $(stat -c %h twin) = 1; test -f split");
 }
 
+static void test_an_older_host_compares_with_rsync(void **state)
+{
+    compares_digests = false;
+    test_final_copy_does_not_trust_timestamps(state);
+}
+
+static void test_changes_that_keep_size_and_time_are_found(void **state)
+{
+    require_rsync();
+    run_shell(ORIGINAL, "mkdir a b; printf 1 > a/f; printf 2 > b/f; touch -d 2020-01-01 a/f b/f");
+    cleanup_fd int fd = open(in_root(ORIGINAL "/file"), O_RDWR);
+    char *mapped = mmap(NULL, 3, PROT_WRITE, MAP_SHARED, fd, 0);
+    assert_ptr_not_equal(mapped, MAP_FAILED);
+    mapped[0] = 'O';
+    assert_copied(false);
+    mapped[1] = 'N';
+    munmap(mapped, 3);
+    assert_copied(true);
+    assert_string_equal(get_file(COPY "/file"), "ONe");
+
+    run_shell(COPY, "printf 3 > a/f; touch -d 2020-01-01 a/f");
+    assert_copied(true);
+    assert_string_equal(get_file(COPY "/a/f"), "1");
+
+    run_shell(ORIGINAL, "mv a c; mv b a; mv c b");
+    assert_copied(true);
+    assert_string_equal(get_file(COPY "/a/f"), "2");
+}
+
+static void test_the_final_copy_reads_no_unchanged_file(void **state)
+{
+    cleanup_fd int events = inotify_init1(IN_NONBLOCK);
+    struct inotify_event event;
+    struct statfs fs;
+
+    require_rsync();
+    assert_copied(false);
+    put_file(ORIGINAL "/new", "two", 0600);
+    assert_true(inotify_add_watch(events, in_root(ORIGINAL "/file"), IN_ACCESS) >= 0);
+    assert_true(inotify_add_watch(events, in_root(COPY "/file"), IN_ACCESS) >= 0);
+    assert_copied(true);
+    assert_int_equal(statfs(root, &fs), 0);
+    assert_int_equal(read(events, &event, sizeof event) > 0, fs.f_type == TMPFS_MAGIC);
+    assert_string_equal(get_file(COPY "/new"), "two");
+}
+
 static void test_missing_volume_fails(void **state)
 {
     require_rsync();
@@ -165,6 +220,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_metadata_is_kept, create_hosts, remove_root),
         cmocka_unit_test_setup_teardown(test_final_copy_does_not_trust_timestamps, create_hosts, remove_root),
+        cmocka_unit_test_setup_teardown(test_an_older_host_compares_with_rsync, create_hosts, remove_root),
+        cmocka_unit_test_setup_teardown(test_changes_that_keep_size_and_time_are_found, create_hosts,
+                                        remove_root),
+        cmocka_unit_test_setup_teardown(test_the_final_copy_reads_no_unchanged_file, create_hosts,
+                                        remove_root),
         cmocka_unit_test_setup_teardown(test_missing_volume_fails, create_hosts, remove_root),
         cmocka_unit_test_setup_teardown(test_final_copy_refuses_a_mounted_volume, create_hosts, remove_root),
         cmocka_unit_test_setup_teardown(test_both_hosts_must_prove_their_names, create_hosts, remove_root),

@@ -14,6 +14,7 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/host/volumes.h"
+#include "peer/executor/migrate/content.h"
 #include "peer/executor/migrate/migrate.h"
 #include "peer/executor/migrate/transfer.h"
 #include "peer/executor/node/node_name.h"
@@ -70,6 +71,7 @@ static int retire_volume(const struct migrate_task *t, struct volume_store *stor
 
 static int remove_scratch(const struct migrate_task *t, struct err *err)
 {
+    (void)unlink(exec_at(t->ctx, CONTENT_CACHE));
     return file_remove_tree(exec_at(t->ctx, VOLUMES_DIR "/" SCRATCH), true, err);
 }
 
@@ -230,6 +232,7 @@ int migrate_copy(struct migrate_task *t, struct err *err)
         .directory = TEXTF("%s", exec_at(t->ctx, is_source ? VOLUMES_DIR : VOLUMES_DIR "/" SCRATCH)),
         .ids = o->ids,
         .final = order_is(o, ORDER_STOPPED),
+        .compares_digests = t->request.compares_digests,
         .total_bytes = t->request.used_bytes};
 
     if (o->restores || (!transfer.final && !order_is(o, ORDER_COPYING)))

@@ -1,12 +1,13 @@
 /*
- * The target opens one tunnel for each request: "copy" (an rsync session follows) or "done". The source
- * replies with its kind of transfer, "live" or "final", or with an error.
+ * The target opens one tunnel for each request: "copy" (an rsync session follows), "digest" (both hosts send
+ * theirs) or "done". The source replies with its kind of transfer, "live" or "final", or with an error.
  */
 #include "peer/executor/migrate/transfer.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -14,9 +15,9 @@
 #include "peer/base/text.h"
 #include "peer/base/volumes.h"
 #include "peer/executor/host/look.h"
+#include "peer/executor/migrate/content.h"
 #include "protocol/base/mem.h"
 
-#define LIVE_PASSES    2 /* the second one catches up with the writes during the first */
 #define COMPARISONS    3
 #define RSYNC_PARTIAL  23
 #define RSYNC_VANISHED 24
@@ -47,6 +48,20 @@ int transfer_check_unmounted(const struct exec_ctx *ctx, const json_t *ids, stru
         return KPEER_ESTATE;
     }
     return 0;
+}
+
+/* Both hosts read at once, for as long as that takes. Keepalives notice a lost peer. */
+static bool has_same_content(const struct transfer *t, struct tunnel *tunnel)
+{
+    char own[CONTENT_TEXT_BYTES], other[CONTENT_TEXT_BYTES];
+    struct pollfd peer = {SSL_get_fd(tunnel->ssl), POLLIN, 0};
+    bool complete = content_digest(t, own);
+
+    (void)tunnel_send(tunnel, complete ? own : "none");
+    while (!SSL_has_pending(tunnel->ssl) && poll(&peer, 1, POLL_MS) <= 0)
+        if (spawn_canceled())
+            return false;
+    return tunnel_receive(tunnel, other, sizeof other) && strcmp(own, other) == 0 && complete;
 }
 
 /* ---- the source ---- */
@@ -84,6 +99,10 @@ static int serve_request(const struct transfer *t, int listener, const char *con
         return err_set(err, KPEER_EIO, "%s has closed the connection", t->route.peer_name);
     code = t->final ? transfer_check_unmounted(t->ctx, t->ids, err) : 0;
     (void)tunnel_send(&tunnel, code ? err->text : kind_of(t));
+    if (!code && strcmp(request, "digest") == 0) {
+        (void)has_same_content(t, &tunnel);
+        return 0;
+    }
     *done = strcmp(request, "copy") != 0;
     if (code || *done)
         return code;
@@ -111,6 +130,7 @@ int transfer_serve(const struct transfer *t, struct err *err)
 struct fetch {
     const struct transfer *t;
     struct tunnel tunnel;
+    bool changed; /* a pass has found a difference */
 };
 
 static int send_request(struct fetch *f, const char *request, struct err *err)
@@ -142,15 +162,15 @@ static int report_progress(void *arg, pid_t group, uint64_t *end_ms, struct err 
     return 0;
 }
 
-/* With `changed`, files are compared by content. Otherwise by size and time. A changed file is sent whole:
+/* Files are compared by content, or by size and time. A changed file is sent whole:
  * with a database's scattered writes, rsync's search for unchanged blocks is slower than a LAN. */
-static int run_pass(struct fetch *f, const char *id, bool *changed, struct err *err)
+static int run_pass(struct fetch *f, const char *id, bool by_content, struct err *err)
 {
     // clang-format off
     const char *const argv[] = {
         "sh", "-c", CLIENT, "rsync", BRIDGE, "--blocking-io", "--whole-file",
         "--archive", "--hard-links", "--acls", "--xattrs", "--sparse", "--numeric-ids", "--inplace", "--delete",
-        "--no-inc-recursive", "--itemize-changes", changed ? "--checksum" : "--modify-window=-1",
+        "--no-inc-recursive", "--itemize-changes", by_content ? "--checksum" : "--modify-window=-1",
         TEXTF("source::%s/", id), TEXTF("%s/%s/", f->t->directory, id), NULL};
     // clang-format on
     const struct spawn_request request = {
@@ -163,8 +183,7 @@ static int run_pass(struct fetch *f, const char *id, bool *changed, struct err *
         code = tunnel_run(&f->tunnel, request, &res, err);
     if (code)
         return code;
-    if (changed)
-        *changed = res.out_bytes > 0;
+    f->changed |= res.out_bytes > 0;
     if (res.exit_status == 0 ||
         (!f->t->final && (res.exit_status == RSYNC_PARTIAL || res.exit_status == RSYNC_VANISHED)))
         return 0;
@@ -180,32 +199,41 @@ static int drop_extra_link(const char *path, const struct stat *st, int type, st
     return (type == FTW_F || type == FTW_SL) && st->st_nlink > 1 ? unlink(path) : 0;
 }
 
-/* Timestamps only save time: a write to a mapped file need not change them. */
-static int finish_volume(struct fetch *f, const char *id, struct err *err)
+static int run_passes(struct fetch *f, bool by_content, struct err *err)
 {
-    bool changed = true;
-    int code = run_pass(f, id, NULL, err);
+    int code = 0;
 
-    for (int i = 0; !code && changed && i < COMPARISONS; i++)
-        code = run_pass(f, id, &changed, err);
-    if (code || !changed)
-        return code;
-    err_set(err, KPEER_ESTATE, VOLUMES_DIR "/%s on %s still differs from its copy after %d passes", id,
-            f->t->route.peer_name, COMPARISONS);
-    return err_hint(err, "stop the programs on that host that write to the directory");
+    f->changed = false;
+    for (size_t i = 0; !code && i < json_array_size(f->t->ids); i++)
+        code = run_pass(f, json_string_value(json_array_get(f->t->ids, i)), by_content, err);
+    return code;
+}
+
+/* The last pass catches up with the writes meanwhile. In a final transfer it must find nothing, and compares
+ * the content unless the digests are equal: a write to a mapped file need not change a timestamp. */
+static int copy_volumes(struct fetch *f, struct err *err)
+{
+    const struct transfer *t = f->t;
+
+    if (run_passes(f, false, err) || (t->compares_digests && send_request(f, "digest", err)))
+        return err->code;
+    bool is_verified = t->compares_digests && has_same_content(t, &f->tunnel);
+    for (int i = 0; i < COMPARISONS; i++) {
+        int code = run_passes(f, t->final && (i > 0 || !is_verified), err);
+        if (code || !t->final || !f->changed)
+            return code;
+    }
+    err_set(err, KPEER_ESTATE, "the data on %s still differs from its copy after %d passes",
+            t->route.peer_name, COMPARISONS);
+    return err_hint(err, "stop the programs on that host that write to " VOLUMES_DIR);
 }
 
 int transfer_fetch(const struct transfer *t, struct err *err)
 {
     struct fetch f = {.t = t};
-    size_t count = json_array_size(t->ids);
     cleanup_fd int disk = open(t->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int code = disk < 0 ? err_errno(err, errno, "cannot open %s", t->directory) : 0;
+    int code = disk < 0 ? err_errno(err, errno, "cannot open %s", t->directory) : copy_volumes(&f, err);
 
-    for (size_t i = 0; !code && i < count * (t->final ? 1 : LIVE_PASSES); i++) {
-        const char *id = json_string_value(json_array_get(t->ids, i % count));
-        code = t->final ? finish_volume(&f, id, err) : run_pass(&f, id, NULL, err);
-    }
     if (!code)
         code = send_request(&f, "done", err);
     tunnel_close(&f.tunnel);

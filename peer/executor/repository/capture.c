@@ -1,4 +1,3 @@
-/* A pod can replace any name with a symbolic link, so the source is reached only through descriptors. */
 #include "peer/executor/repository/capture.h"
 
 #include <errno.h>
@@ -21,7 +20,6 @@
 #define INODE_BYTES 4096
 #define CHUNK_BYTES 65536
 #define CHECK_BYTES (1 << 24)
-#define DEPTH_MAX   128
 #define KEY_BYTES   48
 #define REFLINK     _IOW(0x94, 9, int) /* FICLONE: linux/fs.h conflicts with sys/mount.h */
 #define CANARY      "/.kpeer-canary"
@@ -42,23 +40,10 @@ struct subtree {
     int64_t newest_ns;
 };
 
-int64_t capture_clock(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_REALTIME, &now);
-    return now.tv_sec * CAPTURE_SECOND_NS + now.tv_nsec;
-}
-
-static int64_t changed_at(const struct stat *st)
-{
-    return st->st_ctim.tv_sec * CAPTURE_SECOND_NS + st->st_ctim.tv_nsec;
-}
-
 static uint64_t digest_inode(const struct stat *st)
 {
     static const uint8_t no_key[crypto_shorthash_KEYBYTES];
-    const int64_t stamp[] = {changed_at(st), st->st_size};
+    const int64_t stamp[] = {changes_time(st), st->st_size};
     uint64_t digest;
 
     crypto_shorthash((uint8_t *)&digest, (const uint8_t *)stamp, sizeof stamp, no_key);
@@ -71,26 +56,6 @@ static char *name_inode(char key[static KEY_BYTES], const struct stat *st)
     snprintf(key, KEY_BYTES, "%jx-%jx-%x", (uintmax_t)st->st_dev, (uintmax_t)st->st_ino,
              st->st_mode & S_IFMT);
     return key;
-}
-
-static DIR *open_directory(int parent, const char *name, unsigned depth)
-{
-    errno = ELOOP;
-    int fd =
-        depth < DEPTH_MAX ? openat(parent, *name ? name : ".", O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
-    return fd < 0 ? NULL : fdopendir(fd);
-}
-
-/* NULL with errno 0 at the end. */
-static const char *next_name(DIR *directory)
-{
-    const struct dirent *entry;
-
-    errno = 0;
-    while ((entry = readdir(directory)) &&
-           (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0))
-        ;
-    return entry ? entry->d_name : NULL;
 }
 
 static int report_error(int error, struct err *err)
@@ -127,11 +92,12 @@ static int survey_tree(struct capture *c, int parent, const char *name, unsigned
         return errno;
     const uint64_t bytes = (uint64_t)st.st_blocks * S_BLKSIZE;
     const uint64_t share = S_ISDIR(st.st_mode) || !st.st_nlink ? bytes : bytes / st.st_nlink;
-    struct subtree own = {digest_inode(&st),   bytes + FILE_WEIGHT, share,          share + INODE_BYTES,
-                          share + INODE_BYTES, st.st_dev,           changed_at(&st)};
+    struct subtree own = {digest_inode(&st),   bytes + FILE_WEIGHT, share,
+                          share + INODE_BYTES, share + INODE_BYTES, st.st_dev,
+                          changes_time(&st)};
     if (S_ISDIR(st.st_mode)) {
-        cleanup_dir DIR *directory = open_directory(parent, name, depth);
-        for (const char *child; directory && (child = next_name(directory)) != NULL;) {
+        cleanup_dir DIR *directory = changes_open_directory(parent, name, depth);
+        for (const char *child; directory && (child = changes_next_name(directory)) != NULL;) {
             int error =
                 spawn_canceled() ? ECANCELED : survey_tree(c, dirfd(directory), child, depth + 1, &own);
             if (error && error != ENOENT)
@@ -157,7 +123,7 @@ int capture_survey(struct capture *c, int64_t since_ns, struct err *err)
 {
     struct subtree all = {0};
 
-    c->since_ns = MIN(since_ns, c->synced_ns - CAPTURE_TICK_NS);
+    c->since_ns = MIN(since_ns, c->synced_ns - CHANGES_TICK_NS);
     c->unchanged = json_object();
     c->cold = json_object();
     c->copied = json_object();
@@ -273,7 +239,7 @@ static int copy_attributes(const char *from, const char *to, const struct stat *
 static int copy_inode(struct capture *c, int fd, const struct stat *st, const char *key)
 {
     const char *from = BY_FD(fd), *to = TEXTF("%s/inodes/%s", c->scratch, key);
-    bool trusted = c->until_ms == UINT64_MAX && changed_at(st) < capture_clock() - CAPTURE_TICK_NS;
+    bool trusted = c->until_ms == UINT64_MAX && changes_is_settled(st, changes_clock());
     char target[PATH_MAX + 1] = "";
     int error = 0;
 
@@ -282,8 +248,7 @@ static int copy_inode(struct capture *c, int fd, const struct stat *st, const ch
         cleanup_fd int copy = source < 0 ? -1 : open(to, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
         if (copy < 0)
             return errno;
-        if (changed_at(st) >=
-            c->synced_ns - CAPTURE_TICK_NS) /* comparing a small file is cheaper than a sync */
+        if (!changes_is_settled(st, c->synced_ns)) /* comparing a small file is cheaper than a sync */
             trusted = trusted && st->st_size >= CHECK_BYTES && fdatasync(source) == 0;
         error = copy_content(c, source, copy, st->st_size);
     } else {
@@ -294,7 +259,7 @@ static int copy_inode(struct capture *c, int fd, const struct stat *st, const ch
             error = errno;
     }
     error = error ? error : copy_attributes(from, to, st);
-    json_object_set_new(c->copied, key, json_integer(trusted && !error ? changed_at(st) : -1));
+    json_object_set_new(c->copied, key, json_integer(trusted && !error ? changes_time(st) : -1));
     return error;
 }
 
@@ -303,7 +268,7 @@ static bool leave_in_place(struct capture *c, int parent, const char *name)
 {
     struct stat st;
 
-    if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) || changed_at(&st) >= c->since_ns)
+    if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) || changes_time(&st) >= c->since_ns)
         return false;
     if (!S_ISDIR(st.st_mode)) {
         c->lower_digest += digest_inode(&st);
@@ -327,20 +292,20 @@ static int copy_tree(struct capture *c, int parent, const char *name, const char
     c->entry = e;
     e += c->count++;
     *e = (struct capture_entry){strdup(path), "", S_ISDIR(st.st_mode), -1, NULL, st.st_mtim};
-    if (changed_at(&st) > c->newest_ns && changed_at(&st) <= capture_clock())
-        c->newest_ns = changed_at(&st);
+    if (changes_time(&st) > c->newest_ns && changes_time(&st) <= changes_clock())
+        c->newest_ns = changes_time(&st);
     int error = e->path ? check_limits(c, false) : ENOMEM;
-    if (json_object_get(c->cold, name_inode(e->key, &st)) && changed_at(&st) < c->since_ns) {
+    if (json_object_get(c->cold, name_inode(e->key, &st)) && changes_time(&st) < c->since_ns) {
         e->cold_fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
         return e->cold_fd < 0 ? errno : error;
     }
     const json_t *copied = json_object_get(c->copied, e->key);
-    if (!error && (!copied || json_integer_value(copied) != changed_at(&st)))
+    if (!error && (!copied || json_integer_value(copied) != changes_time(&st)))
         error = copy_inode(c, fd, &st, e->key);
     if (error || !S_ISDIR(st.st_mode))
         return error;
-    cleanup_dir DIR *directory = open_directory(fd, "", depth);
-    for (const char *child; directory && !error && (child = next_name(directory)) != NULL;)
+    cleanup_dir DIR *directory = changes_open_directory(fd, "", depth);
+    for (const char *child; directory && !error && (child = changes_next_name(directory)) != NULL;)
         if (!c->overlays || !leave_in_place(c, fd, child))
             error = copy_tree(c, fd, child, TEXTF("%s/%s", path, child), depth + 1);
     return error ? error : errno == ENOENT ? 0 : errno;

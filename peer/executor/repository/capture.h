@@ -8,8 +8,7 @@
  * If the small unchanged files beside the changing ones are too much to copy, they are cold too, and the view
  * is an overlay of the copies on the live directory.
  *
- * A write to a dirty mapped page changes no timestamp. So a ctime is trusted only if the file was synced
- * after that time; other files are compared by content.
+ * Files whose ctime cannot be trusted (changes.h) are compared by content.
  */
 #ifndef KPEER_CAPTURE_H
 #define KPEER_CAPTURE_H
@@ -17,17 +16,15 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "peer/base/changes.h"
 #include "peer/base/space.h"
 #include "peer/base/text.h"
-
-#define CAPTURE_SECOND_NS INT64_C(1000000000)
-#define CAPTURE_TICK_NS   (CAPTURE_SECOND_NS * 11 / 10) /* the coarsest timestamps have whole seconds */
 
 struct capture {
     /* Set by the caller. */
     char source[PATH_MAX];
     char scratch[PATH_MAX]; /* an empty directory for the copies */
-    int64_t synced_ns;      /* capture_clock before the file system was synced */
+    int64_t synced_ns;      /* changes_clock before the file system was synced */
     int64_t quiet_ns;       /* if nothing has changed since then, all of it is cold */
     uint64_t spare_bytes;   /* the most that is copied of small unchanged files */
     struct space_guard space;
@@ -46,9 +43,6 @@ struct capture {
     struct capture_entry *entry;
     size_t count, room;
 };
-
-/* Nanoseconds of the wall clock. */
-int64_t capture_clock(void);
 
 /* Finds what is cold, that is, last changed before `since_ns`. */
 int capture_survey(struct capture *c, int64_t since_ns, struct err *err);

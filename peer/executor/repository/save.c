@@ -19,9 +19,9 @@
 #include "peer/executor/repository/settings.h"
 #include "peer/executor/repository/upload.h"
 
-#define HOT_NS      (600 * CAPTURE_SECOND_NS)
-#define QUIET_NS    (10 * CAPTURE_SECOND_NS)
-#define RETRY_NS    (86400 * CAPTURE_SECOND_NS)
+#define HOT_NS      (600 * CHANGES_SECOND_NS)
+#define QUIET_NS    (10 * CHANGES_SECOND_NS)
+#define RETRY_NS    (86400 * CHANGES_SECOND_NS)
 #define LARGE_BYTES ((uint64_t)64 << 20)
 #define CATCH_UP_MS 2000
 #define THAW_MS     100 /* of a pause, for freezing and thawing */
@@ -108,7 +108,7 @@ static int copy_paused(struct group *g, struct err *err)
         return err->code == KPEER_ETIMEOUT ? report_short_pause(g, err) : err->code;
     g->upload->short_pause_ms = 0;
     int code = freeze_begin(&freeze, g->ctx, pods, limit_ms, err);
-    int64_t frozen_ns = capture_clock();
+    int64_t frozen_ns = changes_clock();
     if (!code)
         code = copy_all(g, freeze.began_ms ? freeze.began_ms + limit_ms : UINT64_MAX, err);
     for (size_t i = 0; !code && i < g->count; i++)
@@ -131,14 +131,14 @@ static int copy_paused(struct group *g, struct err *err)
 static int survey_all(struct group *g, int64_t since_ns, bool suspects, struct err *err)
 {
     cleanup_fd int disk = open(VOLUMES_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const int64_t synced_ns = capture_clock();
+    const int64_t synced_ns = changes_clock();
     int code = syncfs(disk) ? err_errno(err, errno, "cannot sync " VOLUMES_DIR) : 0;
 
     g->copy_bytes = 0;
     for (size_t i = 0; !code && i < g->count; i++) {
         struct capture *c = &g->capture[i];
         struct upload *u = &g->upload[i];
-        int64_t trusted_ns = suspects && u->suspect_ns ? u->suspect_ns - CAPTURE_TICK_NS : INT64_MAX;
+        int64_t trusted_ns = suspects && u->suspect_ns ? u->suspect_ns - CHANGES_TICK_NS : INT64_MAX;
         capture_fini(c);
         *c = (struct capture){.synced_ns = synced_ns,
                               .quiet_ns = g->attempt ? 0 : MIN(synced_ns - QUIET_NS, trusted_ns),
@@ -166,7 +166,7 @@ static int choose_copies(struct group *g, struct err *err)
     g->rereads = code == KPEER_ENOSPC;
     if (g->rereads)
         code = survey_all(g, INT64_MAX, false, err);
-    int64_t wait_ns = g->upload->retry_ns - capture_clock();
+    int64_t wait_ns = g->upload->retry_ns - changes_clock();
     if (!code && g->copy_bytes && wait_ns > 0 && wait_ns <= RETRY_NS)
         return err_set(err, KPEER_EREFUSED,
                        "its files kept changing, so it is paused only once a day; make room for a copy of "
@@ -300,7 +300,7 @@ static int store_consistent(struct group *g, struct err *err)
         g->attempt++;
     g->upload->attempt = MAX((json_int_t)g->attempt - 1, 0);
     if (!code && why.code == KPEER_ESTATE && g->paused_ms)
-        g->upload->retry_ns = capture_clock() + (g->upload->retry_ns ? RETRY_NS : 0);
+        g->upload->retry_ns = changes_clock() + (g->upload->retry_ns ? RETRY_NS : 0);
     return code || !why.code ? code : store_live(g, why.text, err);
 }
 
@@ -308,7 +308,7 @@ static int store_group(struct group *g, struct err *err)
 {
     cleanup_free struct capture *captures = g->capture = calloc(g->count + 1, sizeof *captures);
     cleanup_free struct upload *uploads = g->upload = calloc(g->count + 1, sizeof *uploads);
-    const int64_t now_ns = capture_clock();
+    const int64_t now_ns = changes_clock();
     bool behind = false;
 
     if (!captures || !uploads)
