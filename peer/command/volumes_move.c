@@ -152,6 +152,18 @@ static int move_anywhere(struct call *call, const json_t *report, const char *cl
     return err_hint(err, "%s", why.hint);
 }
 
+static int refuse_unbound(const json_t *volume, struct err *err)
+{
+    if (!*writer_text(volume, "claim") || writer_is(volume, "state", "missing"))
+        return 0;
+    err_set(err, KPEER_EREFUSED, "volume %s has data of claim %s, but is %s, and cannot move",
+            writer_text(volume, "name"), writer_text(volume, "claim"), writer_text(volume, "state"));
+    return err_hint(err,
+                    "delete it: `sudo kpeer volumes remove %s`; or leave it on this disk: `sudo kpeer leave "
+                    "--move-volumes --abandon-volumes`",
+                    writer_text(volume, "name"));
+}
+
 static int move_each(struct call *call, const char *host, uint32_t options, struct err *err)
 {
     json_auto_t *report = NULL;
@@ -161,6 +173,8 @@ static int move_each(struct call *call, const char *host, uint32_t options, stru
     for (size_t i = 0; !code && (volume = json_array_get(json_object_get(report, "volumes"), i)) != NULL; i++)
         if (writer_is(volume, "host", host) && writer_is(volume, "state", "bound"))
             code = move_anywhere(call, report, writer_text(volume, "claim"), host, options, err);
+        else if (writer_is(volume, "host", host) && !command_flag(call, "abandon-volumes"))
+            code = refuse_unbound(volume, err);
     return code;
 }
 

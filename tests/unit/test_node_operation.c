@@ -272,7 +272,9 @@ static void test_a_host_leaves_only_after_its_drain(void **state)
 
     form(&m, HOSTS);
     const struct peer_id id = m.w->peer[1].node->me->id;
-    order(&m, ORDER_START, OPERATION_LEAVE, 0);
+    const struct operation_order leave = {ORDER_START, ID, .kind = OPERATION_LEAVE};
+    world_feed(m.w, 1, &(struct node_event){.kind = EV_OPERATE, .operation = &leave, .request = 1});
+    world_run(m.w, MINUTE_MS);
     assert_string_equal(m.log, "drain2 ");
     assert_int_equal(node_member(m.w->peer[0].node, &id)->state, STATE_LEFT);
     world_free(m.w);

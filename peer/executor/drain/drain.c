@@ -136,7 +136,7 @@ static int drain_node(struct exec_ctx *ctx, const json_t *node, json_t *marks, b
     if (rc == 0)
         rc = replicas_record(ctx, &view, err);
     if (rc == 0)
-        rc = replicas_spread(ctx, &view, force, DRAIN_WAIT_S / (force ? EVICT_FORCE_PART : 1), err);
+        rc = replicas_spread(ctx, &view, force, force ? DRAIN_WAIT_S / EVICT_FORCE_PART : DRAIN_WAIT_S, err);
     if (rc != 0 && !(force && rc == KPEER_ETIMEOUT))
         return rc;
     return evict_all(ctx, &view, EVICT_BYPASS(force), DRAIN_WAIT_S, err);

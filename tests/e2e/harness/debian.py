@@ -60,3 +60,9 @@ def offer(host: Host, *names: str) -> None:
     """Makes these packages the only ones that apt can install on a full host."""
     host.put("/etc/apt/sources.list", "deb [trusted=yes] copy:/srv/debs ./\n")
     shutil.copytree(download(*names) / "debs", host.path("/srv/debs"))
+
+
+def add(host: Host, *names: str) -> None:
+    """The same for a bare host, beside its other sources."""
+    host.put("/etc/apt/sources.list.d/added.list", "deb [trusted=yes] copy:/srv/debs ./\n")
+    shutil.copytree(download(*names) / "debs", host.path("/srv/debs"))

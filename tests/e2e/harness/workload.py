@@ -32,6 +32,7 @@ from .workload_report import Availability, Report, Request, availability, parse_
 BUILT = kubernetes.cache() / "workload"
 NAMESPACE = "workload"
 DATABASES = ("db-stateful", "db-recreate")
+CLAIMS = len(DATABASES) + 3
 ON_SERVERS = (*DATABASES, "job", "stateless", "solo")
 PROGRAM = "/usr/local/bin/workload"
 RECORDS = "/var/lib/workload-records"
@@ -114,6 +115,7 @@ class Workload:
         urls = [f"{'postgres' if name in DATABASES else 'http'}://{name}" for name in self.services]
         text = string.Template(pathlib.Path(__file__).with_suffix(".yaml").read_text()).substitute(
             servers=self.servers.name, clients=self.clients.name, records=RECORDS,
+            policy="policy/v1beta1" if kubernetes.origin() == "debian" else "policy/v1",
             client_args=json.dumps(["client", *urls]))
         items = yaml.safe_load(text)["items"]
         return [each for each in items if self.has_traefik or each["metadata"]["name"] != "traefik"]
@@ -121,7 +123,7 @@ class Workload:
     def create_volumes(self) -> None:
         here = {"key": "kubernetes.io/hostname", "operator": "In", "values": [self.servers.name]}
         affinity = {"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}}
-        for number in range(len(DATABASES)):
+        for number in range(CLAIMS):
             path = f"{STATIC_VOLUMES}/{number}"
             self.servers.path(path).mkdir(parents=True)
             self.apply([{"apiVersion": "v1", "kind": "PersistentVolume",
@@ -137,7 +139,7 @@ class Workload:
     def deploy(self) -> None:
         if self.static_volumes:
             self.create_volumes()
-            wait_until(f"{self.servers.name} has free volumes", lambda: self.free_volumes() >= len(DATABASES), 60)
+            wait_until(f"{self.servers.name} has free volumes", lambda: self.free_volumes() >= CLAIMS, 60)
         else:
             wait_until("the cluster has a StorageClass", lambda: self.get("storageclasses"), 60)
         self.apply(self.manifests[:1])
@@ -147,7 +149,7 @@ class Workload:
 
     def remove(self) -> None:
         """Deletes the workload with its data and records."""
-        self.kubectl("delete", "statefulsets,deployments,daemonsets,jobs,services", "--all")
+        self.kubectl("delete", "statefulsets,deployments,daemonsets,jobs,services,poddisruptionbudgets", "--all")
         self.kubectl("delete", "pods", "--all", "--grace-period=1", "--ignore-not-found")
         wait_until("the workload's pods are gone", lambda: not self.get("pods"), START_SECONDS)
         self.kubectl("delete", "persistentvolumeclaims", "--all")

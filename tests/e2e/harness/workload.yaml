@@ -50,6 +50,28 @@ items:
           containers: [{<<: *postgres, name: db-recreate, args: [postgres, db-recreate]}]
           volumes: [{name: data, persistentVolumeClaim: {claimName: db-recreate}}]
 
+  # Three replicas with volumes and a budget, as Redis, PostgreSQL and etcd are commonly installed.
+  - apiVersion: apps/v1
+    kind: StatefulSet
+    metadata: {name: trio}
+    spec:
+      serviceName: trio
+      replicas: 3
+      selector: &trio {matchLabels: {app: trio}}
+      template:
+        metadata: {labels: {app: trio}}
+        spec:
+          affinity:
+            podAntiAffinity:
+              preferredDuringSchedulingIgnoredDuringExecution:
+                - {weight: 100, podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: *trio}}
+          containers: [{name: trio, image: *image, args: [web, "1"], volumeMounts: [{name: data, mountPath: /data}]}]
+      volumeClaimTemplates: [{metadata: {name: data}, spec: *claim}]
+  - apiVersion: $policy
+    kind: PodDisruptionBudget
+    metadata: {name: trio}
+    spec: {maxUnavailable: 1, selector: *trio}
+
   - apiVersion: batch/v1
     kind: Job
     metadata: {name: job}

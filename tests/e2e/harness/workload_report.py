@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 # Parts that cannot move without harm. A brief fault must not restart or replace them.
-TIED = ("db-stateful", "db-recreate", "job", "pair", "solo")
+TIED = ("db-stateful", "db-recreate", "job", "pair", "solo", "trio")
 
 
 class Request(NamedTuple):

@@ -169,10 +169,11 @@ def test_a_wiped_host_and_then_all(trial: Any) -> None:
 
             wipe(servers)
             master.kpeer("backup", seconds=SECONDS).expect(1, f"{CLAIM}: failed: {servers.name}: it is down")
-            assert {each["made"] for each in clients.status()["repository"]["claims"]} == {first["made"]}
+            assert {each["made"] for each in clients.status()["repository"]["claims"]
+                    if "trio" not in each["claim"]} == {first["made"]}
             restore(clients, CLAIM, clients.name).expect(0)
             lab.form(hosts=[servers], seconds=FORM_SECONDS)
-            restore(master, "--missing").expect(0, f"restored 1 claim on {servers.name}")
+            restore(master, "--missing").expect(0, f"restored [23] claims on {servers.name}")
             assert_holds(workload, commits)
 
             commits = {name: rows(workload, name) for name in DATABASES}
@@ -182,7 +183,7 @@ def test_a_wiped_host_and_then_all(trial: Any) -> None:
             trial.note(f"everything was restored in {done.seconds:.0f} s")
             assert_holds(workload, commits)
             workload.wait_until_recovered(BACK_SECONDS)
-            assert len(back_up(master)["claims"]) == 2
+            assert len(back_up(master)["claims"]) == 5
 
 
 def install_newest_restic(*hosts: Host) -> None:
