@@ -127,8 +127,8 @@ int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err)
                                     yamljson_text(pod, "metadata.namespace"), apps_name(pod)),
                               err);
     return code ? code
-                : evict_all(t->ctx, &view, t->force || t->order.restores ? BUDGET_ALLOWS : BUDGET_VERDICTS,
-                            STOP_S, err);
+                : evict_all(t->ctx, &view, t->order.restores ? BUDGET_ALLOWS : EVICT_BYPASS(t->force), STOP_S,
+                            err);
 }
 
 int migrate_stop(struct migrate_task *t, struct err *err)
