@@ -135,9 +135,27 @@ static void test_the_warning(void **state)
     assert_false(is_warned(MASTER("a") WORKER("b"), ""));
 }
 
+static void test_which_budgets_a_daemonset_breaks(void **state)
+{
+#define BUDGET(limit, more)                                                                                  \
+    object_of("{metadata: {namespace: kube-system}, spec: {%s, selector: {matchLabels: {k8s-app: "           \
+              "kube-dns}, %s}}}",                                                                            \
+              limit, more)
+    json_auto_t *copy = dns_daemonset(
+        object_of("spec: {replicas: 2, template: {metadata: {labels: {k8s-app: kube-dns}}, spec: {}}}"));
+
+    assert_true(dns_breaks_budget(copy, BUDGET("maxUnavailable: 1", "")));
+    assert_true(dns_breaks_budget(copy, BUDGET("minAvailable: 50%", "")));
+    assert_false(dns_breaks_budget(copy, BUDGET("minAvailable: 1", "")));
+    assert_false(dns_breaks_budget(
+        copy, BUDGET("maxUnavailable: 1",
+                     "matchExpressions: [{key: app, operator: NotIn, values: [coredns-local]}]")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_which_budgets_a_daemonset_breaks, objects_free),
         cmocka_unit_test(test_no_host_is_restricted_to_a_pod_that_it_lacks),
         cmocka_unit_test(test_the_oldest_node_decides_the_field),
         cmocka_unit_test(test_only_kpeers_own_routing_is_changed),

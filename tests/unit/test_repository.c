@@ -149,9 +149,35 @@ static void test_an_agent_cannot_ask_for_the_password(void **state)
     assert_int_equal(repository_query(&ctx, &(struct step){0}, NULL, &err), KPEER_EREFUSED);
 }
 
+static void test_which_claims_are_one_application(void **state)
+{
+#define USES(claim) "{persistentVolumeClaim: {claimName: " claim "}},"
+#define RELEASE     "labels: {app.kubernetes.io/instance: r}"
+    static const int expected[] = {1, 1, 1, 2, 3, 3, 4};
+    json_t *claims = object_of("[claim: a/db-0, claim: a/db-1, claim: a/wal, claim: b/db-0, claim: "
+                               "a/primary, claim: a/replica, claim: a/other]");
+
+    inventory_find_applications(
+        claims,
+        object_of("[{metadata: {namespace: a, uid: p}, spec: {volumes: [" USES("wal") USES("db-1") USES(
+            "nfs") "]}},"
+                   "{metadata: {namespace: a, uid: q, " RELEASE "}, spec: {volumes: [" USES(
+                       "primary") "]}},"
+                                  "{metadata: {namespace: a, uid: s, " RELEASE "}, spec: {volumes: [" USES(
+                                      "replica") "]}},"
+                                                 "{metadata: {namespace: a, uid: t}, spec: {volumes: [" USES(
+                                                     "other") USES("nfs") "]}}]"));
+    for (size_t i = 0; i < COUNT_OF(expected); i++)
+        for (size_t k = 0; k < i; k++)
+            assert_int_equal(json_equal(json_object_get(json_array_get(claims, i), "application"),
+                                        json_object_get(json_array_get(claims, k), "application")),
+                             expected[i] == expected[k]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_which_claims_are_one_application, objects_free),
         cmocka_unit_test_teardown(test_hosts_can_only_read_and_add, remove_root),
         cmocka_unit_test(test_a_pause_is_shorter_than_a_probe_allows),
         cmocka_unit_test(test_only_a_snapshot_from_its_own_host_counts),

@@ -11,6 +11,7 @@ from harness.operations import ConfigApply, hang_up
 from harness.run import Trial
 from harness.workload import NAMESPACE, Workload, is_ready, load_images
 
+from . import moves
 from .moves import VOLUMES, Databases
 from .repository import acknowledged, assert_holds, back_up
 from .upgrade import CONFIG, NEXT, assert_upgraded, formed
@@ -29,6 +30,11 @@ def replicas(cluster: Cluster) -> dict[int, Host]:
     """By process ID."""
     return {pid: host for host in cluster.hosts for pid in host.pods("/workload")
             if host.arguments(pid)[1:] == ["web", "1"]}
+
+
+def delete_unmovable(workload: Workload) -> None:
+    workload.kubectl("delete", "job/job", "pod/solo")
+    workload.services = tuple(name for name in workload.services if name != "solo")
 
 
 def assert_refusals(cluster: Cluster, workload: Workload) -> None:
@@ -78,15 +84,12 @@ def reboot(cluster: Cluster, host: Host, *flags: str) -> None:
 
 def leave_with_a_primary(workload: Workload, host: Host) -> None:
     """The test plays an operator that takes its time."""
-    workload.kubectl("delete", "pods", "-l", "app=pair")  # one returns to its preferred host
-    workload.wait_until_recovered()
     pod, = (each["metadata"]["name"] for each in workload.get("pods")
             if (each["metadata"]["labels"]["app"], each["spec"].get("nodeName")) == ("pair", host.name))
     workload.kubectl("label", "pod", pod, "role=primary")
     workload.kubectl("create", "pdb", "primary", "--selector=role=primary", "--min-available=1")
-    host.kpeer("leave", "--move-volumes", "--dry-run", seconds=SECONDS).expect(6, "is released")
-    host.kpeer("leave", "--move-volumes", "--abandon-volumes", "--dry-run", seconds=SECONDS).expect(0, "operator")
-    job = host.start("kpeer", "leave", "--move-volumes", "--abandon-volumes")
+    host.kpeer("leave", "--move-volumes", "--dry-run", seconds=SECONDS).expect(0, "operator")
+    job = host.start("kpeer", "leave", "--move-volumes")
     wait_until("the drain has waited a minute",
                lambda: f"9 min: cannot evict pod {NAMESPACE}/{pod}" in job.text() or not job.running(), SECONDS)
     hang_up(job)
@@ -100,8 +103,7 @@ def test_three_replicas_with_a_budget(trial: Trial) -> None:
     master.kubectl("-n", "kube-system", "create", "pdb", "dns", "--selector=k8s-app=kube-dns",
                    "--max-unavailable=1").expect(0)
     with Workload(master, *cluster.others) as workload:
-        workload.kubectl("delete", "job/job", "pod/solo")  # no drain can spare these
-        workload.services = tuple(name for name in workload.services if name != "solo")
+        delete_unmovable(workload)
         crowded = max(cluster.others, key=list(replicas(cluster).values()).count)
         assert_refusals(cluster, workload)
         restore_all(cluster, workload)
@@ -116,7 +118,17 @@ def test_three_replicas_with_a_budget(trial: Trial) -> None:
         for flags in (("--dry-run",), ()):
             master.kpeer("upgrade", NEXT, *flags, seconds=SECONDS).expect(0)
         workload.wait_until_recovered()
-        leave_with_a_primary(workload, workload.servers)
+        report = workload.check(began)
+        assert not (report.lost_commits or report.unreadable or report.second_writers), report
+
+
+def test_a_host_leaves_within_the_budgets(trial: Trial) -> None:
+    master, servers, clients = moves.form(trial.full(3))
+    with Workload(master, servers, clients) as workload:
+        began = time.time()
+        delete_unmovable(workload)
+        leave_with_a_primary(workload, servers)
+        workload.kubectl("scale", "deployment/pair", "--replicas=1")
         workload.wait_until_recovered()
         report = workload.check(began)
         assert not (report.lost_commits or report.unreadable or report.second_writers), report
