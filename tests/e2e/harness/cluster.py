@@ -28,7 +28,7 @@ class Cluster:
         self.others = [host for host in lab.hosts if host is not self.master]
         self.firmware = Firmware(lab)
         all_seen(lab.hosts, seconds)
-        self.node_marks = self.marks(self.get("nodes"))
+        self.node_marks = {mark.split()[-1] for mark in self.marks(self.get("nodes"))}
 
     def get(self, kind: str) -> list[Object]:
         return self.master.kubectl("get", kind, "-A", "-o", "json", "--request-timeout=10s").expect(0).json()["items"]
@@ -58,7 +58,7 @@ class Cluster:
             *(f"{node['metadata']['name']} is cordoned" for node in nodes if node["spec"].get("unschedulable")),
             *(f"{node['metadata']['name']} has the taint {taint['key']}" for node in nodes
               for taint in node["spec"].get("taints") or () if not taint["key"].startswith("node-role.")),
-            *(self.marks(nodes) - self.node_marks),
+            *(mark for mark in self.marks(nodes) if mark.split()[-1] not in self.node_marks),
             *(mark for mark in self.marks(pods) if "kpeer/power" in mark),
             *(f"{pod['metadata']['name']} has {each}" for pod in pods for each in pod["spec"].get("tolerations") or ()
               if not 0 <= each.get("tolerationSeconds", 0) <= LONGEST_TOLERATION),

@@ -412,7 +412,8 @@ class Lab:
                 self.folder.chmod(0o755)
                 words += ["--bind", f"{self.folder}:/memcheck:rw"]
             for name, value in options.items():
-                words += [f"--{name.replace('_', '-')}"] + ([] if value is True else [value])
+                for each in value if isinstance(value, list) else [value]:
+                    words += [f"--{name.replace('_', '-')}"] + ([] if each is True else [each])
             self.tool(*words)
         self.settings, self.key = settings or QUICK, new_key()
         try:

@@ -17,6 +17,7 @@ import datetime
 import functools
 import json
 import pathlib
+import re
 import string
 import subprocess
 import threading
@@ -48,8 +49,8 @@ def on_disk(host: Host, path: str) -> pathlib.Path:
     return host.disk / "upper" / path.lstrip("/")
 
 
-def load_images(host: Host) -> None:
-    for archive in BUILT.glob("*.tar"):
+def load_images(host: Host, pattern: str = "*") -> None:
+    for archive in BUILT.glob(f"{pattern}.tar"):
         with open(archive, "rb") as file:
             done = subprocess.run(host.lab.inside(host.name, "ctr", "-n", "k8s.io", "images", "import", "-"),
                                   stdin=file, capture_output=True, text=True, check=False, timeout=120 * SLACK)
@@ -185,13 +186,16 @@ class Workload:
                 if not is_ready(node) or any(not taint["key"].startswith("node-role.kubernetes.io/")
                                              for taint in node["spec"].get("taints", []))]
 
+    def silent_services(self) -> list[str]:
+        now = time.time()
+        return [f"{name}: {requests[-1].result if requests else 'no requests'}" for name in self.services
+                if availability(requests := self.requests(name), now - 2, now).share < 1]
+
     def problems(self) -> list[str]:
         """Why the workload has not recovered. A failed Job stays failed, so only check reports that."""
-        now = time.time()
-        silent = [f"{name}: {requests[-1].result if requests else 'no requests'}" for name in self.services
-                  if availability(requests := self.requests(name), now - 2, now).share < 1]
-        return silent or self.node_problems() or [f"{pod['metadata']['name']} is not ready" for pod in self.get("pods")
-                                                  if not is_ready(pod) and not has_ended(pod)]
+        return self.silent_services() or self.node_problems() or [
+            f"{pod['metadata']['name']} is not ready" for pod in self.get("pods")
+            if not is_ready(pod) and not has_ended(pod)]
 
     def wait_for(self, what: str, problems: Callable[[], list[str]], seconds: float) -> None:
         found: list[str] = []
@@ -247,7 +251,8 @@ class Workload:
     def heartbeats(self) -> list[str]:
         files = [path for host in self.master.lab.hosts
                  for path in on_disk(host, "/var/lib").glob("*-volumes/*/heartbeats")]
-        return [line for path in files for line in path.read_text().split("\n")[:-1]]
+        # A power cut or a full disk can leave a part of a line.
+        return [line for path in files for line in re.findall(r"^\S+ \S+ \d{10}\.\d{3}$", path.read_text(), re.M)]
 
     def missing_commits(self, database: str) -> set[tuple[str, int]] | None:
         """Acknowledged commits that the database behind the Service lacks now. None if it does not respond."""

@@ -83,6 +83,7 @@ def _up(instance, args):
         kind=args.kind,
         nics=args.nics,
         cloned=args.cloned,
+        disk=args.disk,
         multicast=args.multicast,
         ipv6=args.ipv6,
         binds=args.bind,
@@ -318,6 +319,8 @@ def _add_up(commands):
     up.add_argument("--flaw", choices=sorted(root.FLAWS), action="append", default=[],
                     help="what bare hosts shall suffer from; "
                     + "; ".join(f"{name}: {flaw[0]}" for name, flaw in sorted(root.FLAWS.items())))  # fmt: skip
+    up.add_argument("--disk", type=_size, metavar="SIZE",
+                    help="a file system for each host, which loses unsynced data at `stop`")  # fmt: skip
     up.add_argument("--cache", metavar="DIR",
                     help="where full and bare hosts come from (default: what `full/build --where` tells)")  # fmt: skip
     up.add_argument("--release", choices=kubernetes.RELEASES, help="Debian of full hosts (default: $LAB_RELEASE or bookworm)")

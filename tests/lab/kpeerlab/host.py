@@ -10,7 +10,7 @@ import subprocess
 import time
 import uuid
 
-from . import cgroup, dns, faults, network, quick, root, state, sysctl
+from . import cgroup, dns, faults, loopdisk, network, quick, root, state, sysctl
 from .errors import CannotHere, LabError, TimedOut, UsageError
 from .run import run, wait_until
 
@@ -235,7 +235,14 @@ def _await_systemd(instance, host, seconds):
 def power_off(instance, hosts):
     """Pulls the plug: everything on the hosts ends at once, the disks stay."""
     for host in hosts:
+        folder = instance.host_dir(host)
+        has_disk = os.path.ismount(folder / "disk")
+        device = loopdisk.cut_power(folder) if has_disk and state.alive(host) else None
         cgroup.kill_all(instance, host)
+        if device:
+            loopdisk.recover(folder, device)
+        elif has_disk:  # it has shut down
+            run("sync", "--file-system", str(folder / "disk"))
     network.unplug(instance, hosts)
     for host in hosts:
         cgroup.remove(instance, host)
@@ -283,6 +290,9 @@ def down(instance):
 
 
 def _remove_folder(folder):
+    for line in pathlib.Path("/proc/self/mounts").read_text().splitlines():
+        if (point := pathlib.Path(line.split()[1])).name == "disk" and point.is_relative_to(folder.resolve()):
+            loopdisk.unmount(point.parent)
     if folder.exists():
         run("rm", "-rf", "--one-file-system", "--", str(folder))
 

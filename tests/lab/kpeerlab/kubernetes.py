@@ -43,7 +43,9 @@ def folder():
 def describe():
     """One line for whoever runs the tests."""
     if origin() == "debian":
-        reason = "" if os.environ.get("LAB_KUBERNETES") else f"; with micromamba on the PATH it would be {CURRENT}"
+        reason = "" if os.environ.get("LAB_KUBERNETES") else (
+            f". That is out of support. For {CURRENT}, put conda-forge's micromamba on the PATH; for another version, "
+            "see \"Which Kubernetes\" in docs/dev/testing.md")
         return f"Kubernetes {DEBIAN}, built from Debian's source{reason}"
     return f"Kubernetes {version()}, from {folder() or 'conda-forge'}"
 

@@ -11,7 +11,7 @@ import pathlib
 import shutil
 import uuid
 
-from . import cgroup, dns, kubernetes, network
+from . import cgroup, dns, kubernetes, loopdisk, network
 from .errors import CannotHere, LabError
 from .run import exclusive, run
 
@@ -113,6 +113,8 @@ def make_disk(instance, host, options):
     """A new disk, with what an installer would have written on it."""
     folder = instance.host_dir(host)
     upper = folder / "disk/upper"
+    if options.disk:
+        loopdisk.create(folder, options.disk)
     if options.kind == "light":
         _cover_machine(upper, options.standin)
     elif options.kind == "bare":
@@ -131,7 +133,7 @@ def make_disk(instance, host, options):
         (upper / path).parent.mkdir(parents=True, exist_ok=True)
         (upper / path).write_text(text)
     if options.kind == "full":
-        _make_data(folder / "disk/data", options.cached("containerd"))
+        _make_data(folder, options.cached("containerd"))
 
 
 def _copy_bare(disk, options):
@@ -167,12 +169,15 @@ def _make_dmi(folder, host):
     (folder / "product_uuid").chmod(0o400)
 
 
-def _make_data(data, template):
+def _make_data(folder, template):
     """Data folders; the images are hard links to the template, but for the data bases, which are written in place."""
+    data, copy = folder / "disk/data", folder / "containerd"  # beside a loop disk, for the links
+    data.mkdir(parents=True)
+    copy.mkdir()
+    (data / "containerd").symlink_to(copy)
     for name in DATA:
-        (data / name).mkdir(parents=True)
-    copy = data / "containerd"
-    linked = os.stat(template).st_dev == os.stat(data).st_dev
+        (data / name).mkdir(exist_ok=True)
+    linked = os.stat(template).st_dev == os.stat(copy).st_dev
     run("cp", "-al" if linked else "-a", f"{template}/.", str(copy))
     if linked:
         for path in template.rglob("*.db"):
@@ -183,7 +188,8 @@ def _make_data(data, template):
 
 def erase_disk(instance, host):
     folder = instance.host_dir(host)
-    for name in ("disk", "root", "dmi", "console.log", "boot.log", "plan"):
+    loopdisk.unmount(folder)
+    for name in ("disk", "disk.img", "containerd", "root", "dmi", "console.log", "boot.log", "plan"):
         run("rm", "-rf", "--one-file-system", "--", str(folder / name))
 
 

@@ -32,6 +32,7 @@ class Options:
     standin: str | None = None
     memory: str | None = None
     cpus: int | None = None
+    disk: str | None = None
     cache: str | None = None
     release: str = "bookworm"
     kubernetes: str = ""

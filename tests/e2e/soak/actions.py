@@ -1,0 +1,323 @@
+"""What a user does. An action is one function and one row of ACTIONS."""
+
+import dataclasses
+import re
+from collections.abc import Callable
+
+from harness.lab import KEY, Host, Lab, wait_until
+from harness.operations import install
+from harness.released import WITH_REPOSITORY, released
+from years_checks import upgrade
+from years_checks.moves import VOLUMES
+
+from .checks import bound_volumes
+from .life import ALL, CREDENTIALS, KUBELET, REPOSITORY, SECONDS, Backup, Life, application_of
+
+SHOP = "shop/data-shop-0"
+
+
+def start(life: Life, is_released: bool = False, is_bare: bool = False) -> None:
+    life.form(released(WITH_REPOSITORY) if is_released else Lab.kpeer, is_bare)
+
+
+def wait(life: Life) -> None:
+    life.run(life.pick(), "sleep", "1")
+
+
+# --- applications ---
+
+def deploy(life: Life) -> None:
+    """One replica with a claim, in a namespace of its own."""
+    trio, = (each for each in life.workload.manifests if (each["kind"], each["metadata"]["name"]) == ("StatefulSet", "trio"))
+    labels = {"app": "shop"}
+    life.cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}})
+    life.cluster.apply(trio | {"metadata": {"name": "shop", "namespace": "shop"}, "spec": trio["spec"] | {
+        "replicas": 1, "selector": {"matchLabels": labels},
+        "template": trio["spec"]["template"] | {"metadata": {"labels": labels}}}})
+
+
+def delete(life: Life) -> None:
+    claim = life.claims.pop(SHOP)
+    life.concerned.add("shop")
+    life.cluster.master.kubectl("delete", "namespace", "shop", seconds=SECONDS).expect(0)
+    wait_until("its data is deleted",
+               lambda: not life.host(claim.host).has(f"{VOLUMES}/{claim.volume.removeprefix('local-')}"), SECONDS)
+
+
+def recreate(life: Life) -> None:
+    delete(life)
+    deploy(life)
+
+
+def move(life: Life) -> None:
+    name = life.chance.choice(sorted(life.claims))
+    others = [each for each in life.hosts if each.name != life.claims[name].host]
+    host, (target,) = life.pick(), life.chance.choices(others, [1 if each in life.masters() else 5 for each in others])
+    words = ("kpeer", "volumes", "move", "--yes", name, target.name)
+    if not life.is_refused(host, *words):
+        life.concerned.add(application_of(name))
+        life.run(host, *words, effect=lambda: f"'kpeer/host': '{target.name}'" in str(bound_volumes(life).get(name)))
+
+
+# --- backups ---
+
+def back_up(life: Life) -> None:
+    """A backup may expire, but not the last one of a claim."""
+    if not life.password:
+        life.fault = None  # the password is shown only once
+    saved = {name for backup in life.backups.values() for name in backup.claims}
+    report = life.run(life.pick(), "kpeer", "backup", "-o", "json",
+                      *(() if life.password else ("--init",))).json()["repository"]
+    life.password = report.get("password", life.password)
+    if not life.restored:  # else a host was wiped, before or after its part
+        life.backups[report["made"]] = Backup(dict(life.claims), life.masters()[0], list(life.hosts), life.version)
+    life.await_idle()
+    listed = {each["made"]: each["claims"] for each in life.pick().ask("backup", "--list").expect(0).json()["backups"]
+              if each["repository"]}
+    assert report["made"] in listed and max(listed.values()) >= len(saved), f"a claim has no backup left: {listed}"
+    life.backups = {made: backup for made, backup in life.backups.items() if made in listed}
+
+
+def edit_settings(life: Life) -> None:
+    """With a small number, backups expire."""
+    periods = ("daily", "weekly", "monthly") if life.is_current else ("daily",)
+    life.settings = f"  keep: {life.chance.choice((3, 4, 20))}\n" + "".join(f"  keep_{each}: 0\n" for each in periods)
+    for host in life.hosts:
+        life.configure(host)
+        life.run(host, "kpeer", "up")
+    back_up(life)
+
+
+def mistype_password(life: Life) -> None:
+    for host in life.masters():
+        host.put(CREDENTIALS, "RESTIC_PASSWORD=mistyped\n", 0o600)
+    life.pick().kpeer("backup", seconds=SECONDS)
+    for host in life.masters():
+        life.configure(host)
+    back_up(life)
+
+
+def check_backups(life: Life) -> None:
+    life.run(life.pick(), "kpeer", "backup", "--check")
+
+
+def restore(life: Life, host: Host, *words: str) -> None:
+    assert not life.is_refused(host, "kpeer", *words, "--yes"), life.remarks
+    life.run(host, "kpeer", *words, "--yes")
+
+
+def restore_claim(life: Life) -> None:
+    made = life.pick_backup()
+    name = life.chance.choice(sorted(set(life.backups[made].claims) & set(life.claims)))
+    restore(life, life.pick(), "volumes", "restore", name, "--from", made)
+    life.expect_restored(made, [name])
+
+
+def restore_all(life: Life) -> None:
+    made = life.pick_backup()
+    restore(life, life.pick(), "volumes", "restore", "--all", "--from", made)
+    life.expect_restored(made, life.backups[made].claims)
+
+
+def has_shop(backup: Backup) -> bool:
+    return SHOP in backup.claims
+
+
+def restore_namespace(life: Life) -> None:
+    made = life.pick_backup(has_shop)
+    if SHOP in life.claims:
+        delete(life)
+    restore(life, life.chance.choice(life.masters()), "restore", "--to", made, "--namespace", "shop")
+    life.expect_restored(made, [SHOP])
+
+
+def roll_back(life: Life) -> None:
+    made = life.pick_backup(lambda backup: backup.version == life.version)
+    saved = life.backups[made].claims
+    restore(life, life.chance.choice(life.masters()), "restore", "--to", made)
+    life.concerned.add(ALL)
+    kept = {name for name in saved if any(host.has(f"{VOLUMES}/{saved[name].volume.removeprefix('local-')}")
+                                          for host in life.hosts)}
+    assert kept == set(saved), f"no host has the volumes of {set(saved) - kept}"
+    life.claims = {name: life.claims[name] if name in life.claims and life.claims[name].volume == claim.volume
+                   else claim for name, claim in saved.items()}
+
+
+def lose_master(life: Life) -> None:
+    master, = life.masters()
+    back_up(life)
+    wait_until("the workers have the backup", lambda: master.status()["backup"]["copies"] >= 2, SECONDS)
+    life.wipe(master)
+    for host in set(life.hosts) - {master}:
+        wait_until("the master is missed", lambda: "failed" in {each["state"] for each in host.members()["members"]}, 60)
+    life.run(life.pick(master), "kpeer", "restore", "--yes")
+    life.replace(master)
+
+
+def recover(life: Life) -> None:
+    """All hosts are lost. Only the repository and its password are left."""
+    if not life.backups:
+        back_up(life)
+    made = life.pick_backup()
+    backup = life.backups[made]
+    for host in life.hosts:
+        life.firmware.switch_off(host)
+    life.hosts[:], life.version, life.claims = backup.hosts, backup.version, {}
+    life.wipe(*life.hosts)
+    if not life.is_bare:
+        life.prepare_runtime(*life.hosts)
+    job = backup.master.start("sh", "-c", 'echo "$0" | "$@"', life.password, "kpeer", "restore", "--yes",
+                              "--backup-repository", REPOSITORY, "--to", made)
+    wait_until("a code is shown", lambda: "--code" in job.text() or not job.running(), SECONDS)
+    assert job.running(), job.wait()
+    life.lab.form("--code", re.findall(r"--code (\S+)", job.text())[0], seconds=SECONDS,
+                  hosts=[host for host in life.hosts if host is not backup.master])
+    if life.is_bare:
+        life.prepare_runtime(*life.hosts)
+    job.wait(SECONDS).expect(0)
+    life.concerned.add(ALL)
+    life.expect_restored(made, backup.claims)
+
+
+# --- hosts ---
+
+def drain(life: Life, host: Host, flags: list[str], *words: str, effect: Callable[[], bool],
+          seconds: int = SECONDS) -> None:
+    """The user adds flags while the command is refused."""
+    while life.is_refused(host, "kpeer", *words):
+        assert flags, life.remarks
+        words += (flags.pop(),)
+    life.run(host, "kpeer", *words, effect=effect, seconds=seconds)
+
+
+def reboot(life: Life) -> None:
+    host = life.pick()
+    host.put("/run/reboot-required", "")
+    life.concerned.add(host.name)
+    drain(life, life.pick(host), ["--force"], "reboot", "--needed", "--yes",
+          effect=lambda: not host.has("/run/reboot-required"))
+
+
+def power_off(life: Life) -> None:
+    life.firmware.expected = "poweroff"
+    life.concerned.add(ALL)
+    life.run(life.pick(), "kpeer", "poweroff", "--yes",
+             effect=lambda: all(host.name in life.firmware.off for host in life.hosts))
+    life.firmware.expected = "reboot"
+    life.firmware.switch_on(*life.chance.sample(life.hosts, len(life.hosts)))
+
+
+def upgrade_kubernetes(life: Life) -> None:
+    upgrade.offer(life.lab, upgrade.OWN, upgrade.NEXT)
+    life.concerned.add(ALL)
+    life.version = upgrade.NEXT
+    drain(life, life.pick(), ["--force"], "upgrade", upgrade.NEXT, seconds=4 * SECONDS,
+          effect=lambda: upgrade.versions(life.cluster.master) == {f"v{upgrade.NEXT}"})
+
+
+def upgrade_kpeer(life: Life) -> None:
+    host = life.pick()
+    install(host, life.chance.randbytes(8))
+    life.sync(host)
+    life.program = host.path("/usr/bin/kpeer").read_bytes()
+    host.run("systemctl", "restart", "kpeer").expect(0)
+    life.cluster.settle()
+    life.run(host, "kpeer", "upgrade", "--kpeer",
+             effect=lambda: all(each.path("/usr/bin/kpeer").read_bytes() == life.program for each in life.hosts))
+
+
+def apply_config(life: Life) -> None:
+    host, setting = life.pick(), f"maxPods: {life.chance.randint(111, 200)}\n"
+    life.kubelet = KUBELET + setting
+    life.configure(host)
+    assert not life.is_refused(host, "kpeer", "config", "apply"), life.remarks
+    life.run(host, "kpeer", "config", "apply",
+             effect=lambda: all(setting in each.get("/var/lib/kubelet/config.yaml") for each in life.hosts))
+
+
+def rotate_key(life: Life) -> None:
+    old = life.hosts[0].get(KEY)
+    life.run(life.pick(), "kpeer", "key", "rotate",
+             effect=lambda: len(keys := {host.get(KEY) for host in life.hosts}) == 1 and old not in keys)
+
+
+def change_masters(life: Life) -> None:
+    count = 3 if len(life.masters()) == 1 else 1
+    life.run(life.pick(), "kpeer", "masters", str(count), seconds=2 * SECONDS,
+             effect=lambda: len(life.masters()) == count)
+
+
+def add_host(life: Life) -> None:
+    if len(life.lab.hosts) == len(life.hosts):
+        with life.firmware.lock:
+            life.install(life.lab.add(key=False))
+    else:
+        life.wipe(life.lab.hosts[-1])
+    life.join(life.lab.hosts[-1])
+    life.hosts.append(life.lab.hosts[-1])
+
+
+def leave(life: Life) -> None:
+    """The fourth host stays away. Any other one joins again."""
+    host = life.workers()[-1] if len(life.hosts) > 3 else life.chance.choice(life.workers())
+    life.concerned.add(host.name)
+    drain(life, host, ["--abandon-pods", "--abandon-volumes"], "leave", "--move-volumes",
+          effect=lambda: not host.has("/var/lib/kpeer/agent/identity"))
+    if host in life.hosts[3:]:
+        life.hosts.remove(host)
+        life.firmware.switch_off(host)
+    else:
+        life.join(host)
+
+
+def evict(life: Life) -> None:
+    host = life.chance.choice(life.workers())
+    life.wipe(host)
+    life.run(life.pick(host), "kpeer", "evict", host.name)
+    life.replace(host)
+
+
+@dataclasses.dataclass(frozen=True)
+class Action:
+    run: Callable[[Life], None]
+    weight: float
+    faults: tuple[str, ...] = ()
+    applies: Callable[[Life], object] = lambda life: True
+
+
+BRIEF = ("hang-up", "kill", "partition", "full-disk", "power-cut")
+ANY = (*BRIEF, "wipe")
+
+ACTIONS = {
+    "start": Action(start, 0),
+    "start-released": Action(lambda life: start(life, is_released=True), 0),
+    "start-bare": Action(lambda life: start(life, is_bare=True), 0),
+    "wait": Action(wait, 2, ANY[1:]),
+    "deploy": Action(deploy, 10, (), lambda life: SHOP not in life.claims),
+    "delete": Action(delete, 2, (), lambda life: SHOP in life.claims),
+    "recreate": Action(recreate, 2, (), lambda life: SHOP in life.claims),
+    "move": Action(move, 6, BRIEF),
+    "backup": Action(back_up, 8, ANY),
+    "edit-settings": Action(edit_settings, 2),
+    "mistype-password": Action(mistype_password, 2, (), lambda life: life.backups),
+    "check-backups": Action(check_backups, 2, ANY, lambda life: life.backups and life.is_current),
+    "restore-claim": Action(restore_claim, 4, BRIEF, lambda life: life.backups),
+    "restore-all": Action(restore_all, 2, BRIEF, lambda life: life.backups),
+    "restore-namespace": Action(restore_namespace, 3, BRIEF,
+                                lambda life: life.is_current and any(map(has_shop, life.backups.values()))),
+    "roll-back": Action(roll_back, 2, BRIEF,
+                        lambda life: any(each.version == life.version for each in life.backups.values())),
+    "lose-master": Action(lose_master, 1, (), lambda life: len(life.masters()) == 1),
+    "reboot": Action(reboot, 2, BRIEF),
+    "poweroff": Action(power_off, 1),
+    "upgrade": Action(upgrade_kubernetes, 6, BRIEF, lambda life: life.is_bare and life.version == upgrade.OWN),
+    "upgrade-kpeer": Action(upgrade_kpeer, 1, BRIEF),
+    "config-apply": Action(apply_config, 1, BRIEF),
+    "rotate-key": Action(rotate_key, 2, BRIEF),
+    "three-masters": Action(change_masters, 1, BRIEF, lambda life: len(life.masters()) == 1),
+    "one-master": Action(change_masters, 10, BRIEF, lambda life: len(life.masters()) == 3),
+    "add-host": Action(add_host, 1, (), lambda life: len(life.hosts) == 3),
+    "leave": Action(leave, 1.5, (), Life.workers),
+    "evict": Action(evict, 1, (), lambda life: life.workers() and life.is_backed_up()),
+    "recover": Action(recover, 0),
+}

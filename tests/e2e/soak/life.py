@@ -1,0 +1,236 @@
+"""One cluster, what its user knows about it, and how that user runs a command."""
+
+import dataclasses
+import functools
+import pathlib
+import random
+import re
+import subprocess
+import time
+from collections.abc import Callable, Iterable
+
+from harness import debian
+from harness.agree import all_ready
+from harness.cluster import Cluster, operation_of
+from harness.lab import KEY, Done, Host, Job, Lab, wait_until, write_program
+from harness.operations import KUBEADM_FILE
+from harness.run import Trial
+from harness.workload import BUILT, DATABASES, PROGRAM, RECORDS, Object, Workload, load_images
+from harness.workload_report import Request, parse_requests
+from years_checks import upgrade
+
+SECONDS = 120  # times SLACK
+REPOSITORY = f"{RECORDS}/repository"
+CREDENTIALS = "/etc/kpeer/backup-credentials"
+PACKAGES = ("restic", "rsync", "libpopt0")
+REFUSED = 6
+ALL = "*"
+# The hosts have no registry, so a full disk must not cost them their images.
+KUBELET = """apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+evictionHard: {memory.available: 100Mi}
+imageGCHighThresholdPercent: 100
+"""
+
+
+@dataclasses.dataclass(frozen=True)
+class Claim:
+    volume: str
+    host: str
+    writes: frozenset[int]  # the times of its commits and marker files, in microseconds
+
+
+@dataclasses.dataclass(frozen=True)
+class Backup:
+    claims: dict[str, Claim]
+    master: Host
+    hosts: list[Host]
+    version: str
+
+
+class QuickWorkload(Workload):
+    """Without its deliberate delays. The client asks only the databases, and keeps its records on the share."""
+
+    def __init__(self, master: Host, servers: Host, clients: Host, share: pathlib.Path) -> None:
+        super().__init__(master, servers, clients)
+        self.share, self.services, self.has_traefik = share, DATABASES, False
+
+    @functools.cached_property
+    def manifests(self) -> list[Object]:
+        items = super().manifests
+        for each in items:
+            if each["kind"] in ("StatefulSet", "Deployment"):
+                container, = each["spec"]["template"]["spec"]["containers"]
+                container.pop("lifecycle", None)
+                container["args"] = [word.replace("20", "0") for word in container["args"]]
+        return items
+
+    def requests(self, service: str) -> list[Request]:
+        return parse_requests(path.read_text()) if (path := self.share / service).exists() else []
+
+
+class Life:
+    """`share` is a directory that all hosts mount, as from a NAS."""
+
+    def __init__(self, trial: Trial, share: str) -> None:
+        self.trial, self.share = trial, pathlib.Path(share)
+        self.hosts: list[Host] = []
+        self.version, self.settings, self.kubelet, self.password = upgrade.OWN, "", KUBELET, ""
+        self.claims: dict[str, Claim] = {}  # what must exist
+        self.backups: dict[str, Backup] = {}
+        self.containers: dict[str, set[str]] = {}  # each with its application and host
+        # Of the current action:
+        self.chance = random.Random()
+        self.fault: Callable[[Life, Job, Host], None] | None = None
+        self.concerned: set[str] = set()  # applications and hosts whose pods may stop
+        self.restored: set[str] = set()  # claims that have returned to a backup
+        self.remarks: list[str] = []
+
+    # --- hosts ---
+
+    def form(self, program: pathlib.Path, is_bare: bool) -> None:
+        self.program, self.is_bare = program.read_bytes(), is_bare
+        options = {"disk": "12G", "bind": [f"{self.share}:{RECORDS}:rw", f"{upgrade.VERSIONS}:/opt/versions"]}
+        self.lab: Lab = self.trial.bare(3, mirrors=True, **options) if is_bare else self.trial.full(3, **options)
+        self.hosts = list(self.lab.hosts)
+        if is_bare:
+            upgrade.offer(self.lab, upgrade.OWN)
+        for host in self.hosts:
+            self.install(host)
+        for job in [host.up("--expect", "3", *(("--role", "master") if host is self.hosts[0] else ()))
+                    for host in self.hosts]:
+            job.wait(2 * SECONDS).expect(0)
+        self.cluster = Cluster(self.lab, SECONDS)
+        self.cluster.hosts, self.firmware = self.hosts, self.cluster.firmware
+        self.prepare_runtime(*self.hosts)
+        self.workload = QuickWorkload(*self.hosts, self.share)
+        self.workload.deploy()
+        self.sync(*self.hosts)
+
+    @property
+    def is_current(self) -> bool:
+        """Whether kpeer is newer than the release."""
+        return b"skip-unreachable" in self.program
+
+    def masters(self) -> list[Host]:
+        return [host for host in self.hosts if host.has("/etc/kubernetes/manifests/kube-apiserver.yaml")]
+
+    def workers(self) -> list[Host]:
+        return [host for host in self.hosts if host not in self.masters()]
+
+    def pick(self, *excluded: Host) -> Host:
+        return self.chance.choice([host for host in self.hosts if host not in excluded])
+
+    def host(self, name: str) -> Host:
+        return next(host for host in self.lab.hosts if host.name == name)
+
+    @staticmethod
+    def sync(*hosts: Host) -> None:
+        """For what the test itself has written."""
+        subprocess.run(["sync", "--file-system", *(host.disk for host in hosts)], check=True)
+
+    def configure(self, host: Host) -> None:
+        host.configure(f"{upgrade.CONFIG if self.is_bare else ''}backup:\n  repository: {REPOSITORY}\n"
+                       f"  credentials_file: {CREDENTIALS}\n{self.settings}")
+        host.put(KUBEADM_FILE, self.kubelet)
+        host.put(CREDENTIALS, "", 0o600)
+        self.sync(host)
+
+    def install(self, host: Host) -> None:
+        host.remove("/usr/bin/kpeer")
+        write_program(host.path("/usr/bin/kpeer"), self.program)
+        write_program(host.path(PROGRAM), (BUILT / "workload").read_bytes())
+        (debian.add if self.is_bare else debian.offer)(host, *PACKAGES)
+        for version in (upgrade.OWN, upgrade.NEXT) if self.is_bare else ():
+            upgrade.offer_images(host, version)
+        self.configure(host)
+
+    def prepare_runtime(self, *hosts: Host) -> None:
+        for host in hosts:
+            wait_until("containerd runs", lambda: host.run("ctr", "version").status == 0, SECONDS)
+            load_images(host, "workload")
+        self.sync(*hosts)
+
+    def wipe(self, *hosts: Host) -> None:
+        for host in hosts:
+            self.concerned.add(host.name)
+            self.firmware.switch_off(host)
+        for host in hosts:
+            self.lab.tool("wipe", host.name)
+            self.firmware.switch_on(host)
+            self.lab.furnish(host, key=False)
+            self.install(host)
+
+    def join(self, host: Host) -> None:
+        host.put(KEY, self.masters()[0].get(KEY), 0o600)
+        self.sync(host)
+        if not self.is_bare:
+            self.prepare_runtime(host)
+        self.lab.form(hosts=[host], seconds=SECONDS)
+        if self.is_bare:
+            self.prepare_runtime(host)
+
+    # --- data ---
+
+    def pick_backup(self, fits: Callable[[Backup], bool] = lambda backup: True) -> str:
+        return self.chance.choice([name for name, backup in self.backups.items() if fits(backup)])
+
+    def expect_restored(self, made: str, names: Iterable[str]) -> None:
+        for name in names:
+            self.claims[name] = self.backups[made].claims[name]
+            self.restored.add(name)
+            self.concerned.add(application_of(name))
+
+    def replace(self, host: Host) -> None:
+        """A wiped host joins again, and its volumes come from the last backup that has each."""
+        self.join(host)
+        self.await_idle()
+        for name in [name for name, claim in self.claims.items() if claim.host == host.name]:
+            made = max(made for made, backup in self.backups.items() if name in backup.claims)
+            self.pick().kpeer("volumes", "restore", name, "--from", made, "--yes", seconds=SECONDS).expect(0)
+            self.expect_restored(made, [name])
+
+    def is_backed_up(self) -> bool:
+        return set(self.claims) <= {name for backup in self.backups.values() for name in backup.claims}
+
+    # --- commands ---
+
+    def await_idle(self) -> None:
+        members = [host for host in self.hosts if host.has("/var/lib/kpeer/agent/identity")]
+        wait_until("no operation runs", lambda: not any(map(operation_of, members)), 2 * SECONDS)
+        all_ready(members, SECONDS)
+
+    def run(self, host: Host, *words: str, effect: Callable[[], bool] | None = None, seconds: int = SECONDS) -> Done:
+        """The action's fault strikes during its first command. If that fails, the user repeats it."""
+        fault, self.fault = self.fault, None
+        job = host.start(*words)
+        if fault:
+            lines, until = self.chance.randint(1, 8), time.monotonic() + self.chance.uniform(0, seconds / 10)
+            while job.running() and job.text().count("\n") < lines and time.monotonic() < until:
+                time.sleep(0.05)
+            victim = self.pick()
+            self.remarks.append(f"typed on {host.name}, fault on {victim.name} after {job.text().splitlines()[-1:]}")
+            fault(self, job, victim)
+        done = job.wait(seconds)
+        if fault and done.status:
+            self.await_idle()
+            if effect and effect():
+                return done
+            self.remarks.append(f"repeated after status {done.status}")
+            return self.run(host, *words, effect=effect, seconds=seconds)
+        done.expect(0)
+        wait_until(f"the effect of {done}", effect or (lambda: True), SECONDS / 4)
+        return done
+
+    def is_refused(self, host: Host, *words: str) -> bool:
+        """By its dry run. Then the command itself must be refused too."""
+        plan = host.run(*words, "--dry-run", seconds=SECONDS)
+        if plan.status:
+            plan.expect(REFUSED)
+            host.run(*words, seconds=SECONDS).expect(REFUSED)
+            self.remarks.append("refused: " + plan.err.splitlines()[0][:100])
+        return plan.status != 0
+
+
+def application_of(claim: str) -> str:
+    return re.sub(r"^.*/(data-)?|-\d$", "", claim)

@@ -1,0 +1,69 @@
+"""A life as lines of text: `ACTION NUMBER [FAULT]`. The number seeds the action's own choices."""
+
+import random
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+
+from harness.run import Trial
+
+from . import checks
+from .actions import ACTIONS
+from .faults import FAULTS
+from .life import Life
+
+FAULT_SHARE = 0.3
+ON_THE_RELEASE = ("deploy", "backup", "move", "upgrade-kpeer")  # not random: its known faults would end the life
+
+Source = Callable[[Life], Iterator[str]]
+
+
+def draw(seed: int, count: int) -> Source:
+    def lines(life: Life) -> Iterator[str]:
+        chance = random.Random(seed)
+        start = chance.choice(("start", "start", "start", "start-released", "start-bare"))
+        opening = [start, *(ON_THE_RELEASE if start == "start-released" else ())]
+        yield from (f"{name} {chance.randrange(1000)}" for name in opening)
+        for _ in range(count + 1 - len(opening)):
+            names = [name for name, action in ACTIONS.items() if action.applies(life)]
+            name, = chance.choices(names, [ACTIONS[each].weight for each in names])
+            faults = ACTIONS[name].faults
+            fault = chance.choice(faults) if faults and (name == "wait" or chance.random() < FAULT_SHARE) else ""
+            yield f"{name} {chance.randrange(1000)} {fault}".strip()
+        yield f"recover {chance.randrange(1000)}"
+
+    return lines
+
+
+def replay(text: str) -> Source:
+    rows = [words for line in text.splitlines() if (words := line.partition("#")[0].split())]
+    for name, *rest in rows:
+        if name not in ACTIONS or len(rest) not in (1, 2) or not set(rest[1:]) <= set(FAULTS):
+            raise ValueError(f"expected ACTION NUMBER [FAULT], got: {name} {' '.join(rest)}")
+    if not rows or not rows[0][0].startswith("start"):
+        raise ValueError("the first action must be a start")
+    return lambda life: map(" ".join, rows)
+
+
+def perform(life: Life, line: str) -> str:
+    name, number, *fault = line.split()
+    if not ACTIONS[name].applies(life):
+        return "does not apply"
+    life.chance, life.fault = random.Random(number), FAULTS[fault[0]] if fault else None
+    life.concerned, life.restored, life.remarks = set(), set(), []
+    began, before = time.time(), life.containers
+    ACTIONS[name].run(life)
+    checks.check_all(life, began, before)
+    return "; ".join([f"{time.time() - began:.0f} s", *life.remarks])
+
+
+def run(trial: Trial, source: Source, report: Callable[[str], None]) -> None:
+    with tempfile.TemporaryDirectory(prefix="kpeer-soak-", ignore_cleanup_errors=True) as share:
+        life, lines = Life(trial, share), []
+        try:
+            for line in source(life):
+                lines.append(line)
+                report(f"{line:<36}# {perform(life, line)}")
+        except Exception:
+            trial.notes += ["# for --replay:", *lines, f"# {'; '.join(life.remarks)}"]
+            raise
