@@ -28,7 +28,8 @@ def wait(life: Life) -> None:
 
 def deploy(life: Life) -> None:
     """One replica with a claim, in a namespace of its own."""
-    trio, = (each for each in life.workload.manifests if (each["kind"], each["metadata"]["name"]) == ("StatefulSet", "trio"))
+    trio, = (each for each in life.workload.manifests
+             if (each["kind"], each["metadata"]["name"]) == ("StatefulSet", "trio"))
     labels = {"app": "shop"}
     life.cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}})
     life.cluster.apply(trio | {"metadata": {"name": "shop", "namespace": "shop"}, "spec": trio["spec"] | {
@@ -149,7 +150,8 @@ def lose_master(life: Life) -> None:
     wait_until("the workers have the backup", lambda: master.status()["backup"]["copies"] >= 2, SECONDS)
     life.wipe(master)
     for host in set(life.hosts) - {master}:
-        wait_until("the master is missed", lambda: "failed" in {each["state"] for each in host.members()["members"]}, 60)
+        wait_until("the master is missed",
+                   lambda: "failed" in {each["state"] for each in host.members()["members"]}, 60)
     life.run(life.pick(master), "kpeer", "restore", "--yes")
     life.replace(master)
 
