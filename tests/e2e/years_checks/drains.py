@@ -63,10 +63,13 @@ def restore_all(cluster: Cluster, workload: Workload) -> None:
     words, old = ("kpeer", "volumes", "restore", "--all", "--from", made), set(replicas(cluster))
     master.run(*words, "--dry-run", seconds=SECONDS).expect(0, "regardless of the PodDisruptionBudget trio")
     job = master.start(*words, "--yes")
-    while job.running():
+
+    def has_ended() -> bool:
         now = set(replicas(cluster))
         assert not (now & old and now - old), "a restored replica ran beside one with newer data"
-        time.sleep(0.5)
+        return not job.running()
+
+    wait_until("the restore ends", has_ended, SECONDS)
     job.wait().expect(0, r"restored 3 claims on \w+, \w+")
     assert len(newer) == 5 and not any(path.exists() for path in newer) and not old & set(replicas(cluster))
     assert_holds(workload, commits)
