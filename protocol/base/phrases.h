@@ -22,6 +22,9 @@
 /* Follows a claim's name in a restore's error. */
 #define PHRASE_UNREADABLE " was not restored: "
 
+/* The end of the hint for a blocked drain. */
+#define PHRASE_OR_FORCE "or repeat this command with --force to stop such pods anyway"
+
 /* In the annotations of a Service: "TCP port 80 is used by the host NAME". */
 #define PHRASE_USED_BY " is used by "
 #define PHRASE_HOST    "the host "

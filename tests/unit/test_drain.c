@@ -59,8 +59,12 @@ static void add_pod(const char *metadata)
         object_of("{metadata: {name: db, namespace: shop, uid: u, %s}, spec: {nodeName: node2}}", metadata));
 }
 
+/* Its other pods are starting on another Node. */
 static void put_budget(int pods)
 {
+    for (int i = 1; i < pods; i++)
+        json_array_append(items_of("pods"),
+                          object_of("{metadata: {namespace: shop}, spec: {nodeName: node3}}"));
     json_object_set(objects, "poddisruptionbudgets",
                     object_of("items: [{metadata: {name: keep, namespace: shop}, spec: {selector: {}}, "
                               "status: {desiredHealthy: 1, expectedPods: %d}}]",
@@ -159,14 +163,14 @@ static void test_the_check_names_blockers_first_and_is_bounded(void **state)
 {
     static struct step_result result;
 
-    put_budget(2);
+    put_budget(50); /* 41 notes, and one that the first pod is down */
     for (int i = 0; i < 40; i++)
         add_pod("");
     for (int force = 0; force < 2; force++) {
         assert_int_equal(drain_check(begin_step(ENDS_MS), "node2", force, &result, &err),
                          force ? 0 : KPEER_EREFUSED);
         assert_memory_equal(result.blob, "pod shop/db has no controller", 29);
-        assert_string_equal(strrchr((char *)result.blob, '\n'), "\nand 51 more");
+        assert_string_equal(strrchr((char *)result.blob, '\n'), "\nand 52 more");
         assert_in_range(result.blob_bytes, 1400, 1500);
         assert_null(find_call("PATCH"));
         step_result_fini(&result);

@@ -49,8 +49,8 @@ static json_t *add_node(const char *name)
 
 static json_t *begin_with(const char *metadata, const char *spec)
 {
-    view = (struct drain_view){"here",          object_of("[]"), object_of("[]"),
-                               object_of("[]"), object_of("[]"), .nodes = object_of("[]")};
+    view = (struct drain_view){"here",          object_of("[]"),          object_of("[]"), object_of("[]"),
+                               object_of("[]"), .nodes = object_of("[]"), .now = 3600};
     add_node("here");
     add_node("elsewhere");
     return add_pod("here", "primary", metadata, spec);
@@ -107,7 +107,7 @@ static void test_budgets(void **state)
         {"selector: {matchExpressions: [{key: role, operator: NotIn, values: [primary]}]}", NEVER},
         {SELECTS ", unhealthyPodEvictionPolicy: AlwaysAllow", NEVER, "never"},
         {SELECTS, "conditions: [{reason: SyncFailed}]", "cannot evaluate"},
-        {SELECTS, "expectedPods: 2, desiredHealthy: 1, currentHealthy: 1", NULL, "needs more healthy pods"},
+        {SELECTS, "expectedPods: 2, desiredHealthy: 1, currentHealthy: 1", "are missing"},
         {SELECTS, "expectedPods: 2, desiredHealthy: 1, disruptionsAllowed: 1"},
     };
 
@@ -127,6 +127,13 @@ static void test_budgets_that_an_operator_lifts_do_not_block(void **state)
     assert_finds("never", NULL);
     add_pod("elsewhere", "replica", OPERATOR, CLAIM);
     assert_finds(NULL, "operator");
+    add_pod("here", "replica", OPERATOR, "");
+    assert_finds(NULL, "operator");
+    add_pod("here", "replica", OPERATOR, PINNED);
+    assert_finds("before a switchover", "is down");
+    view.only_tied = true; /* a move cordons no Node */
+    assert_int_equal(rules_judge_budget(&view, json_array_get(view.pods, 0), &(struct budget_use){0}),
+                     BUDGET_BLOCKS);
 
     begin_with(OWNER("longhorn.io/v1beta2", "InstanceManager"), "");
     add_object(view.budgets, SELECTS, NEVER);
@@ -220,6 +227,16 @@ static void test_a_budget_must_allow_all_tied_pods_at_once(void **state)
     assert_finds("lets only 1", "is down");
 }
 
+static void test_the_last_room_goes_to_a_pod_with_a_budget(void **state)
+{
+#define LARGE "containers: [{resources: {requests: {cpu: '2'}}}]"
+    const json_t *protected = begin_with(SET, LARGE), *other = add_pod("here", "a", SET, LARGE);
+
+    add_object(view.budgets, SELECTS, ONE_OF_3);
+    assert_finds(NULL, "fits no other host");
+    assert_true(rules_is_tied(&view, other) && !rules_is_tied(&view, protected));
+}
+
 static void test_only_a_move_that_helps_is_suggested(void **state)
 {
     struct err err = {0};
@@ -235,11 +252,17 @@ static void test_only_a_move_that_helps_is_suggested(void **state)
 
 static void test_a_failing_replica_is_not_waited_for(void **state)
 {
+#define UNREADY_SINCE(time)                                                                                  \
+    "conditions: [{type: Ready, status: 'False', lastTransitionTime: '1970-01-01T" time "Z'}]"
     static const char *const failures[] = {
         "containerStatuses: [{state: {waiting: {reason: CrashLoopBackOff}}}]",
         "initContainerStatuses: [{state: {terminated: {exitCode: 1}}}]",
-        "conditions: [{type: PodScheduled, status: 'False'}]"};
+        "conditions: [{type: PodScheduled, status: 'False'}]", UNREADY_SINCE("00:49:00")};
 
+    begin_with(SET, "");
+    json_object_set(add_pod("elsewhere", "primary", SET, ""), "status", object_of(UNREADY_SINCE("00:51:00")));
+    add_object(view.budgets, SELECTS, "expectedPods: 2, desiredHealthy: 1, currentHealthy: 1");
+    assert_finds(NULL, "needs more healthy pods");
     for (size_t i = 0; i < COUNT_OF(failures); i++) {
         begin_with(SET, "");
         json_object_set(add_pod("elsewhere", "primary", SET, ""), "status", object_of("%s", failures[i]));
@@ -272,6 +295,7 @@ int main(void)
         cmocka_unit_test_teardown(test_budgets, objects_free),
         cmocka_unit_test_teardown(test_budgets_that_an_operator_lifts_do_not_block, objects_free),
         cmocka_unit_test_teardown(test_a_budget_must_allow_all_tied_pods_at_once, objects_free),
+        cmocka_unit_test_teardown(test_the_last_room_goes_to_a_pod_with_a_budget, objects_free),
         cmocka_unit_test_teardown(test_only_a_move_that_helps_is_suggested, objects_free),
         cmocka_unit_test_teardown(test_a_failing_replica_is_not_waited_for, objects_free),
         cmocka_unit_test_teardown(test_an_application_that_goes_down_is_stopped_last, objects_free),

@@ -14,7 +14,9 @@
     ", labelSelector: {matchLabels: {app: " app "}}}]}}"
 #define REQUESTS(list) "containers: [{resources: {requests: {" list "}}}]"
 #define PORT           "containers: [{ports: [{hostPort: 80, protocol: TCP}]}]"
-#define TAINT          "{key: gpu, value: big, effect: NoSchedule}"
+#define SPREAD(more)                                                                                         \
+    "topologySpreadConstraints: [{maxSkew: 1, whenUnsatisfiable: DoNotSchedule, labelSelector: {}, " more "}]"
+#define TAINT "{key: gpu, value: big, effect: NoSchedule}"
 
 /* The pod `db` moves to host b. Hosts a and b share a zone. */
 static const struct {
@@ -37,6 +39,11 @@ static const struct {
     {REQUESTS("example.com/gpu: '1'"), "", "", "insufficient example.com/gpu"},
     {PORT, "nodeName: a, " PORT, "", ""},
     {PORT, "nodeName: b, " PORT, "", "its host port 80/TCP is in use"},
+    {SPREAD("topologyKey: host"), "nodeName: b", "", "its topology spread constraint is not met"},
+    {SPREAD("topologyKey: host, matchLabelKeys: [app, absent]"), "nodeName: b", "", ""},
+    {SPREAD("topologyKey: zone"), "nodeName: b", "", ""},
+    {SPREAD("topologyKey: zone, minDomains: 2"), "nodeName: b", "",
+     "its topology spread constraint is not met"},
 };
 
 static void test_rules(void **state)

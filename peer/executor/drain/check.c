@@ -37,7 +37,8 @@ int drain_view_read(struct exec_ctx *ctx, struct drain_view *view, struct err *e
                                 json_array(),
                                 json_array(),
                                 json_array(),
-                                .moves_volumes = ctx->cfg->staging && ctx->cfg->staging->moves_volumes};
+                                .moves_volumes = ctx->cfg->staging && ctx->cfg->staging->moves_volumes,
+                                .now = time(NULL)};
     int rc = api_list(ctx, API_RETRY, "/apis/policy/v1/poddisruptionbudgets", view->budgets, err);
 
     if (rc == KPEER_ENOTFOUND) /* before Kubernetes 1.21 */

@@ -15,6 +15,7 @@
 #include <jansson.h>
 
 #include "peer/executor/context.h"
+#include "peer/executor/drain/rules.h"
 
 /* Annotations of a Node. One that its administrator has cordoned gets only the first, and stays cordoned. */
 #define UPGRADE_NOTE     "kpeer-upgrade"  /* the version that it gets */
@@ -23,7 +24,6 @@
 #define POWER_LABEL      "kpeer/power"    /* power_release_nodes has something to undo */
 
 #define NODE_BOOT_ID "status.nodeInfo.bootID"
-#define DRAIN_WAIT_S 600 /* a Deployment's default progress deadline */
 
 /* Changes nothing. result->blob gets one line for each finding, blockers first, also with KPEER_EREFUSED:
  * something blocks the drain, and `force` is false. result->text names a budget of these pods, if any. */

@@ -19,9 +19,9 @@ static const json_t *node_of(const json_t *pod, const json_t *nodes)
 }
 
 /* NULL: it has none. */
-static const char *label_of(const json_t *node, const char *key)
+static const char *label_of(const json_t *object, const char *key)
 {
-    return json_string_value(json_object_get(yamljson_at(node, "metadata.labels"), key));
+    return json_string_value(json_object_get(yamljson_at(object, "metadata.labels"), key));
 }
 
 static bool tolerates_taint(const json_t *pod, const json_t *taint)
@@ -48,12 +48,19 @@ static bool selects_pod(const json_t *owner, const json_t *term, const json_t *p
     const json_t *spaces = json_object_get(term, "namespaces"),
                  *space = yamljson_at(pod, "metadata.namespace");
     const json_t *selector = json_object_get(term, "labelSelector"),
-                 *labels = yamljson_at(pod, "metadata.labels");
+                 *labels = yamljson_at(pod, "metadata.labels"),
+                 *keys = json_object_get(term, "matchLabelKeys");
     bool in_scope = json_object_get(term, "namespaceSelector") ||
                     (!spaces && json_equal(space, yamljson_at(owner, "metadata.namespace")));
 
     for (size_t i = 0; i < json_array_size(spaces); i++)
         in_scope |= json_equal(space, json_array_get(spaces, i)) != 0;
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const char *key = json_string_value(json_array_get(keys, i));
+        in_scope &=
+            !label_of(owner, key) || json_equal(json_object_get(yamljson_at(owner, "metadata.labels"), key),
+                                                json_object_get(labels, key));
+    }
     return in_scope && selector && parse_has_labels(json_object_get(selector, "matchLabels"), labels) &&
            parse_meets_requirements(json_object_get(selector, "matchExpressions"), labels);
 }
@@ -114,6 +121,8 @@ static bool meets_spread(const json_t *pod, const json_t *rule, const json_t *po
         json_integer_set(count, json_integer_value(count) + 1);
     }
     const json_t *own = json_object_get(counts, label_of(node_of(pod, nodes), key));
+    if ((json_int_t)json_object_size(counts) < yamljson_number(rule, "minDomains"))
+        json_object_set_new(counts, "(missing)", json_integer(0));
     json_object_foreach(counts, key, each)
     {
         if (json_integer_value(own) - json_integer_value(each) > yamljson_number(rule, "maxSkew"))
@@ -192,6 +201,8 @@ int placement_check(const json_t *pod, const json_t *pods, const json_t *nodes, 
         if (!tolerates_taint(pod, each))
             return err_set(err, KPEER_EREFUSED, "it does not tolerate the taint %s",
                            yamljson_text(each, "key"));
+    if (check_resources(pod, pods, node, err))
+        return KPEER_EREFUSED;
     for (size_t i = 0; (each = json_array_get(yamljson_at(pod, AFFINITY), i)) != NULL; i++)
         if (!meets_affinity(pod, each, pods, nodes))
             return err_set(err, KPEER_EREFUSED, "its pod affinity does not match");
@@ -202,5 +213,5 @@ int placement_check(const json_t *pod, const json_t *pods, const json_t *nodes, 
          i++)
         if (!meets_spread(pod, each, pods, nodes))
             return err_set(err, KPEER_EREFUSED, "its topology spread constraint is not met");
-    return check_resources(pod, pods, node, err);
+    return 0;
 }

@@ -4,8 +4,7 @@
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/drain/placement.h"
 #include "peer/executor/kube/parse.h"
-
-#define OR_FORCE "or repeat this command with --force to stop such pods anyway"
+#include "protocol/base/phrases.h"
 
 static bool reaches_volumes(const struct drain_view *view, const json_t *pod, const json_t *node)
 {
@@ -47,7 +46,15 @@ static json_t *list_staying(const struct drain_view *view)
     return staying;
 }
 
-/* A pod with an affinity for another one may fit only after that one has moved. */
+static bool has_budget(const struct drain_view *view, const json_t *pod)
+{
+    for (size_t i = 0; i < json_array_size(view->budgets); i++)
+        if (parse_budget_covers(json_array_get(view->budgets, i), pod))
+            return true;
+    return false;
+}
+
+/* Pods with a budget are placed first. One with an affinity for another may fit only after that has moved. */
 json_t *plan_find_tied(const struct drain_view *view)
 {
     json_auto_t *placed = list_staying(view);
@@ -55,7 +62,7 @@ json_t *plan_find_tied(const struct drain_view *view)
 
     for (size_t i = 0; (pod = json_array_get(view->pods, i)) != NULL; i++)
         if (rules_is_evicted(view, pod) && !yamljson_at(pod, "metadata.deletionTimestamp"))
-            json_array_append(tied, pod);
+            json_array_insert(tied, has_budget(view, pod) ? json_array_size(tied) : 0, pod);
     for (size_t before = SIZE_MAX; json_array_size(tied) < before;) {
         before = json_array_size(tied);
         for (size_t i = before; i-- > 0;) {
@@ -105,7 +112,7 @@ int plan_advise(const struct drain_view *view, struct err *err)
 {
     const json_t *pod;
 
-    err_hint(err, "resolve that, " OR_FORCE);
+    err_hint(err, "resolve that, " PHRASE_OR_FORCE);
     for (size_t i = 0; (pod = json_array_get(view->tied, i)) != NULL; i++) {
         struct budget_use use;
         struct volume v;
@@ -113,11 +120,11 @@ int plan_advise(const struct drain_view *view, struct err *err)
             continue;
         const json_t *node = find_own_volume(view, pod, &v) ? find_spare_node(*view, pod, &use) : NULL;
         if (node)
-            return err_hint(err, "move a replica: `sudo kpeer volumes move %s %s`; " OR_FORCE, v.claim,
+            return err_hint(err, "move a replica: `sudo kpeer volumes move %s %s`; " PHRASE_OR_FORCE, v.claim,
                             apps_name(node));
         err_hint(err,
                  "no other host can take a replica within that budget: add one and move a replica there, "
-                 "relax the budget, " OR_FORCE);
+                 "relax the budget, " PHRASE_OR_FORCE);
     }
     return err->code;
 }

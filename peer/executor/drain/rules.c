@@ -57,22 +57,6 @@ bool rules_is_evicted(const struct drain_view *view, const json_t *pod)
 
 /* ---- budgets ---- */
 
-/* A database's operator moves the primary's role to another pod, and Longhorn deletes the budget of a pod
- * that serves no volume any more. Nothing helps a database with one instance. */
-static bool may_be_lifted(const struct drain_view *view, const json_t *budget, const json_t *pod)
-{
-    const json_t *owner = controller_of(pod);
-    bool has_operator = strchr(yamljson_text(owner, "apiVersion"), '.') != NULL;
-
-    for (size_t i = 0; i < json_array_size(view->pods); i++) {
-        const json_t *other = json_array_get(view->pods, i);
-
-        if (is_sibling(pod, other) && (has_operator || !parse_budget_covers(budget, other)))
-            return true;
-    }
-    return has_operator && !parse_has_claim(pod);
-}
-
 static bool has_failing_container(const json_t *statuses)
 {
     const json_t *each;
@@ -90,30 +74,62 @@ static bool has_failing_container(const json_t *statuses)
 static bool is_stuck(const struct drain_view *view, const json_t *pod)
 {
     const json_t *node = yamljson_find(view->nodes, "metadata.name", yamljson_text(pod, "spec.nodeName"));
+    const json_t *ready = parse_find_condition(pod, "Ready");
 
     return parse_has_condition(pod, "PodScheduled", "False") ||
+           (!yamljson_is(ready, "status", "True") &&
+            parse_age(yamljson_text(ready, "lastTransitionTime"), view->now) > DRAIN_WAIT_S) ||
            parse_has_condition(node, "Ready", "Unknown") ||
            has_failing_container(yamljson_at(pod, "status.containerStatuses")) ||
            has_failing_container(yamljson_at(pod, "status.initContainerStatuses"));
 }
 
-/* Movable pods go first, one at a time if need be. The tied ones are then down together. */
+/* After a cordon, a database's operator moves the primary's role to a replica, and Longhorn deletes the
+ * budget of a pod that serves no volume any more. CloudNativePG first needs all replicas ready on other Nodes
+ * (setPrimaryOnSchedulableNode). A move of volumes cordons no Node. */
+static enum budget_verdict judge_operator(const struct drain_view *view, const json_t *budget,
+                                          const json_t *pod)
+{
+    bool has_operator = strchr(yamljson_text(controller_of(pod), "apiVersion"), '.') != NULL;
+    size_t replicas = 0, available = 0;
+    const json_t *other;
+
+    if (view->only_tied)
+        return BUDGET_BLOCKS;
+    if (has_operator && !parse_has_claim(pod))
+        return BUDGET_OPERATED;
+    for (size_t i = 0; (other = json_array_get(view->pods, i)) != NULL; i++)
+        if (is_sibling(pod, other) && (has_operator || !parse_budget_covers(budget, other))) {
+            replicas++;
+            available += !rules_is_tied(view, other) && !is_stuck(view, other);
+        }
+    if (!replicas)
+        return BUDGET_BLOCKS;
+    return available >= (has_operator ? replicas : 1) ? BUDGET_OPERATED : BUDGET_PRIMARY;
+}
+
+/* Movable pods go first, one at a time if need be. The tied ones are then down together. A missing pod is
+ * expected only while another one starts or stops, because its controller may wait for that. */
 static void count_use(const struct drain_view *view, const json_t *pod, struct budget_use *use)
 {
-    json_int_t stuck = 0, sound = 0;
+    bool has_stuck = false, is_changing = false;
+    json_int_t sound = 0;
     const json_t *other;
 
     for (size_t i = 0; (other = json_array_get(view->pods, i)) != NULL; i++) {
         if (!parse_budget_covers(use->budget, other) || rules_is_finished(other))
             continue;
         if (is_stuck(view, other)) {
-            stuck++;
-        } else if (!yamljson_at(other, "metadata.deletionTimestamp")) {
+            has_stuck = true;
+        } else if (yamljson_at(other, "metadata.deletionTimestamp")) {
+            is_changing = true;
+        } else {
             sound++;
+            is_changing |= !parse_has_condition(other, "Ready", "True");
             use->needed += other != pod && rules_is_tied(view, pod) && rules_is_tied(view, other);
         }
     }
-    use->spare = (stuck ? sound : yamljson_number(use->budget, "status.expectedPods")) -
+    use->spare = (is_changing && !has_stuck ? yamljson_number(use->budget, "status.expectedPods") : sound) -
                  yamljson_number(use->budget, "status.desiredHealthy");
 }
 
@@ -150,7 +166,7 @@ enum budget_verdict rules_judge_budget(const struct drain_view *view, const json
         return use->spare >= use->needed ? BUDGET_WAITS : BUDGET_EXCEEDED;
     if (yamljson_number(status, "desiredHealthy") < yamljson_number(status, "expectedPods"))
         return BUDGET_DEGRADED;
-    return may_be_lifted(view, use->budget, pod) ? BUDGET_OPERATED : BUDGET_BLOCKS;
+    return judge_operator(view, use->budget, pod);
 }
 
 /* A storage system's pod is released only after the pods that use its volumes, so it is among the last. */
@@ -259,8 +275,12 @@ static void find_for_pod(const struct drain_view *view, const json_t *pod, json_
         [BUDGET_WAITS] = "needs more healthy pods first",
         [BUDGET_OPERATED] = "allows no eviction until an operator reacts to the cordon",
         [BUDGET_BLOCKS] = "never allows an eviction",
-        [BUDGET_DEGRADED] = "allows no eviction while some of its pods fail, cannot be scheduled or are on a "
-                            "host that is down",
+        [BUDGET_PRIMARY] =
+            "allows no eviction before a switchover, and that needs the replicas ready on other "
+            "hosts",
+        [BUDGET_DEGRADED] =
+            "allows no eviction while some of its pods fail, are missing, cannot be scheduled "
+            "or are on a host that is down",
         [BUDGET_BROKEN] = "Kubernetes cannot evaluate: it may select a DaemonSet's or a Job's pods",
         [BUDGET_OVERLAPS] = "overlaps with another one, so no eviction is possible",
     };

@@ -4,6 +4,9 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <time.h>
+
+#define DRAIN_WAIT_S 600 /* a Deployment's default progress deadline */
 
 struct drain_view {
     const char *node;
@@ -11,6 +14,7 @@ struct drain_view {
     json_t *tied;       /* those of `pods` that stop, and that no other Node can replace */
     bool only_tied;     /* no other pod stops, and these may be on any Node */
     bool moves_volumes; /* kpeer's volumes leave the Node first */
+    time_t now;
 };
 
 bool rules_is_finished(const json_t *pod);
@@ -27,6 +31,7 @@ enum budget_verdict {
     BUDGET_WAITS,    /* until more of its pods are healthy */
     BUDGET_OPERATED, /* allows no eviction, but an operator may change that after the cordon */
     BUDGET_BLOCKS,
+    BUDGET_PRIMARY,  /* its operator has no replica to switch over to */
     BUDGET_DEGRADED, /* too many of its pods cannot become healthy */
     BUDGET_EXCEEDED, /* it allows fewer evictions than it has tied pods */
     BUDGET_BROKEN,   /* Kubernetes cannot count its pods */

@@ -79,11 +79,7 @@ static const json_t *find_taint(const json_t *node)
 
 static time_t tainted_for_s(const json_t *node)
 {
-    struct tm since = {0};
-
-    return strptime(yamljson_text(find_taint(node), "timeAdded"), APPS_TIME_FORMAT, &since)
-               ? time(NULL) - timegm(&since)
-               : 0;
+    return parse_age(yamljson_text(find_taint(node), "timeAdded"), time(NULL));
 }
 
 /* Taints are replaced as a whole, so the patch applies only to the version that was read. */

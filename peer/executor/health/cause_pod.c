@@ -6,6 +6,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/apps/apps.h"
+#include "peer/executor/kube/parse.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/network/policy.h"
 #include "protocol/base/mem.h"
@@ -137,14 +138,6 @@ struct pod_check {
     struct pod_failure *failure;
 };
 
-/* Seconds since a time of the API; 0 where there is none. */
-static time_t age_of(const struct pod_check *c, const char *text)
-{
-    struct tm tm = {0};
-
-    return strptime(text, "%Y-%m-%dT%H:%M:%SZ", &tm) ? c->now - timegm(&tm) : 0;
-}
-
 /* The log of one start of a container; NULL: there is none that was written to since then. A static pod's
  * directory has the hash of its manifest in place of a UID. */
 static char *read_log(const struct pod_check *c, json_int_t start, time_t since)
@@ -186,7 +179,7 @@ static bool take_exit(const struct pod_check *c, const json_t *terminated, json_
 
 static bool check_running(const struct pod_check *c, const json_t *status, json_int_t start)
 {
-    time_t age = age_of(c, apps_text(status, "state", "running", "startedAt", NULL));
+    time_t age = parse_age(apps_text(status, "state", "running", "startedAt", NULL), c->now);
     const json_t *last = get_list(status, "lastState", "terminated");
     struct pod_failure *f = c->failure;
 
@@ -232,7 +225,7 @@ static bool check_stuck(const struct pod_check *c)
     char said[LAST_WORDS_BYTES];
 
     if (strcmp(apps_text(c->pod, "status", "phase", NULL), "Pending") != 0 ||
-        age_of(c, apps_text(c->pod, "status", "startTime", NULL)) < STUCK_S)
+        parse_age(apps_text(c->pod, "status", "startTime", NULL), c->now) < STUCK_S)
         return false;
     last_words_kubelet_about(c->ctx, c->now - CAUSE_BACKOFF_S, c->failure->name, said);
     c->failure->state = "cannot start";

@@ -12,6 +12,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <time.h>
 
 #include "peer/base/reference.h"
 #include "protocol/base/err.h"
@@ -46,6 +47,9 @@ void parse_node(const json_t *root, struct parse_node *node);
 
 /* That entry of an object's status.conditions, or NULL. */
 const json_t *parse_find_condition(const json_t *object, const char *wanted);
+
+/* Seconds from a time of the API until `now`; 0 if `text` is none. */
+time_t parse_age(const char *text, time_t now);
 
 bool parse_has_condition(const json_t *object, const char *type, const char *status);
 

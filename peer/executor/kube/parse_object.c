@@ -58,6 +58,13 @@ static bool has_text(const json_t *object, const char *path, const char *wanted)
     return strcmp(yamljson_text(object, path), wanted) == 0;
 }
 
+time_t parse_age(const char *text, time_t now)
+{
+    struct tm tm = {0};
+
+    return strptime(text, "%Y-%m-%dT%H:%M:%SZ", &tm) ? now - timegm(&tm) : 0;
+}
+
 bool parse_has_condition(const json_t *object, const char *type, const char *status)
 {
     return has_text(parse_find_condition(object, type), "status", status);
