@@ -102,16 +102,16 @@ static long long bytes_on(const json_t *volumes, const char *host)
 }
 
 /* The host with the least data that is not a key of `tried`, or NULL. */
-static const char *choose_target(const json_t *report, const json_t *tried)
+static json_t *choose_target(const json_t *report, const json_t *tried)
 {
-    const json_t *volumes = json_object_get(report, "volumes"), *host;
-    const char *best = NULL;
+    const json_t *volumes = json_object_get(report, "volumes");
+    json_t *host, *best = NULL;
 
     for (size_t i = 0; (host = json_array_get(json_object_get(report, "hosts"), i)) != NULL; i++) {
         const char *name = writer_text(host, "name");
         if (writer_is(host, "state", "listed") && !json_object_get(tried, name) &&
-            (!best || bytes_on(volumes, name) < bytes_on(volumes, best)))
-            best = name;
+            (!best || bytes_on(volumes, name) < bytes_on(volumes, writer_text(best, "name"))))
+            best = host;
     }
     return best;
 }
@@ -126,6 +126,7 @@ static void update_report(const json_t *report, const struct migration *m)
                 json_object_set_new(volume, "host", json_string(m->target));
 }
 
+/* Each row of the report's hosts gets the bytes that the dry runs have planned for it. */
 static int move_anywhere(struct call *call, const json_t *report, const char *claim, const char *source,
                          uint32_t options, struct err *err)
 {
@@ -133,14 +134,17 @@ static int move_anywhere(struct call *call, const json_t *report, const char *cl
     struct err why = {0};
     char reasons[ERR_TEXT_BYTES] = "";
 
-    for (const char *target; (target = choose_target(report, tried)) != NULL;) {
-        struct migration m = {0};
+    for (json_t *host; (host = choose_target(report, tried)) != NULL;) {
+        const char *target = writer_text(host, "name");
+        struct migration m = {.used_bytes = (uint64_t)writer_number(host, "planned"), .source_leaves = true};
         bool rejected;
         mem_clip_text(m.claim, sizeof m.claim, claim);
         mem_clip_text(m.source, sizeof m.source, source);
         mem_clip_text(m.target, sizeof m.target, target);
         int code = run_move(call, &m, options, &rejected, err);
         update_report(report, &m);
+        if (options & OPTION_DRY_RUN)
+            json_object_set_new(host, "planned", json_integer((json_int_t)m.used_bytes));
         if (!rejected || json_object_set_new(tried, target, json_true()))
             return code;
         why = *err;

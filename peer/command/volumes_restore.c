@@ -193,13 +193,20 @@ static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, 
     if (command_ask(r->call, "members", NULL, ANSWER_MS, &members, err) ||
         volumes_ask(r->call, false, &volumes, err) || select_claims(r, claims, volumes, err))
         return err->code;
-    for (size_t i = json_array_size(claims); i-- > 0 && m->volume_count < MIGRATION_VOLUMES_MAX;) {
+    for (size_t i = json_array_size(claims); i-- > 0;) {
         const json_t *claim = json_array_get(claims, i);
         if (m->volume_count
                 ? !json_equal(json_object_get(claim, key), json_object_get(json_array_get(batch, 0), key))
                 : r->awaits_hosts &&
                       !can_place(members, writer_text(claim, "host"), writer_number(answer, "hosts")))
             continue;
+        if (m->volume_count == MIGRATION_VOLUMES_MAX) {
+            if (r->by_application)
+                say_line(r, TEXTF("warning: only %d claims are restored at a time, so scale the application "
+                                  "of %s to 0 first",
+                                  MIGRATION_VOLUMES_MAX, m->claim));
+            break;
+        }
         mem_clip_text(m->source, sizeof m->source, writer_text(claim, "host"));
         mem_clip_text(m->claim, sizeof m->claim, writer_text(claim, "claim"));
         mem_clip_text(m->volume[m->volume_count++], APPS_VOLUME_BYTES, writer_text(claim, "id"));
@@ -266,11 +273,22 @@ static int check_batches(struct restoring r, const json_t *answer, struct err *e
     return run_batches(&r, copy, err);
 }
 
+/* The replaced data is kept, so each host needs room for all of its claims. */
+static int check_room(struct restoring r, const json_t *answer, struct err *err)
+{
+    r.by_application = false;
+    r.confirmed = true;
+    r.done = NULL;
+    return check_batches(r, answer, err);
+}
+
 /* No pod stops before every application has passed its checks. */
 static int run_applications(struct restoring *r, const json_t *answer, struct err *err)
 {
     r->by_application = true;
     int code = check_batches(*r, answer, err);
+    if (!code && json_array_size(r->done) > 1 && !(r->options & OPTION_FORCE))
+        code = check_room(*r, answer, err);
     if (code && strstr(err->text, MIGRATION_APART)) {
         say_line(r, TEXTF("warning: replicas are restored one host at a time, so scale them to 0 first: %s",
                           err->text));

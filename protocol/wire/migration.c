@@ -64,6 +64,7 @@ static const struct schema_field fields[] = {
     SCHEMA_FIELD(migration, source_down),
     SCHEMA_LIST(migration, more, more_count, .schema = &part_schema),
     SCHEMA_FIELD(migration, compares_digests),
+    SCHEMA_FIELD(migration, source_leaves),
 };
 const struct schema migration_schema =
     SCHEMA(migration, fields, .depth = 3, .fields_min = 9, .fields_max = 16);

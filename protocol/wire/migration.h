@@ -29,7 +29,7 @@ struct migration {
     char source[STEP_NAME_BYTES];
     char volume[MIGRATION_VOLUMES_MAX][APPS_VOLUME_BYTES];
     size_t volume_count;
-    uint64_t used_bytes;
+    uint64_t used_bytes;  /* a dry run starts with what earlier ones would put on the target */
     bool pods_unready;    /* after the move */
     const uint8_t *notes; /* lines for the user, from the last check; borrowed */
     size_t notes_bytes;
@@ -44,6 +44,7 @@ struct migration {
     size_t more_count;
 
     bool compares_digests; /* both hosts of a move have CAN_COMPARE_DIGESTS */
+    bool source_leaves;    /* after the move, so its Node is no domain of a spread constraint */
 };
 
 extern const struct schema migration_schema;

@@ -28,7 +28,7 @@
 static json_t *api;      /* objects by path */
 static int writes_left;  /* until all further ones fail; negative: no limit */
 static unsigned written; /* what the application has written last */
-static struct migration request;
+static struct migration request, checked;
 static struct err err;
 
 static const struct action {
@@ -109,6 +109,8 @@ static int run_action(struct action action)
     snprintf(cfg.root, sizeof cfg.root, "%s/%s", root, action.host);
     patience_begin(&ctx, 0);
     int code = migrate_step(&ctx, &step, &result, &err);
+    if (!code && action.task == TASK_MOVE_CHECK_HOST)
+        assert_int_equal(schema_decode(&migration_schema, result.blob, result.blob_bytes, &checked, &err), 0);
     if (!code)
         free(result.blob);
     return code;
@@ -238,7 +240,9 @@ static void test_data_on_the_target_is_left_alone(void **state)
 static void test_space_is_checked(void **state)
 {
     create_cluster();
-    request.used_bytes = UINT64_MAX / 2;
+    request.used_bytes = UINT64_MAX / 4; /* of earlier moves */
+    assert_int_equal(run_action((struct action){TASK_MOVE_CHECK_HOST, "a"}), 0);
+    assert_true(checked.used_bytes > request.used_bytes);
     assert_int_equal(run_action((struct action){TASK_MOVE_CHECK_HOST, "b"}), KPEER_EREFUSED);
     assert_non_null(strstr(err.text, "the data needs"));
 }

@@ -153,9 +153,10 @@ static void test_which_claims_are_one_application(void **state)
 {
 #define USES(claim) "{persistentVolumeClaim: {claimName: " claim "}},"
 #define RELEASE     "labels: {app.kubernetes.io/instance: r}"
-    static const int expected[] = {1, 1, 1, 2, 3, 3, 4};
+    static const int expected[] = {1, 1, 1, 2, 3, 3, 4, 5, 5, 3};
     json_t *claims = object_of("[claim: a/db-0, claim: a/db-1, claim: a/wal, claim: b/db-0, claim: "
-                               "a/primary, claim: a/replica, claim: a/other]");
+                               "a/primary, claim: a/replica, claim: a/other, {claim: a/x, group: g}, "
+                               "{claim: a/y, group: g}, {claim: a/z, manifest: {metadata: {" RELEASE "}}}]");
 
     inventory_find_applications(
         claims,

@@ -88,6 +88,7 @@ static int check_directory(const struct volume_store *store, const char *id, boo
 static int measure_volumes(struct migrate_task *t, struct err *err)
 {
     cleanup_volumes struct volume_list list = {0};
+    uint64_t bytes = 0;
     bool partial = false;
 
     for (size_t i = 0; i < t->request.volume_count; i++) {
@@ -97,13 +98,13 @@ static int measure_volumes(struct migrate_task *t, struct err *err)
             return err_set(err, KPEER_ENOMEM, "out of memory");
     }
     host_volumes_measure(t->ctx, &list, MEASURE_MS);
-    t->request.used_bytes = 0;
     for (size_t i = 0; i < list.count; i++) {
-        t->request.used_bytes += list.item[i].used_bytes;
+        bytes += list.item[i].used_bytes;
         partial |= (list.item[i].flags & VOLUME_PARTIAL) != 0;
     }
     text_append(t->notes, sizeof t->notes, "\n", "%s%s to copy", partial ? "at least " : "",
-                TEXT_SIZE(t->request.used_bytes));
+                TEXT_SIZE(bytes));
+    t->request.used_bytes += bytes;
     return 0;
 }
 

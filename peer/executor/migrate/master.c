@@ -114,8 +114,12 @@ static bool is_on_lost_source(const struct migration *m, const json_t *pod)
 int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err)
 {
     json_auto_t *pods = json_array();
-    const struct drain_view view = {t->order.restores ? NULL : t->order.source, pods, budgets, .tied = pods,
-                                    .only_tied = true};
+    const struct drain_view view = {t->order.restores ? NULL : t->order.source,
+                                    pods,
+                                    budgets,
+                                    .tied = pods,
+                                    .only_tied = true,
+                                    .now = time(NULL)};
     const json_t *pod;
     int code = rebind_all(t, order_source, true, err) ? err->code : list_users(t, pods, err);
 

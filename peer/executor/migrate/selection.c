@@ -157,7 +157,7 @@ static int check_evictions(const struct search *x, struct err *err)
     if (!code || code == KPEER_ENOTFOUND) /* before 1.21, only the eviction shows a budget */
         code = api_list(x->ctx, API_RETRY, TEXTF("/apis/batch/v1/namespaces/%s/jobs", x->space), jobs, err);
     rules_find(&(struct drain_view){x->m->source, x->s->pods, budgets, jobs, .nodes = x->s->nodes,
-                                    .tied = x->s->users, .only_tied = true},
+                                    .tied = x->s->users, .only_tied = true, .now = time(NULL)},
                x->objections, x->s->notes);
     return code;
 }
@@ -169,13 +169,15 @@ static int check_placement(const struct search *x, const json_t *pod, struct err
     const json_t *owner = set ? set : parse_find_controller(pod, "ReplicaSet");
     const char *path = TEXTF("/apis/apps/v1/namespaces/%s/%s/%s", x->space,
                              set ? "statefulsets" : "replicasets", API_ESCAPE(yamljson_text(owner, "name")));
-    json_auto_t *controller = NULL;
+    json_auto_t *controller = NULL, *nodes = json_copy(x->s->nodes);
     struct err why = {.text = "its template sets nodeName"};
     int code = owner ? api_get(x->ctx, API_OPTIONAL, path, &controller, err) : 0;
     const char *pinned = yamljson_text(controller, "spec.template.spec.nodeName");
 
-    if (pinned[0] ? strcmp(pinned, x->m->target) != 0
-                  : placement_check(pod, x->s->pods, x->s->nodes, &why) != 0)
+    for (size_t i = json_array_size(nodes); x->m->source_leaves && i-- > 0;)
+        if (yamljson_is(json_array_get(nodes, i), "metadata.name", x->m->source))
+            json_array_remove(nodes, i);
+    if (pinned[0] ? strcmp(pinned, x->m->target) != 0 : placement_check(pod, x->s->pods, nodes, &why) != 0)
         json_array_append_new(x->objections, json_sprintf("pod %s/%s cannot run on %s: %s", x->space,
                                                           apps_name(pod), x->m->target, why.text));
     json_array_append_new(x->s->notes,

@@ -74,6 +74,11 @@ static void join_application(json_t *claims, json_t *seen, json_t *claim, const 
         json_object_set(seen, scoped, claim);
 }
 
+static const char *instance_of(const json_t *metadata)
+{
+    return apps_text(metadata, "labels", "app.kubernetes.io/instance", NULL);
+}
+
 void inventory_find_applications(json_t *claims, const json_t *pods)
 {
     json_auto_t *seen = json_object();
@@ -86,6 +91,8 @@ void inventory_find_applications(json_t *claims, const json_t *pods)
             *dash = '\0';
         json_object_set_new(claim, "application", json_integer((json_int_t)i + 1));
         join_application(claims, seen, claim, stem);
+        join_application(claims, seen, claim, yamljson_text(claim, "group"));
+        join_application(claims, seen, claim, instance_of(yamljson_at(claim, "manifest.metadata")));
     }
     for (size_t i = 0; (pod = json_array_get(pods, i)) != NULL; i++) {
         const json_t *metadata = json_object_get(pod, "metadata");
@@ -94,8 +101,7 @@ void inventory_find_applications(json_t *claims, const json_t *pods)
             claim =
                 yamljson_find(claims, "claim", TEXTF("%s/%s", yamljson_text(metadata, "namespace"), name));
             join_application(claims, seen, claim, yamljson_text(owner ? owner : metadata, "uid"));
-            join_application(claims, seen, claim,
-                             apps_text(metadata, "labels", "app.kubernetes.io/instance", NULL));
+            join_application(claims, seen, claim, instance_of(metadata));
         }
     }
 }

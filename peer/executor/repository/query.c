@@ -158,7 +158,6 @@ static int query_claims(struct query *q, struct err *err)
         add_deleted(q->ctx, catalog, claims, bound, err) ||
         api_list(q->ctx, API_BRIEF, "/api/v1/pods", pods, err))
         return err->code;
-    inventory_find_applications(claims, pods);
     for (size_t i = 0; (each = json_array_get(claims, i)) != NULL; i++) {
         const json_t *saved = catalog_data(catalog, "claim", name = yamljson_text(each, "claim"));
         struct err doubt = {0};
@@ -169,7 +168,9 @@ static int query_claims(struct query *q, struct err *err)
                                          saved && !yamljson_is(saved, "uid", yamljson_text(each, "uid")) &&
                                              strcmp(catalog_origin(saved), catalog_origin(each)) != 0,
                                          "doubt", doubt.text, "hint", doubt.hint));
+        json_object_set(each, "group", json_object_get(saved, "group"));
     }
+    inventory_find_applications(claims, pods);
     json_object_foreach(versions, name, each)
     {
         if (!json_object_get(bound, name) && !yamljson_find(claims, "claim", name))
