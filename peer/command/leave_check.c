@@ -1,37 +1,97 @@
 #include "peer/command/leave_check.h"
 
+#include <unistd.h>
+
 #include "peer/base/text.h"
 #include "peer/command/kubeconfig.h"
 #include "peer/command/local.h"
 #include "peer/command/operate.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/phrases.h"
 
-#define FETCH_MS 5000
-#define CHECK_MS 20000
-#define ABANDON  "resolve that, or stop such pods anyway: `sudo kpeer leave --abandon-pods`"
+#define FETCH_MS   5000
+#define CHECK_MS   20000
+#define MASTER_MS  120000
+#define OR_ABANDON "or stop such pods anyway: `sudo kpeer leave --abandon-pods`"
+#define ANYWAY     "to leave anyway: `sudo kpeer leave --force`"
+
+/* leave's --force means something else. */
+static int advise_abandoning(struct err *err)
+{
+    const char *force = strstr(err->hint, PHRASE_OR_FORCE);
+    const char *first = force ? TEXTF("%.*s", (int)(force - err->hint), err->hint) : "resolve that, ";
+
+    return err_hint(err, "%s" OR_ABANDON, first);
+}
+
+/* Whether the master would drain this host. */
+static bool has_node(const json_t *status)
+{
+    const json_t *facts = json_object_get(status, "facts");
+
+    return access("/etc/kubernetes/kubelet.conf", F_OK) == 0 && !writer_is(facts, "error", "evicted") &&
+           !writer_is(facts, "error", "former");
+}
+
+/* With `waits`, until the master is back: its drain for an unchecked host would override budgets. */
+static int fetch_kubeconfig(const struct call *call, const json_t *status, bool waits,
+                            struct progress *progress, json_t **answer, struct err *err)
+{
+    long long until_ms = 0;
+
+    for (;; command_pause(FETCH_MS / 5)) {
+        int code = command_ask(call, "kubeconfig", NULL, FETCH_MS, answer, err);
+        if (!waits || (code != KPEER_EIO && code != KPEER_ETIMEOUT))
+            return code;
+        if (!until_ms) {
+            until_ms = progress_now_ms() + MASTER_MS;
+            progress_say(progress, TINT_WARN, "waiting: the master %s to drain this host, for %d s at most",
+                         writer_text(json_object_get(status, "cluster"), "founder_name"), MASTER_MS / 1000);
+            progress_advise(progress, "  ", ANYWAY);
+        }
+        if (progress_now_ms() > until_ms) {
+            err->code = KPEER_ETIMEOUT;
+            return err_hint(err, "is the master alive? `sudo kpeer members`; " ANYWAY);
+        }
+    }
+}
 
 /* An older master cannot make the check, so this host makes it with the admin kubeconfig. */
-static int run_check(const struct call *call, const char *node, struct step_result *res, struct err *err)
+static int run_check(const struct call *call, const char *node, const char *kubeconfig,
+                     struct step_result *res, struct err *err)
 {
     struct step step = {.kind = STEP_DRAIN_CHECK,
                         .timeout_ms = CHECK_MS,
                         .force = command_flag(call, "force") || command_flag(call, "abandon-pods")};
-    json_auto_t *answer = NULL;
-    int code = command_ask(call, "kubeconfig", NULL, FETCH_MS, &answer, err);
-    const struct executor_staging staging = {.kubeconfig = writer_text(answer, "kubeconfig"),
+    const struct executor_staging staging = {.kubeconfig = kubeconfig,
                                              .moves_volumes = command_flag(call, "move-volumes")};
 
     mem_clip_text(step.node_name, sizeof step.node_name, node);
-    if (code == 0)
-        code = kubeconfig_check(staging.kubeconfig, err);
-    return code ? code : local_step(&call->cfg, &step, &staging, res, err);
+    return kubeconfig_check(kubeconfig, err) ? err->code : local_step(&call->cfg, &step, &staging, res, err);
 }
 
-int leave_check_pods(const struct call *call, const json_t *status, struct progress *progress,
-                     json_t *findings, bool *drains_first, struct err *err)
+/* An older master overrides a budget after a few seconds. Any other failure shows in the drain. */
+static int check_master(struct call *call, const char *node, const char *budget, struct err *err)
+{
+    cleanup_operating struct operating op = {
+        call, .order = {.kind = OPERATION_LEAVE, .options = OPTION_DRY_RUN | OPTION_FORCE}};
+
+    if (operate_run(&op, err) != KPEER_EVERSION)
+        return command_stopped() ? err_set(err, KPEER_ECANCELED, "canceled") : 0;
+    err_set(err, KPEER_EREFUSED,
+            "the master has an older kpeer, which may override the PodDisruptionBudget %s", budget);
+    return err_hint(
+        err, "`sudo kpeer upgrade --kpeer`; or `kubectl drain %s --ignore-daemonsets`; " OR_ABANDON, node);
+}
+
+int leave_check_pods(struct call *call, const json_t *status, struct progress *progress, json_t *findings,
+                     bool *drains_first, struct err *err)
 {
     bool dry_run = command_flag(call, "dry-run"), force = command_flag(call, "force");
+    bool is_careful = !force && !command_flag(call, "abandon-pods") && has_node(status);
+    const char *node = writer_text(status, "name");
     cleanup_step struct step_result res = {0};
+    json_auto_t *answer = NULL;
 
     if (!json_is_object(json_object_get(status, "cluster")) || (force && !dry_run) ||
         strcmp(writer_text(status, "phase"), "leaving") == 0)
@@ -41,18 +101,21 @@ int leave_check_pods(const struct call *call, const json_t *status, struct progr
         return dry_run || command_flag(call, "move-volumes")
                    ? err_set(err, KPEER_EREFUSED, "this host is the only master: it leaves only with --force")
                    : 0; /* the agent refuses */
-    int code = run_check(call, writer_text(status, "name"), &res, err);
+    int code = fetch_kubeconfig(call, status, is_careful && !dry_run, progress, &answer, err);
+    if (is_careful && (code == KPEER_ETIMEOUT || code == KPEER_ENOAGENT))
+        return code;
+    if (!code)
+        code = run_check(call, node, writer_text(answer, "kubeconfig"), &res, err);
     struct text_lines lines = {.rest = TEXTF("%.*s", (int)res.blob_bytes, res.blob ? (char *)res.blob : "")};
     while (text_next_line(&lines)) {
         progress_say(progress, TINT_WARN, "%s", lines.line);
         json_array_append_new(findings, json_string(lines.line));
     }
     if (code == KPEER_EREFUSED && res.blob)
-        return err_hint(err, ABANDON);
-    *drains_first =
-        !command_flag(call, "abandon-pods") && (code ? code == KPEER_EREFUSED : res.text[0] != '\0');
+        return advise_abandoning(err);
+    *drains_first = is_careful && (code || res.text[0]);
     if (code == 0 || code == KPEER_ECANCELED)
-        return code;
+        return !code && *drains_first ? check_master(call, node, res.text, err) : code;
     err_wrap(err, "cannot check which pods would be lost");
     if (!dry_run)
         progress_say(progress, TINT_WARN, "%s", err->text);
@@ -71,7 +134,7 @@ int leave_drain(struct call *call, json_t *status, struct err *err)
     int code = operate_run(&op, err);
 
     if (code != KPEER_EVERSION)
-        return code == KPEER_EREFUSED || code == KPEER_EIO ? err_hint(err, ABANDON) : code;
+        return code == KPEER_EREFUSED || code == KPEER_EIO ? advise_abandoning(err) : code;
     operate_say(&op,
                 "the master has an older kpeer, which waits for a disruption budget for a minute at most");
     return 0;

@@ -6,12 +6,12 @@
 #include "peer/command/progress.h"
 
 /* Prints what a drain would do to this host's pods, and appends it to `findings`. `status` is the agent's.
- * KPEER_EREFUSED: something blocks, and no flag allows it. A check that cannot be made is only a warning. */
-int leave_check_pods(const struct call *call, const json_t *status, struct progress *progress,
-                     json_t *findings, bool *drains_first, struct err *err);
+ * KPEER_EREFUSED: something blocks, and no flag allows it. The master repeats a check that fails here. */
+int leave_check_pods(struct call *call, const json_t *status, struct progress *progress, json_t *findings,
+                     bool *drains_first, struct err *err);
 
 /* Drains this host without overriding a budget. *drains_first says that its pods have one, or that this host
- * may not check that. */
+ * could not check that. */
 int leave_drain(struct call *call, json_t *status, struct err *err);
 
 #endif

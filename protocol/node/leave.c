@@ -96,8 +96,8 @@ void work_leave_tick(struct node *n)
     const struct operation_plan *p = n->operation.plan;
     if (p && p->id == n->operation.leaves_after && p->state == OPERATION_ENDED) {
         n->operation.leaves_after = 0;
-        if (!p->code && w->leaving == LEAVE_NONE) /* also if the command's terminal is gone */
-            work_leave(n, &(struct node_event){0});
+        if (!p->code && !operation_only_checks(p) && w->leaving == LEAVE_NONE)
+            work_leave(n, &(struct node_event){0}); /* also if the command's terminal is gone */
     }
     if (w->leaving == LEAVE_REMOVAL && n->now_ms >= w->leave_until_ms) {
         out_reply(n, w->leave_request, KPEER_ETIMEOUT,

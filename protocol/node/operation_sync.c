@@ -107,6 +107,10 @@ int operation_load(struct node *n, const struct stored *s, struct err *err)
     int rc = s->bytes ? adopt_plan(n, NULL, s->bytes, s->n, err) : 0;
     if (rc)
         err_wrap(err, "the stored operation");
+    const struct operation_plan *p = n->operation.plan;
+    if (p && p->kind == OPERATION_LEAVE && p->state != OPERATION_ENDED &&
+        peer_id_equal(&p->origin, &n->me->id))
+        n->operation.leaves_after = p->id;
     return rc;
 }
 

@@ -280,6 +280,26 @@ static void test_a_host_leaves_only_after_its_drain(void **state)
     world_free(m.w);
 }
 
+static void test_a_host_that_restarts_in_its_drain_still_leaves(void **state)
+{
+    struct lab l = {0};
+    form(&l, HOSTS);
+    assert_int_equal(order(&l, ORDER_START, OPERATION_LEAVE, OPTION_DRY_RUN), 0);
+    const struct peer_id id = l.w->peer[1].node->me->id;
+    const struct operation_order leave = {ORDER_START, ID, .kind = OPERATION_LEAVE};
+    l.hangs = TASK_POWER_DRAIN;
+    world_feed(l.w, 1, &(struct node_event){.kind = EV_OPERATE, .operation = &leave, .request = 1});
+    world_run(l.w, MINUTE_MS / 6);
+    world_stop(l.w, 1);
+    world_stop(l.w, 0);
+    l.hangs = TASK_NONE;
+    world_start(l.w, 1);
+    restart_master(&l, 0);
+    assert_string_equal(l.log, "drain2 drain2 ");
+    assert_int_equal(node_member(l.w->peer[0].node, &id)->state, STATE_LEFT);
+    world_free(l.w);
+}
+
 static uint32_t missed_by_node3(const struct lab *l)
 {
     const struct operation_host *h = plan_of(l)->host;
@@ -322,6 +342,7 @@ int main(void)
         cmocka_unit_test(test_a_cancellation_without_a_master_allows_a_restore),
         cmocka_unit_test(test_a_stuck_rollback_is_retried_or_skipped),
         cmocka_unit_test(test_a_host_leaves_only_after_its_drain),
+        cmocka_unit_test(test_a_host_that_restarts_in_its_drain_still_leaves),
         cmocka_unit_test(test_a_skipped_worker_catches_up),
     };
     return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
