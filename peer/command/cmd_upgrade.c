@@ -76,6 +76,11 @@ int cmd_upgrade(struct call *call, struct err *err)
         err_set(err, KPEER_EINVAL, "--kpeer takes no version: the others get the kpeer of this host");
         return err_hint(err, "`sudo kpeer upgrade --kpeer`");
     }
+    if (command_flag(call, "kpeer") && command_flag(call, "skip-unreachable")) {
+        err_set(err, KPEER_EINVAL,
+                "--kpeer takes no --skip-unreachable: it always upgrades the hosts that respond");
+        return err_hint(err, "`sudo kpeer upgrade --kpeer`");
+    }
     if (command_flag(call, "kpeer"))
         return upgrade_kpeer(call, err);
     if (call->arg_count && !wanted_normalise(call->args[0], op.order.wanted, sizeof op.order.wanted)) {

@@ -361,11 +361,15 @@ static void note_missed(struct why *w)
 {
     const json_t *missed = json_object_get(json_object_get(w->status, "operation"), "missed"), *each;
 
-    for (size_t i = 0; (each = json_array_get(missed, i)) != NULL; i++)
+    for (size_t i = 0; (each = json_array_get(missed, i)) != NULL; i++) {
+        const char *name = writer_text(each, "name");
+        const char *argument = why_is(each, "name", "reboot")    ? "--needed"
+                               : why_is(each, "name", "upgrade") ? writer_text(w->master, "kubernetes")
+                                                                 : "";
         why_note(w, "operation", NULL,
-                 why_is(each, "name", "reboot") ? "when it is back: `sudo kpeer reboot --needed`"
-                                                : "when it is back, repeat that command",
-                 TEXTF("%s has missed kpeer %s", writer_text(each, "host"), writer_text(each, "name")));
+                 TEXTF("when it is back: `sudo kpeer %s%s%s`", name, *argument ? " " : "", argument),
+                 TEXTF("%s has missed kpeer %s", writer_text(each, "host"), name));
+    }
 }
 
 static void note_repository(struct why *w)

@@ -105,7 +105,8 @@ static int check_node(const struct step_context *c, const struct node_at *node, 
     }
     if (h->absent)
         return check_absent(node, target, err);
-    if ((!node->ready || h->problem[0]) && !node->begun[0]) { /* else the upgrade is the fix */
+    bool needs_it = node->begun[0] || h->missed & 1U << OPERATION_UPGRADE; /* the upgrade may be the fix */
+    if ((!node->ready || h->problem[0]) && !needs_it) {
         err_set(err, KPEER_EREFUSED, "%s is not eligible: %s", node->name,
                 h->problem[0] ? h->problem : "its Node is not Ready");
         return err_hint(err, "on that host: `sudo kpeer why`");
@@ -217,7 +218,7 @@ static bool can_align(const struct step_context *c)
 static void advise_resuming(const struct step_context *c)
 {
     struct operation_plan *p = c->plan;
-    char first[ERR_HINT_BYTES - STEP_VERSION_BYTES - 50];
+    char first[ERR_HINT_BYTES - STEP_VERSION_BYTES - 80];
     char *resume = strstr(p->hint, "; then: `sudo kpeer upgrade`");
     if (resume || (resume = strstr(p->hint, "; then: sudo kpeer upgrade"))) /* from an older member */
         *resume = '\0';
@@ -225,8 +226,10 @@ static void advise_resuming(const struct step_context *c)
         return;
     mem_clip_text(first, sizeof first, p->hint[0] ? p->hint : "fix the cause");
     if (!strstr(p->hint, "kpeer upgrade") && !strstr(p->hint, "--force"))
-        (void)snprintf(p->hint, sizeof p->hint, "%s; then: `sudo kpeer upgrade%s%s%s`", first,
-                       p->wanted[0] ? " " : "", p->wanted, p->options & OPTION_DRY_RUN ? " --dry-run" : "");
+        (void)snprintf(p->hint, sizeof p->hint, "%s; then: `sudo kpeer upgrade%s%s%s%s%s`", first,
+                       p->wanted[0] ? " " : "", p->wanted, p->options & OPTION_DRY_RUN ? " --dry-run" : "",
+                       p->options & OPTION_FORCE ? " --force" : "",
+                       p->options & OPTION_SKIP ? " --skip-unreachable" : "");
     if (p->changed)
         c->n->operation.stopped_upgrade = rpc_done(p->code, p->error, p->hint);
 }

@@ -150,9 +150,11 @@ def test_a_worker_that_is_off_catches_up(trial: Trial) -> None:
         assert {pod["spec"]["nodeName"] for pod in cluster.get("pods") if is_ready(pod)
                 and pod["spec"]["containers"][0]["image"].endswith(f"proxy:v{NEXT}")} == {master.name, servers.name}
         cluster.firmware.switch_on(absent)
-        all_ready(cluster.hosts, SECONDS)
-        absent.kpeer("status").expect(0, f"{absent.name} has missed kpeer upgrade", "missed kpeer config apply")
+        wait_until("it is back", lambda: {each["state"] for each in master.members()["members"]} == {"alive"}, SECONDS)
+        master.kpeer("status").expect(0, f"{absent.name} has missed kpeer upgrade", f"kpeer upgrade v?{NEXT}",
+                                      "missed kpeer config apply")
         master.kpeer("upgrade", NEXT, seconds=SECONDS).expect(0)
+        all_ready(cluster.hosts, SECONDS)
         apply.run()
         assert not master.status()["operation"]["missed"]
         assert_upgraded(cluster.lab, NEXT)
