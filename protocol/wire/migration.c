@@ -66,5 +66,6 @@ static const struct schema_field fields[] = {
     SCHEMA_FIELD(migration, compares_digests),
     SCHEMA_FIELD(migration, source_leaves),
 };
+_Static_assert(sizeof fields / sizeof *fields <= 16, "kpeer 0.3 rejects a migration with more fields");
 const struct schema migration_schema =
     SCHEMA(migration, fields, .depth = 3, .fields_min = 9, .fields_max = 16);

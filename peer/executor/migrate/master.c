@@ -86,13 +86,14 @@ static int rebind_all(const struct migrate_task *t, const char *(*host_of)(const
     return 0;
 }
 
-/* The pods that use the volumes and have a Node. */
-static int list_users(const struct migrate_task *t, json_t *pods, struct err *err)
+/* The pods that use the volumes and have a Node. `all`, which may be NULL, also gets their neighbors. */
+static int list_users(const struct migrate_task *t, json_t *pods, json_t *all, struct err *err)
 {
     const char *claim = yamljson_text(json_array_get(t->order.volumes, 0), "claim");
     const char *space = t->order.restores ? "" : TEXTF("namespaces/%.*s/", (int)strcspn(claim, "/"), claim);
     int code = api_list(t->ctx, API_RETRY, TEXTF("/api/v1/%s%s", space, SELECTION_UNFINISHED), pods, err);
 
+    json_array_extend(all, pods);
     for (size_t i = json_array_size(pods); i-- > 0;)
         if (yamljson_is(json_array_get(pods, i), "spec.nodeName", "") ||
             !selection_is_used_by(t->order.volumes, json_array_get(pods, i)))
@@ -113,15 +114,15 @@ static bool is_on_lost_source(const struct migration *m, const json_t *pod)
 /* Lists the pods after the hold: a later one cannot mount the volumes, even if it has a Node. */
 int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err)
 {
-    json_auto_t *pods = json_array();
+    json_auto_t *pods = json_array(), *all = json_array();
     const struct drain_view view = {t->order.restores ? NULL : t->order.source,
-                                    pods,
+                                    all,
                                     budgets,
                                     .tied = pods,
                                     .only_tied = true,
                                     .now = time(NULL)};
     const json_t *pod;
-    int code = rebind_all(t, order_source, true, err) ? err->code : list_users(t, pods, err);
+    int code = rebind_all(t, order_source, true, err) ? err->code : list_users(t, pods, all, err);
 
     /* No kubelet confirms their end, and they cannot reach the restored data. */
     for (size_t i = 0; !code && t->order.restores && (pod = json_array_get(pods, i)); i++)
@@ -192,7 +193,7 @@ static int await_users(struct migrate_task *t, struct err *err)
 {
     for (uint64_t end_ms = clock_ms() + START_MS; clock_ms() < end_ms;) {
         json_auto_t *pods = json_array();
-        int code = list_users(t, pods, err);
+        int code = list_users(t, pods, NULL, err);
         for (size_t i = 0; i < json_array_size(pods); i++)
             if (!is_on_target(&t->order, json_array_get(pods, i)))
                 (void)evict_pod(t->ctx, &(struct drain_view){0}, json_array_get(pods, i), BUDGET_VERDICTS,
