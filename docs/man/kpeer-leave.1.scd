@@ -28,7 +28,7 @@ touched.
 The command first lists what the drain would do to this host's pods. Like *kpeer-reboot*(1), it refuses if a pod has no
 controller, a Job would fail permanently, or a PodDisruptionBudget cannot allow the drain. If a pod has a budget, the
 host leaves only after a complete drain, which ^C cancels. The command waits two minutes for an unreachable master.
-A master with kpeer 0.3 would override a budget, so the command refuses then.
+A master with kpeer 0.3 would override a budget, so the command refuses then, or warns if it cannot check the pods.
 
 A host that stores data of claims refuses to leave, and lists them. Use *--move-volumes*, delete the claims, or use
 *--abandon-volumes*. The directories in _/var/lib/kpeer-volumes_ and their PersistentVolumes are always kept, so a

@@ -1,6 +1,6 @@
 #include "peer/command/leave_check.h"
 
-#include <unistd.h>
+#include <sys/param.h>
 
 #include "peer/base/text.h"
 #include "peer/command/kubeconfig.h"
@@ -24,29 +24,38 @@ static int advise_abandoning(struct err *err)
     return err_hint(err, "%s" OR_ABANDON, first);
 }
 
+static int report_interruption(const struct call *call, struct err *err)
+{
+    (void)command_error(call, err);
+    return COMMAND_DETACHED;
+}
+
 /* Whether the master would drain this host. */
 static bool has_node(const json_t *status)
 {
     const json_t *facts = json_object_get(status, "facts");
 
-    return access("/etc/kubernetes/kubelet.conf", F_OK) == 0 && !writer_is(facts, "error", "evicted") &&
-           !writer_is(facts, "error", "former");
+    return (writer_is(status, "role", "worker") || writer_is(status, "role", "master")) &&
+           !writer_is(facts, "error", "evicted") && !writer_is(facts, "error", "former");
 }
 
 /* With `waits`, until the master is back: its drain for an unchecked host would override budgets. */
 static int fetch_kubeconfig(const struct call *call, const json_t *status, bool waits,
                             struct progress *progress, json_t **answer, struct err *err)
 {
+    uint32_t limit_ms = MASTER_MS;
     long long until_ms = 0;
 
+    (void)command_duration(call, "timeout", &limit_ms, NULL);
+    limit_ms = MIN(limit_ms, MASTER_MS);
     for (;; command_pause(FETCH_MS / 5)) {
         int code = command_ask(call, "kubeconfig", NULL, FETCH_MS, answer, err);
         if (!waits || (code != KPEER_EIO && code != KPEER_ETIMEOUT))
             return code;
         if (!until_ms) {
-            until_ms = progress_now_ms() + MASTER_MS;
-            progress_say(progress, TINT_WARN, "waiting: the master %s to drain this host, for %d s at most",
-                         writer_text(json_object_get(status, "cluster"), "founder_name"), MASTER_MS / 1000);
+            until_ms = progress_now_ms() + limit_ms;
+            progress_say(progress, TINT_WARN, "waiting: the master %s to drain this host, for %u s at most",
+                         writer_text(json_object_get(status, "cluster"), "founder_name"), limit_ms / 1000);
             progress_advise(progress, "  ", ANYWAY);
         }
         if (progress_now_ms() > until_ms) {
@@ -76,8 +85,9 @@ static int check_master(struct call *call, const char *node, const char *budget,
     cleanup_operating struct operating op = {
         call, .order = {.kind = OPERATION_LEAVE, .options = OPTION_DRY_RUN | OPTION_FORCE}};
 
-    if (operate_run(&op, err) != KPEER_EVERSION)
-        return command_stopped() ? err_set(err, KPEER_ECANCELED, "canceled") : 0;
+    int code = operate_run(&op, err);
+    if (code != KPEER_EVERSION)
+        return code == KPEER_ECANCELED && command_stopped() ? report_interruption(call, err) : 0;
     err_set(err, KPEER_EREFUSED,
             "the master has an older kpeer, which may override the PodDisruptionBudget %s", budget);
     return err_hint(
@@ -88,12 +98,12 @@ int leave_check_pods(struct call *call, const json_t *status, struct progress *p
                      bool *drains_first, struct err *err)
 {
     bool dry_run = command_flag(call, "dry-run"), force = command_flag(call, "force");
-    bool is_careful = !force && !command_flag(call, "abandon-pods") && has_node(status);
+    bool is_careful = !force && !command_flag(call, "abandon-pods");
     const char *node = writer_text(status, "name");
     cleanup_step struct step_result res = {0};
     json_auto_t *answer = NULL;
 
-    if (!json_is_object(json_object_get(status, "cluster")) || (force && !dry_run) ||
+    if (!json_is_object(json_object_get(status, "cluster")) || !has_node(status) || (force && !dry_run) ||
         strcmp(writer_text(status, "phase"), "leaving") == 0)
         return 0;
     if (!force && strcmp(writer_text(status, "role"), "master") == 0 &&
@@ -117,9 +127,12 @@ int leave_check_pods(struct call *call, const json_t *status, struct progress *p
     if (code == 0 || code == KPEER_ECANCELED)
         return !code && *drains_first ? check_master(call, node, res.text, err) : code;
     err_wrap(err, "cannot check which pods would be lost");
-    if (!dry_run)
-        progress_say(progress, TINT_WARN, "%s", err->text);
-    return dry_run ? code : 0;
+    if (dry_run)
+        return code;
+    progress_say(progress, TINT_WARN, "%s", err->text);
+    if (code != KPEER_EREFUSED)
+        progress_advise(progress, "  ", ANYWAY);
+    return 0;
 }
 
 static bool is_own_drain(const struct operating *op)
@@ -133,6 +146,8 @@ int leave_drain(struct call *call, json_t *status, struct err *err)
         call, {.kind = OPERATION_LEAVE}, .is_same = is_own_drain, .ctx = status};
     int code = operate_run(&op, err);
 
+    if (code == KPEER_ECANCELED && command_stopped())
+        return report_interruption(call, err);
     if (code != KPEER_EVERSION)
         return code == KPEER_EREFUSED || code == KPEER_EIO ? advise_abandoning(err) : code;
     operate_say(&op,

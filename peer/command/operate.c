@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "peer/command/awaited.h"
+#include "protocol/base/phrases.h"
 #include "protocol/wire/schema.h"
 
 #define ANSWER_MS 5000
@@ -230,6 +231,9 @@ static int start_plan(struct operating *op, struct display *d, struct err *err)
 
     op->order.id = randombytes_random() | 1;
     int code = send_order(op, ORDER_START, op->order.options, err);
+    if (code && op->order.options & OPTION_SKIP && strstr(err->text, PHRASE_SILENT) &&
+        !strstr(err->hint, PHRASE_UNSKIPPABLE))
+        return err_hint(err, "the master's kpeer is too old to skip it: `sudo kpeer upgrade --kpeer`");
     if (code)
         return code;
     if (asks && (code = command_connect(op->call, &d->stream.asks, err)) == 0)

@@ -22,6 +22,11 @@
 /* Follows a claim's name in a restore's error. */
 #define PHRASE_UNREADABLE " was not restored: "
 
+/* Follows a host's name when an operation does not start. With OPTION_SKIP, the hint has the second one,
+ * unless the master is too old for that option. */
+#define PHRASE_SILENT      " does not respond"
+#define PHRASE_UNSKIPPABLE "A master cannot be skipped"
+
 /* The end of the hint for a blocked drain. */
 #define PHRASE_OR_FORCE "or repeat this command with --force to stop such pods anyway"
 

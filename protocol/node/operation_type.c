@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "protocol/base/phrases.h"
 #include "protocol/node/state.h"
 
 #define DETAILED_HOSTS 200 /* keeps a plan below OPERATION_PLAN_MAX */
@@ -28,9 +29,9 @@ int operation_need_host(const struct step_context *c, int code, struct err *err)
         operation_add_notes(c, skipped, strlen(skipped));
         return 0;
     }
-    err_set(err, code, "%s does not respond", c->host->name);
+    err_set(err, code, "%s" PHRASE_SILENT, c->host->name);
     return err_hint(err, "switch it on, or remove it: `sudo kpeer evict HOST`; " OPERATION_REPEAT "%s",
-                    c->host->master ? ". A master cannot be skipped" : ". Or add --skip-unreachable");
+                    c->host->master ? ". " PHRASE_UNSKIPPABLE : ". Or add --skip-unreachable");
 }
 
 void operation_record_missed(const struct step_context *c, bool absent_have_missed)

@@ -313,6 +313,7 @@ def test_leaving_without_the_master(trial):
     master, worker = master_of(lab.hosts), worker_of(lab.hosts)
     lab.tool("stop", master.name)
     wait_until("it is missed", lambda: "failed" in worker.kpeer("members").text, 30)
+    worker.kpeer("leave", "--timeout", "1s", seconds=10).expect(4, "is the master alive")
     worker.signal_agent(signal.SIGSTOP)  # it finds all that the command asks in one round
     job = worker.start("kpeer", "leave")
     wait_until("it has asked and waits", lambda: worker.has_asked("leave"), 20)
