@@ -24,9 +24,9 @@ static int advise_abandoning(struct err *err)
     return err_hint(err, "%s" OR_ABANDON, first);
 }
 
-static int report_interruption(const struct call *call, struct err *err)
+static int report_interruption(const struct operating *op, const struct err *err)
 {
-    (void)command_error(call, err);
+    operate_say(op, err->text);
     return COMMAND_DETACHED;
 }
 
@@ -87,7 +87,7 @@ static int check_master(struct call *call, const char *node, const char *budget,
 
     int code = operate_run(&op, err);
     if (code != KPEER_EVERSION)
-        return code == KPEER_ECANCELED && command_stopped() ? report_interruption(call, err) : 0;
+        return code == KPEER_ECANCELED && command_stopped() ? report_interruption(&op, err) : 0;
     err_set(err, KPEER_EREFUSED,
             "the master has an older kpeer, which may override the PodDisruptionBudget %s", budget);
     return err_hint(
@@ -147,7 +147,7 @@ int leave_drain(struct call *call, json_t *status, struct err *err)
     int code = operate_run(&op, err);
 
     if (code == KPEER_ECANCELED && command_stopped())
-        return report_interruption(call, err);
+        return report_interruption(&op, err);
     if (code != KPEER_EVERSION)
         return code == KPEER_EREFUSED || code == KPEER_EIO ? advise_abandoning(err) : code;
     operate_say(&op,
