@@ -170,7 +170,8 @@ def recover(life: Life) -> None:
         life.prepare_runtime(*life.hosts)
     job = backup.master.start("sh", "-c", 'echo "$0" | "$@"', life.password, "kpeer", "restore", "--yes",
                               "--backup-repository", REPOSITORY, "--to", made)
-    wait_until("a code is shown", lambda: "--code" in job.text() or not job.running(), SECONDS)
+    life.workload.wait_for("a code is shown",
+                           lambda: [] if "--code" in job.text() or not job.running() else [job.text()], SECONDS)
     assert job.running(), job.wait()
     life.lab.form("--code", re.findall(r"--code (\S+)", job.text())[0], seconds=SECONDS,
                   hosts=[host for host in life.hosts if host is not backup.master])

@@ -15,9 +15,11 @@ from harness.cluster import Cluster, operation_of
 from harness.lab import KEY, Done, Host, Job, Lab, wait_until, write_program
 from harness.operations import KUBEADM_FILE
 from harness.run import Trial
-from harness.workload import BUILT, DATABASES, PROGRAM, RECORDS, Object, Workload, load_images
+from harness.workload import BUILT, DATABASES, NAMESPACE, PROGRAM, RECORDS, Object, Workload, load_images
 from harness.workload_report import Request, parse_requests
 from years_checks import upgrade
+
+from . import api
 
 SECONDS = 120  # times SLACK
 REPOSITORY = f"{RECORDS}/repository"
@@ -48,6 +50,11 @@ class Backup:
     version: str
 
 
+class QuickCluster(Cluster):
+    def get(self, kind: str) -> list[Object]:
+        return api.get(self.master, kind)
+
+
 class QuickWorkload(Workload):
     """Without its deliberate delays. The client asks only the databases, and keeps its records on the share."""
 
@@ -64,6 +71,10 @@ class QuickWorkload(Workload):
                 container.pop("lifecycle", None)
                 container["args"] = [word.replace("20", "0") for word in container["args"]]
         return items
+
+    def get(self, kinds: str) -> list[Object]:
+        return [each for each in api.get(self.master, kinds)
+                if each["metadata"].get("namespace", NAMESPACE) == NAMESPACE]
 
     def requests(self, service: str) -> list[Request]:
         return parse_requests(path.read_text()) if (path := self.share / service).exists() else []
@@ -100,7 +111,7 @@ class Life:
         for job in [host.up("--expect", "3", *(("--role", "master") if host is self.hosts[0] else ()))
                     for host in self.hosts]:
             job.wait(2 * SECONDS).expect(0)
-        self.cluster = Cluster(self.lab, SECONDS)
+        self.cluster = QuickCluster(self.lab, SECONDS)
         self.cluster.hosts, self.firmware = self.hosts, self.cluster.firmware
         self.prepare_runtime(*self.hosts)
         self.workload = QuickWorkload(*self.hosts, self.share)
