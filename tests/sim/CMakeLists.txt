@@ -14,7 +14,8 @@ foreach(function sign_detached sign_verify_detached aead_xchacha20poly1305_ietf_
   target_link_options(sim PRIVATE -Wl,--wrap=crypto_${function})
 endforeach()
 target_link_libraries(sim PRIVATE kpeer_protocol)
-add_simulation(sim.ten-thousand-seeds sim 1200 sim --runs 10000)
+add_simulation(sim.two-thousand-seeds sim 600 sim --runs 2000)
+add_simulation(sim.ten-thousand-seeds "sim;seldom" 1200 sim --runs 10000)
 add_simulation(sim.two-hundred-hosts "sim;seldom" 600 sim --seed 1 --hosts 200 --expect 9 --quiet)
 # More hosts than the default range of pods has room for, with nothing that goes wrong: as the benchmark runs them.
 add_simulation(sim.a-wider-range-of-pods "sim;seldom" 600 sim --seed 1 --hosts 257 --expect 9 --quiet
@@ -29,7 +30,7 @@ foreach(program sim-masters sim-masters-faulty)
   target_link_options(${program} PRIVATE -Wl,--wrap=crypto_sign_detached -Wl,--wrap=crypto_sign_verify_detached)
 endforeach()
 add_simulation(sim.masters sim 900 sim-masters --runs 3000)
-add_simulation(sim.masters-finds-each-fault sim 900 sim-masters-faulty --faults --runs 5000)
+add_simulation(sim.masters-finds-each-fault "sim;seldom" 900 sim-masters-faulty --faults --runs 5000)
 
 # Who answers for a floating address.
 add_executable(sim-holders holders.c holders_world.c holders_older.c)
@@ -37,7 +38,7 @@ add_executable(sim-holders-faulty holders.c holders_world.c holders_older.c)
 target_link_libraries(sim-holders PRIVATE kpeer_protocol)
 target_link_libraries(sim-holders-faulty PRIVATE kpeer_protocol_faulty)
 add_simulation(sim.holders sim 900 sim-holders 2000)
-add_simulation(sim.holders-finds-each-fault sim 900 sim-holders-faulty 2000)
+add_simulation(sim.holders-finds-each-fault "sim;seldom" 900 sim-holders-faulty 2000)
 
 # The test of the test: the same simulator over a core in which one rule at a time can be broken. Whatever `sim`
 # is made of comes before this.
@@ -48,6 +49,6 @@ add_executable(sim-faulty ${sim_sources})
 target_link_options(sim-faulty PRIVATE ${sim_link_options})
 target_link_libraries(sim-faulty PRIVATE kpeer_protocol_faulty)
 foreach(fault second-operation change-stored-late)
-  add_simulation(sim.finds-${fault} sim 900 sim-faulty --faults --fault ${fault} --runs 5000)
+  add_simulation(sim.finds-${fault} "sim;seldom" 900 sim-faulty --faults --fault ${fault} --runs 5000)
 endforeach()
 add_simulation(sim.finds-each-fault "sim;seldom" 900 sim-faulty --faults --runs 5000)

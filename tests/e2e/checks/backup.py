@@ -1,11 +1,13 @@
 """Backups, with a store in etcd's place."""
 
 from harness.agree import all_ready, master_of, nodes_of
+from harness.run import seldom
 from harness.stick import Stick, invite
 
 KEPT = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: kept}\ndata: {word: mine}\n"
 
 
+@seldom
 def test_all_hosts_are_lost(trial):
     """A file and its code give the cluster back on a host that never saw it, and further ones join there."""
     lab = trial.lab(2)

@@ -146,6 +146,7 @@ def constituted(hosts):
     wait_until("all know that the set is whole", lambda: all(host.status()["election"]["constituted"] for host in hosts), 20)
 
 
+@seldom
 def test_the_founder_is_cut_off_while_the_others_accept(trial):
     """What a majority has accepted is carried forward by the next leader, and nobody founds again."""
     lab = trial.lab(3)

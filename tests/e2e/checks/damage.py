@@ -156,6 +156,7 @@ def test_a_damaged_journal_is_told_and_can_be_moved_away(trial):
     assert one_cluster(lab.hosts) == decided
 
 
+@seldom
 def test_state_damaged_while_the_group_forms(trial):
     """A voter's promises are damaged in the middle: the others go on, and it comes back as another member."""
     lab = trial.lab(3)

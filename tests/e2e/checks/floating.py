@@ -110,6 +110,7 @@ def cut_and_heal(net: Network, cut: Host) -> None:
     net.await_settled(net.lab.hosts)
 
 
+@seldom
 def test_a_returning_host_breaks_no_connection(trial: Any) -> None:
     net = Network(trial, 2, 4)
     low, high = net.by_mac()

@@ -188,6 +188,7 @@ def test_workers_alone_found_nothing(trial):
     assert not any(host.cluster() or host.ran("kubeadm init") for host in lab.hosts)
 
 
+@seldom
 def test_hosts_with_one_interface(trial):
     lab = trial.lab(2, nics=1)
     lab.form("--expect", "2")
@@ -240,12 +241,14 @@ def test_hosts_with_three_interfaces(trial):
     one_cluster(lab.hosts)
 
 
+@seldom
 def test_without_multicast_seeds_lead_to_the_others(trial):
     lab = trial.lab(3, no_multicast=True)
     lab.form("--expect", "3", "--seed", lab.hosts[0].address)
     one_cluster(lab.hosts)
 
 
+@seldom
 def test_clones_that_keep_their_names_are_refused(trial):
     """One machine-id, product UUID and name for all, and `hostnames: keep`: said in words, and no cluster is built on it."""
     lab = trial.lab(2, cloned=True)

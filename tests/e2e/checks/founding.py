@@ -69,6 +69,7 @@ def test_init_fails_always_everywhere(trial):
     one_cluster(lab.hosts)
 
 
+@seldom
 def test_join_fails_once(trial):
     lab = trial.lab(3)
     jobs = begin(lab, "kubeadm-join tls-bootstrap fail once")
@@ -135,6 +136,7 @@ def test_only_the_founders_agent_is_killed_in_the_middle_of_init(trial):
     back_again(lab, jobs, founder)
 
 
+@seldom
 def test_founder_loses_its_power_in_the_middle_of_init(trial):
     lab, jobs, founder = hanging_founder(trial)
     lab.tool("stop", founder.name)

@@ -259,6 +259,7 @@ def test_what_applications_need(trial):
     well(worker)
 
 
+@seldom
 def test_a_member_pins_the_next_version(trial: Trial) -> None:
     """The step before an upgrade: the agent takes the setting, and the installed version is no fault."""
     lab = formed(trial)

@@ -30,6 +30,7 @@ def cause(host):
 # --- hosts that multicast does not reach ----------------------------------------------------------------------------
 
 
+@seldom
 def test_a_switch_that_drops_multicast(trial):
     """Broadcast passes."""
     lab = trial.lab(3, no_multicast=True)
@@ -80,6 +81,7 @@ def test_a_code_in_a_cloud(trial):
     one_cluster(lab.hosts)
 
 
+@seldom
 def test_a_group_that_a_host_without_a_key_does_not_hear(trial):
     """It is told by whom it asks, and makes no second group."""
     lab = in_a_cloud(trial, 2)
@@ -124,6 +126,7 @@ def test_rules_that_reject_are_the_cause_where_nobody_is_heard(trial):
 # --- names ----------------------------------------------------------------------------------------------------------
 
 
+@seldom
 def test_fresh_images_share_a_name(trial):
     lab = trial.lab(3)
     for host, name in zip(lab.hosts, ("raspberrypi", "raspberrypi", "kitchen"), strict=True):

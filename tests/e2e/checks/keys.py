@@ -161,6 +161,7 @@ def test_a_release_on_a_web_server(trial):
     hosts[0].sh(first).expect(1, "is not the program of this release")
 
 
+@seldom
 def test_a_group_of_the_subnet_has_no_key_to_give(trial):
     host, other = trial.lab(2, keys=False).hosts
     host.kpeer("up", "--trust-subnet", "--invite", seconds=10).expect(2, "no key, so it needs no code")
@@ -171,6 +172,7 @@ def test_a_group_of_the_subnet_has_no_key_to_give(trial):
     wait_until("the other host is in the group", lambda: len(host.members()["members"]) == 2, 20)
 
 
+@seldom
 def test_two_hosts_without_keys_at_once(trial):
     """Neither makes a key while the other is heard: two keys would be two groups. What they say makes one."""
     lab = trial.lab(2, keys=False)
@@ -262,6 +264,7 @@ def test_two_hosts_with_one_name(trial):
     one_cluster(lab.hosts)
 
 
+@seldom
 def test_a_host_too_small_does_not_become_master(trial):
     lab = trial.lab(2, settings={"init-seconds": 0, "join-seconds": 0})
     small = lab.add(memory="1100M", cpus=1)

@@ -11,6 +11,7 @@ BRIDGE = ('{"cniVersion": "1.0.0", "name": "podman", "plugins": [{"type": "bridg
           '{"type": "host-local", "ranges": [[{"subnet": "10.88.0.0/16"}]]}}]}\n')
 
 
+@seldom
 def test_files_of_other_pod_networks(trial):
     """Those that come before Flannel's are moved away; one that comes later gives no pod its addresses."""
     lab = trial.lab(2)
@@ -50,6 +51,7 @@ def test_flags_of_an_earlier_kubelet(trial):
     all_ready(lab.hosts)
 
 
+@seldom
 def test_todays_kubernetes_and_anothers_etcd(trial):
     """By the rules of 1.36, whose kubeadm empties /var/lib/etcd on workers: what kpeer did not make there stays."""
     lab = trial.lab(2)

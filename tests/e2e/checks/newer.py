@@ -41,6 +41,7 @@ def formed(trial):
     return lab, master, source, other
 
 
+@seldom
 def test_it_comes_to_all_hosts_and_a_failure_stops_it(trial):
     lab, master, source, other = formed(trial)
     nodes = ids_of(master)

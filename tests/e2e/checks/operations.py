@@ -176,6 +176,7 @@ def test_upgrade_does_not_drain_a_host_whose_disk_has_filled(trial: Trial) -> No
     upgrade.run().expect(0, "all hosts have Kubernetes v1.20.3")
 
 
+@seldom
 def test_upgrade_stops_if_its_downloads_fill_a_disk(trial: Trial) -> None:
     cluster = form(with_packages(trial.lab(2)))
     master, worker = cluster.hosts

@@ -3,7 +3,7 @@
 from harness.agree import all_ready, all_well, master_of
 from harness.lab import wait_until
 from harness.package import assert_upgrades, bring
-from harness.run import Trial
+from harness.run import Trial, seldom
 
 
 FORCE = ("--force-depends",)  # light hosts have all of it, and a dpkg that knows of nothing
@@ -25,6 +25,7 @@ def test_an_upgrade_loses_nobody(trial):
 IMPOSTOR = "import os; os.chdir('/tmp'); os.execv('/usr/bin/python3', ['/usr/bin/kpeer', 'agent', '--config=/tmp/evil'])"
 
 
+@seldom
 def test_an_upgrade_takes_no_users_process_for_the_agent(trial):
     host = trial.lab(1).hosts[0]
     host.remove("/usr/bin/kpeer")

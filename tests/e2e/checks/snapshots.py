@@ -69,6 +69,7 @@ def test_the_master_goes_back_to_before_a_worker_joined(trial):
     well(late, master)
 
 
+@seldom
 def test_a_worker_goes_back_to_before_it_left(trial):
     """It is a member again, with what it had; nobody has to do anything."""
     lab = trial.lab(2)

@@ -213,6 +213,7 @@ def test_the_clone_of_a_lost_master_keeps_all_until_it_is_told(trial):
     copy.kpeer("up", "--expect", "1", "--interface", "eth1", "--timeout", "180s", seconds=100).expect(0)
 
 
+@seldom
 def test_a_copied_disk_on_another_machine_is_another_member(trial):
     """The copy has its own machine-id and hardware addresses: it forgets who it was and joins as a host of its own."""
     lab = trial.lab(2)

@@ -63,6 +63,7 @@ def wait_for_no_step(host):
 
 
 @alone
+@seldom
 def test_each_seeded_fault_is_found_and_nothing_else(trial):
     lab = trial.lab(HOSTS)
     named, late, clash, blocked, narrow = (lab.hosts[i] for i in (4, 7, 9, 12, 15))

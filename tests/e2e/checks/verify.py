@@ -88,6 +88,7 @@ def test_from_each_host(trial):
     trial.note(f"{host.name} was answered after {done.seconds:.1f} s")
 
 
+@seldom
 def test_one_host_alone(trial):
     lab = trial.lab(1)
     host = lab.hosts[0]
@@ -170,6 +171,7 @@ def test_a_host_that_gets_no_answer(trial):
     master.kpeer("verify").expect(0)
 
 
+@seldom
 def test_one_at_a_time_and_broken_off(trial):
     """Others are told for whom; ^C takes the pod away, and the next one has its turn."""
     lab = trial.lab(3)

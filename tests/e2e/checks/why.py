@@ -200,6 +200,7 @@ def test_a_group_that_cannot_found(trial):
     finds(first, "machine-id", odd, "the same machine-id")
 
 
+@seldom
 def test_a_majority_that_is_off(trial):
     lab = trial.lab(3)
     for host in lab.hosts:
@@ -211,6 +212,7 @@ def test_a_majority_that_is_off(trial):
     finds(one, "quorum", founder, f"a majority of the 3 voting hosts.*{other.name}")
 
 
+@seldom
 def test_a_group_of_hosts_that_are_too_small(trial):
     lab = trial.lab(2, memory="1100M", cpus="1")
     for host in lab.hosts:

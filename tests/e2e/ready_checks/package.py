@@ -144,6 +144,7 @@ def test_the_other_hosts_take_it_from_one(trial):
     other.run("dpkg", "-V", "kpeer").expect(0)
 
 
+@seldom
 def test_removal_spares_kpeer_in_a_container(trial):
     """A copy of `sleep` is the container's kpeer. The host's own runs outside systemd."""
     host = trial.bare(1).hosts[0]

@@ -209,6 +209,7 @@ def test_no_key_at_all(trial):
     refused(trial, MIRROR + "  layout: legacy\n", "invalid repository signing key", spoil=spoil)
 
 
+@seldom
 def test_damaged_package(trial):
     def spoil(lab, _):
         for path in (lab.mirrors.folder / "kubernetes/apt").rglob(f"kubelet_{PACKAGE}_*.deb"):

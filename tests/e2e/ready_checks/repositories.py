@@ -16,6 +16,7 @@ def answers(lab, path):
     return [line.split()[-2] for line in lab.mirrors.requests() if f"{path} HTTP" in line]
 
 
+@seldom
 def test_an_expired_key_copy_below_an_incomplete_minor_version(trial):
     """1.31 was last published before the key's renewal. 1.32 has no cri-tools yet. Only 1.33 has the renewed key."""
     lab = trial.bare(1, mirrors=True)

@@ -1,10 +1,12 @@
 """Hosts on a network that leads nowhere else."""
 
 from harness.agree import all_ready, master_of, worker_of
+from harness.run import seldom
 
 SERVICES = "10.96.0.0/12"
 
 
+@seldom
 def test_a_cluster_without_a_default_route(trial):
     """Without a route of their own, its services would be out of reach for Flannel, which then never starts."""
     lab = trial.full(2)

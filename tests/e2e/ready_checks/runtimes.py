@@ -38,6 +38,7 @@ def fix_and_undo(host, left_out=()):
     assert_same(before, Tree(host.root, before, left_out), "--undo")
 
 
+@seldom
 def test_ubuntus_package_and_a_users_conffile(trial):
     """No config.toml comes with it. The kubelet's conffile is there before its package, and outlasts it."""
     host, _ = host_with_package(trial, shape_as_ubuntu)

@@ -4,12 +4,14 @@ import re
 from typing import Any
 
 from harness.lab import wait_until
+from harness.run import seldom
 from harness.workload import NAMESPACE, Workload
 from years_checks.masters import BACK_SECONDS
 from years_checks.moves import VOLUMES
 from years_checks.repository import SECONDS, acknowledged, assert_holds, back_up, form
 
 
+@seldom
 def test_a_deleted_namespace_is_restored(trial: Any) -> None:
     master, servers, clients = form(trial.full(3))
     with Workload(master, servers, clients) as workload:

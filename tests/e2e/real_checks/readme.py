@@ -100,14 +100,19 @@ def survive_a_cut(trial: Trial, lab: Lab) -> None:
             trial.note(f"after a cut of {CUT_SECONDS} s: {report}")
         assert report.services["solo"].share < 1, "the cut had no effect"
         assert not report.harm(), report
-        workload.remove()  # a pod without a controller blocks an upgrade
     all_ready(lab.hosts)
 
 
-def test_an_app_and_then_an_upgrade(trial):
+def test_an_app_and_then_a_cut(trial):
     lab = install(trial)
     follow_readme(trial, lab)
     survive_a_cut(trial, lab)
+
+
+@seldom
+def test_an_app_and_then_an_upgrade(trial):
+    lab = install(trial)
+    follow_readme(trial, lab)
     if config_for(NEXT):
         for host in lab.hosts:
             host.configure(config_for(NEXT))

@@ -3,11 +3,13 @@
 from harness.agree import all_ready, master_of
 from harness.lab import wait_until
 from harness.outside import Outside
+from harness.run import seldom
 from years_checks.backup import deploy, objects, restored
 from years_checks.floating import VIRTUAL_IP
 from years_checks.masters import FORM_SECONDS, await_masters, masters_of, serve, unplugged
 
 
+@seldom
 def test_the_only_master_is_restored(trial):
     lab = trial.full(3)
     lab.form("--expect", "3", seconds=FORM_SECONDS)
@@ -25,6 +27,7 @@ def test_the_only_master_is_restored(trial):
     restored(trial, heir, other, kept)
 
 
+@seldom
 def test_one_of_three_masters_is_lost(trial):
     """The first master, whose address is the cluster's endpoint."""
     lab = trial.full(3)

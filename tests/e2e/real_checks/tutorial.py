@@ -2,11 +2,13 @@
 
 from harness.agree import master_of, nodes_of
 from harness.lab import Skip, kubernetes
+from harness.run import seldom
 from ready_checks.formation import IMAGES, UP_SECONDS, assert_pods_answer
 
 LEGACY = "kubernetes/apt"
 
 
+@seldom
 def test_version_1_23_forms(trial):
     """With containerd: kube-proxy under Docker needs a capability that lab hosts may lack."""
     if not kubernetes.seed():
