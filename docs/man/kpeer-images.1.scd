@@ -8,7 +8,7 @@ kpeer-images - load images onto all hosts; list, remove, pull or verify images
 
 *kpeer images* *list*|*pull*|*verify* [*--worker*] [_flags_]
 
-*kpeer images* *load* _FILE_|*-*
+*kpeer images* *load* _FILE_|*-* [_NAME_:_TAG_]
 
 *kpeer images* *remove* _IMAGE_...
 
@@ -45,6 +45,7 @@ fields:
 
 *load* puts the images of a Docker or OCI archive on every host, including hosts that join or return later. The
 archive may be compressed with gzip, xz, zstd or bzip2; *-* reads standard input. Loading a tag again replaces it.
+If the archive has one image, _NAME_:_TAG_ loads it under that name instead of its own, if any.
 *remove* deletes up to 15 loaded images from every host. Both wait for the running hosts; ^C then only stops the wait.
 
 These commands and *list --loaded* need root on a member that may have the admin kubeconfig (_roles.console_).

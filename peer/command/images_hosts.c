@@ -34,6 +34,7 @@ static json_t *describe_gap(const json_t *host, const char *state, const char *r
 static json_t *explain_gap(const json_t *host, const json_t *member, const json_t *failure)
 {
     const char *progress = writer_text(json_object_get(host, "report"), "progress");
+    const json_t *fault = json_object_get(member, "fault");
 
     if (!member)
         return describe_gap(host, "skipped", "this Node is not a kpeer member", "");
@@ -44,8 +45,11 @@ static json_t *explain_gap(const json_t *host, const json_t *member, const json_
                             "`sudo kpeer upgrade --kpeer`");
     if (failure)
         return describe_gap(host, "failed", writer_text(failure, "error"), writer_text(failure, "hint"));
-    return progress[0] ? describe_gap(host, "working", progress, "")
-                       : describe_gap(host, "waiting", "not started yet", "");
+    if (progress[0])
+        return describe_gap(host, "working", progress, "");
+    return json_is_object(fault)
+               ? describe_gap(host, "waiting", writer_text(fault, "text"), writer_text(fault, "next"))
+               : describe_gap(host, "waiting", "no report yet", "on that host: `sudo kpeer status`");
 }
 
 static bool has_variant(json_t *catalog, const json_t *entry, const char *architecture)

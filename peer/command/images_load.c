@@ -26,10 +26,11 @@ struct session {
     struct call *call;
     struct progress progress;
     long long begun_ms;
-    json_t *admin;  /* {kubeconfig} */
-    json_t *status; /* of the agent */
-    json_t *keys;   /* of the images that this command has changed */
-    json_t *result; /* see images_hosts.h */
+    const char *image; /* the name for the archive's image, or NULL */
+    json_t *admin;     /* {kubeconfig} */
+    json_t *status;    /* of the agent */
+    json_t *keys;      /* of the images that this command has changed */
+    json_t *result;    /* see images_hosts.h */
 };
 
 static void close_session(struct session *s)
@@ -69,7 +70,8 @@ static void show_progress(void *arg, const struct step_progress *p)
 static int run_step(struct session *s, struct step *step, int fd, struct err *err)
 {
     const struct executor_staging staging = {.file = TEXTF("/proc/%d/fd/%d", (int)getpid(), fd),
-                                             .kubeconfig = writer_text(s->admin, "kubeconfig")};
+                                             .kubeconfig = writer_text(s->admin, "kubeconfig"),
+                                             .images = (const char *const[]){s->image, NULL}};
     cleanup_step struct step_result res = {0};
     int code = local_run(&s->call->cfg, step, &(struct local_options){show_progress, s, &staging}, &res, err);
 
@@ -181,6 +183,11 @@ static void print_notes(struct session *s, const json_t *image, bool is_removal)
                      "warning: by default, Kubernetes pulls %s from its registry anyway. Use another tag, or "
                      "set imagePullPolicy: IfNotPresent",
                      name);
+    if (!is_removal && !s->image && text_after(name, "localhost/"))
+        progress_say(&s->progress, TINT_WARN,
+                     "warning: pods must use the full name %s, as Podman saved it. To choose another name, "
+                     "pass it after the file",
+                     name);
 }
 
 static int print_result(struct session *s, bool is_removal, struct err *err)
@@ -270,10 +277,12 @@ static int load_file(struct session *s, const char *path, struct err *err)
 
 int images_load(struct call *call, struct err *err)
 {
-    cleanup_session struct session s = {0};
+    cleanup_session struct session s = {.image = call->arg_count == 3 ? call->args[2] : NULL};
+    char name[REFERENCE_BYTES];
 
-    if (call->arg_count != 2) {
-        err_set(err, KPEER_EINVAL, "images load needs one archive, or - for standard input");
+    if (s.image ? !reference_full(s.image, name) : call->arg_count != 2) {
+        err_set(err, KPEER_EINVAL,
+                "images load needs one archive, or - for standard input, and optionally NAME:TAG");
         return err_hint(err, "for example: `sudo kpeer images load app.tar`");
     }
     const char *path = strcmp(call->args[1], "-") == 0 ? NULL : call->args[1];

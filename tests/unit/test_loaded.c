@@ -175,6 +175,8 @@ static void test_formats(void **state)
     } cases[] = {
         {"docker $own one; pack", 1},
         {"docker $own one; pack -z", 1},
+        /* pzstd's skippable frame, with the size of the next frame */
+        {"docker $own one; { printf 'P*M\\30\\4\\0\\0\\0size'; tar -c --zstd .; } > ../app.tar", 1},
         {"docker $own one; gzip a.tar; mv a.tar.gz a.tar; pack", 1},
         {"oci $(image riscv64 two),$(image $own one); pack", 1},
         {"oci $(image s390x two),$(image $own one); pack", 2},
@@ -191,11 +193,39 @@ static void test_formats(void **state)
     }
 }
 
+static void test_names(void **state)
+{
+    static const char *const cases[][3] = {
+        {"oci $(image $own one); sed -i s/app:1/app:1@sha256:$(sum x)/ index.json", NULL,
+         "docker.io/library/app:1"},
+        {"oci $(image $own one); sed -i s,app:1,quay.io/a/app, index.json", NULL, "quay.io/a/app:latest"},
+        {"oci $(image $own one); sed -i s,app:1,quay.io/a/app@sha256:$(sum x), index.json", NULL, NULL},
+        {"index $(image $own one) > index.json", "new:2", "docker.io/library/new:2"},
+        {"index $(image $own one),$(image $own two) > index.json", "new:2", NULL},
+        {"docker $own one; sed -i 's/.app:1.//' manifest.json", "new:2", "docker.io/library/new:2"},
+        {"docker $own one; sed -i s,app,localhost/app, manifest.json", NULL, "localhost/app:1"},
+        {"docker $own one; sed -i s,app,localhost/app, manifest.json", "app:1", "docker.io/library/app:1"},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        json_object_clear(map);
+        run_script(TEXTF("%s; pack", cases[i][0]));
+        staging.images = &cases[i][1];
+        int code = run_step(loaded_add, "");
+        staging.images = NULL;
+        assert_int_equal(code, cases[i][2] ? 0 : KPEER_EINVAL);
+        assert_int_equal(count_entries(), code == 0);
+        const json_t *entry = json_object_iter_value(json_object_iter(json_object_get(map, "data")));
+        assert_true(code || strstr(json_string_value(entry), TEXTF("\"%s\"", cases[i][2])));
+    }
+}
+
 static void test_bad_archives_change_nothing(void **state)
 {
     static const char *const cases[][2] = {
         {"seq 999 > ../app.tar", "not a tar file"},
         {"docker $own one; pack -z; truncate -s -20 ../app.tar", "damaged"},
+        {"printf 'PK\\3\\4' > ../app.tar", "it is a zip file"},
         {"mkdir etc; pack", "not an image archive"},
         {"docker $own one; echo x > a.tar; pack", "a.tar does not match its checksum"},
         {"docker $own one; echo >> $(sum $c).json; pack", "json does not match its checksum"},
@@ -298,6 +328,18 @@ static void test_a_full_disk(void **state)
     assert_true(ctr_ran("import") && !is_due());
 }
 
+static void test_a_host_that_cannot_store_images_reports_it(void **state)
+{
+    (void)state;
+    load_image("docker $own one; pack");
+    run_script("rm -r ../executor/images; touch ../executor/images");
+    assert_int_not_equal(run_step(loaded_sync, "-"), 0);
+    json_auto_t *report = catalog_read_report(node);
+    const json_t *failure = json_object_iter_value(json_object_iter(json_object_get(report, "failed")));
+    assert_non_null(json_object_get(report, "revision"));
+    assert_non_null(strstr(yamljson_text(failure, "error"), "/executor/images"));
+}
+
 static void test_the_agent_cannot_load(void **state)
 {
     (void)state;
@@ -334,9 +376,10 @@ static void test_the_archives_directory(void **state)
 
 static void test_the_state_of_a_host(void **state)
 {
-    static const char *const cases[][4] = {
+    static const char *const cases[][5] = {
         {"", "amd64", "{revision: b, have: {k: x}}", "state: alive"},
         {"waiting", "amd64", "{revision: a, have: {k: x}, failed: {k: {}}}", "state: alive"},
+        {"waiting", "amd64", "{}", "state: alive, fault: {text: containerd is down}", "containerd is down"},
         {"working", "amd64", "{progress: importing}", "state: alive"},
         {"failed", "amd64", "{revision: b, failed: {k: {}}}", "state: alive"},
         {"failed", "amd64", "{}", "state: alive, loads_images: false"},
@@ -357,6 +400,8 @@ static void test_the_state_of_a_host(void **state)
         const json_t *image = json_array_get(yamljson_at(all, "images"), 0);
         assert_string_equal(yamljson_text(json_array_get(yamljson_at(image, "missing"), 0), "state"),
                             cases[i][0]);
+        assert_true(!cases[i][4] ||
+                    yamljson_is(json_array_get(yamljson_at(image, "missing"), 0), "reason", cases[i][4]));
         assert_int_equal(json_array_size(yamljson_at(image, "hosts")), i == 0);
     }
 }
@@ -367,12 +412,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_formats),
+        TEST(test_names),
         TEST(test_bad_archives_change_nothing),
         TEST(test_replace_restore_and_remove),
         TEST(test_a_users_own_image_is_left_alone),
         TEST(test_a_lost_catalog_only_unpins),
         TEST(test_layers_are_stored_once),
         TEST(test_a_full_disk),
+        TEST(test_a_host_that_cannot_store_images_reports_it),
         TEST(test_the_agent_cannot_load),
         TEST(test_the_archives_directory),
         TEST(test_the_state_of_a_host),

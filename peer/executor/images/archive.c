@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
 #define READ_MS       120000
@@ -38,10 +39,18 @@ const char *archive_compression(const char *path)
     cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || read(fd, begin, sizeof begin - 1) <= 0)
         return NULL;
+    if ((begin[0] & 0xf0) == 0x50 && memcmp(begin + 1, "\x2a\x4d\x18", 3) == 0)
+        return "zstd"; /* pzstd starts with a skippable frame (RFC 8878, section 3.1.2) */
     for (size_t i = 0; i < COUNT_OF(known); i++)
         if (strncmp(begin, known[i].begin, strlen(known[i].begin)) == 0)
             return known[i].program;
     return NULL;
+}
+
+const char *archive_tar_option(const char *path, char out[static PATH_MAX + 1])
+{
+    const char *program = archive_compression(path);
+    return text_print(out, "--%s", program ? program : "no-auto-compress");
 }
 
 int archive_decompress(struct exec_ctx *ctx, const char *path, int *fd, struct err *err)
@@ -73,7 +82,8 @@ int archive_decompress(struct exec_ctx *ctx, const char *path, int *fd, struct e
 static int read_member(struct exec_ctx *ctx, const char *path, const char *member, struct spawn_result *res,
                        struct err *err)
 {
-    const char *const argv[] = {"", "-xOf", path, "--occurrence=1", "--", member, NULL};
+    const char *const argv[] = {"",   "-xOf", path, ARCHIVE_TAR_OPTION(path), "--occurrence=1",
+                                "--", member, NULL};
     int rc = exec_ask(ctx, TOOL_TAR, argv, READ_MS, res, err);
     if (rc == 0 && res->truncated)
         rc = err_set(err, KPEER_ELIMIT, "%s in it is too large", member);

@@ -26,6 +26,10 @@ int archive_identify(struct exec_ctx *ctx, const char *path, const char *archite
 /* The program that decompresses a file, such as "gzip"; NULL if it is not compressed. */
 const char *archive_compression(const char *path);
 
+/* The option that makes tar read the file. tar's own detection misses pzstd's output. */
+#define ARCHIVE_TAR_OPTION(path) archive_tar_option(path, (char[PATH_MAX + 1]){0})
+const char *archive_tar_option(const char *path, char out[static PATH_MAX + 1]);
+
 /* *fd gets a compressed archive as it is without compression, in a file without a name, the caller's to
  * close; -1: it is not compressed. */
 int archive_decompress(struct exec_ctx *ctx, const char *path, int *fd, struct err *err);

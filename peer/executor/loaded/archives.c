@@ -120,7 +120,7 @@ static int load_file(struct scan *s, const char *path, struct err *err)
         err_set(err, KPEER_EAUTH, "this host did not get the admin kubeconfig");
         return err_hint(err, "load the archive on a master, or add this host to roles.console there");
     }
-    int code = load_archive(s->ctx, &(struct load){path, s->node, should_load, s}, entries, err);
+    int code = load_archive(s->ctx, &(struct load){path, s->node, should_load, s, NULL}, entries, err);
     if (code == 0)
         s->outcome = STEP_IMAGES_ADDED;
     return code;

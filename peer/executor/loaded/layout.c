@@ -244,10 +244,20 @@ static int read_docker(struct search *s, const json_t *image, struct err *err)
 
 /* ---- both ---- */
 
+/* A digest after the tag is dropped. A name without a tag needs a slash, or it may be a tag itself. */
 static bool add_named(json_t *named, const char *name, json_t *image)
 {
     char full[REFERENCE_BYTES];
-    return name && reference_full(name, full) && json_array_append(yamljson_array(named, full), image) == 0;
+    bool is_valid = reference_full(TEXTF("%.*s", (int)strcspn(name, "@"), name), full) ||
+                    (strchr(name, '/') && reference_full(TEXTF("%s:latest", name), full));
+
+    return is_valid && json_array_append(yamljson_array(named, full), image) == 0;
+}
+
+static const char *annotation_of(const json_t *image, const char *key)
+{
+    const char *text = json_string_value(json_object_get(json_object_get(image, "annotations"), key));
+    return text ? text : "";
 }
 
 /* Fills `named` with an array of the list's elements for each name. */
@@ -255,17 +265,16 @@ static void group_by_name(const struct layout *in, const json_t *list, json_t *n
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *image = json_array_get(list, i);
-        const json_t *notes = json_object_get(image, "annotations");
-        const json_t *tags = json_object_get(image, "RepoTags");
+        const json_t *tags = in->name ? NULL : json_object_get(image, "RepoTags");
+        bool is_referrer = annotation_of(image, "io.containerd.manifest.subject")[0];
         bool has_name =
-            add_named(named, json_string_value(json_object_get(notes, "io.containerd.image.name")), image) ||
-            add_named(named, json_string_value(json_object_get(notes, "org.opencontainers.image.ref.name")),
-                      image);
+            in->name ? !is_referrer && add_named(named, in->name, image)
+                     : add_named(named, annotation_of(image, "io.containerd.image.name"), image) ||
+                           add_named(named, annotation_of(image, "org.opencontainers.image.ref.name"), image);
 
         for (size_t k = 0; k < json_array_size(tags); k++)
             has_name |= add_named(named, text_at(tags, k), image);
-        if (!has_name && json_array_size(list) > 1 &&
-            !json_object_get(notes, "io.containerd.manifest.subject"))
+        if (!has_name && json_array_size(list) > 1 && !is_referrer)
             exec_say(in->ctx, "warning", -1, "skipping image %zu of the archive: it has no name and tag",
                      i + 1);
     }
@@ -276,6 +285,11 @@ static int read_named(const struct layout *in, const char *name, json_t *list, b
     struct search s = {.in = in};
     const char *wanted = json_object_iter_key(json_object_iter(in->architectures));
 
+    if (in->name && json_array_size(list) > 1) {
+        err_set(err, KPEER_EINVAL, "the archive has %zu images, but a name applies to one",
+                json_array_size(list));
+        return err_hint(err, "omit the name, or save only one image");
+    }
     mem_copy_text(s.name, sizeof s.name, name);
     exec_say(in->ctx, "images", -1, "verifying %s", name);
     int code = is_oci ? read_oci(&s, list, err) : 0;
@@ -307,8 +321,8 @@ int layout_read(const struct layout *layout, struct err *err)
     group_by_name(layout, is_oci ? json_object_get(root, "manifests") : root, named);
     if (code == 0 && !json_object_size(named)) {
         err_set(err, KPEER_EINVAL, "the archive has no image with a name and tag");
-        return err_hint(
-            err, "save the image as NAME:TAG, not by its id; with skopeo, as oci-archive:FILE:NAME:TAG");
+        return err_hint(err,
+                        "save the image as NAME:TAG, or name it: `sudo kpeer images load FILE NAME:TAG`");
     }
     for (void *at = json_object_iter(named); at && code == 0; at = json_object_iter_next(named, at))
         code = read_named(layout, json_object_iter_key(at), json_object_iter_value(at), is_oci, err);

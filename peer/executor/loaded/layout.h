@@ -16,6 +16,8 @@ struct layout {
     /* The results, in objects that the caller provides. */
     json_t *images; /* catalog entries by key */
     json_t *files;  /* the verified files: {digest, size} by path */
+
+    const char *name; /* replaces the name of the archive's only image; may be NULL */
 };
 
 /* KPEER_EINVAL: the archive is damaged, or one of its images has no name or none of the architectures. */

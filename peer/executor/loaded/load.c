@@ -1,6 +1,7 @@
 #include "peer/executor/loaded/load.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include "peer/base/space.h"
@@ -22,12 +23,28 @@ static int check_space(void *guard, struct err *err)
     return space_check(guard, 0, err);
 }
 
-/* tar detects the compression, and writes nothing outside of the directory. */
+static bool is_zip(const char *path)
+{
+    char magic[4];
+    cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    return file_read_up_to(fd, magic, sizeof magic) == sizeof magic &&
+           memcmp(magic, "PK\3\4", sizeof magic) == 0;
+}
+
+/* tar writes nothing outside of the directory. */
 static int extract_archive(struct exec_ctx *ctx, const char *path, const char *directory, struct err *err)
 {
     const char *program = archive_compression(path);
-    const char *const argv[] = {
-        "tar", "-xf", path, "-C", directory, "--no-same-owner", "--no-same-permissions", NULL};
+    const char *const argv[] = {"tar",
+                                "-xf",
+                                path,
+                                "-C",
+                                directory,
+                                "--no-same-owner",
+                                "--no-same-permissions",
+                                ARCHIVE_TAR_OPTION(path),
+                                NULL};
     struct spawn_request request = {.program = exec_tool(ctx, TOOL_TAR), .argv = argv};
     struct space_guard guard = space_guard_of(ctx->cfg->state_dir);
     struct patience_run patience = {.more = check_space, .arg = &guard};
@@ -36,6 +53,10 @@ static int extract_archive(struct exec_ctx *ctx, const char *path, const char *d
 
     if (stat(path, &st))
         return err_errno(err, errno, "cannot read the archive");
+    if (is_zip(path)) {
+        err_set(err, KPEER_EINVAL, "it is a zip file, not an image archive");
+        return err_hint(err, "extract it with unzip, and use the image archive that it contains");
+    }
     if (program && !exec_has_program(program)) {
         err_set(err, KPEER_ENOTFOUND, "the archive is compressed with %s, which is not installed", program);
         return err_hint(err, "`sudo apt-get install %s`", strcmp(program, "xz") == 0 ? "xz-utils" : program);
@@ -95,7 +116,7 @@ int load_archive(struct exec_ctx *ctx, const struct load *load, json_t *entries,
     char directory[PATH_MAX] = "";
     json_auto_t *architectures = json_object();
     json_auto_t *files = json_object();
-    const struct layout layout = {ctx, directory, architectures, entries, files};
+    const struct layout layout = {ctx, directory, architectures, entries, files, load->name};
     cleanup_fd int lock = blobs_lock(ctx, err);
 
     if (lock == KPEER_ESTATE)
@@ -140,7 +161,9 @@ int loaded_add(struct exec_ctx *ctx, const struct step *step, struct step_result
 
     if (require_command(ctx, err))
         return KPEER_EREFUSED;
-    const struct load load = {.path = ctx->cfg->staging->file, .node = step->node_name};
+    const struct load load = {.path = ctx->cfg->staging->file,
+                              .node = step->node_name,
+                              .name = ctx->cfg->staging->images ? ctx->cfg->staging->images[0] : NULL};
     int code = load_archive(ctx, &load, entries, err);
     return code ? code : answer_keys(entries, result, err);
 }

@@ -12,6 +12,7 @@ struct load {
     /* Only for images.archives: whether to load this entry. */
     bool (*accept)(void *arg, const json_t *entry);
     void *arg;
+    const char *name; /* as in struct layout */
 };
 
 /* Needs the admin kubeconfig. Adds the new entries to the object `entries`. KPEER_EINVAL: the archive is at

@@ -200,8 +200,11 @@ int loaded_sync(struct exec_ctx *ctx, const struct step *step, struct step_resul
 
     if (ctx->dry_run || !files_exists(ctx, KUBE_KUBELET))
         return 0;
-    if (file_make_dirs(BLOBS_ROOT(ctx, "blobs/sha256"), S_IRWXU, err) ||
-        load_archives(&s, step, result, err) || catalog_read(ctx, API_BRIEF | API_KUBELET, &s.catalog, err))
+    /* If either fails, the waiting command still needs this host's report. */
+    struct err early = {0};
+    if (file_make_dirs(BLOBS_ROOT(ctx, "blobs/sha256"), S_IRWXU, &s.runtime_error) == 0)
+        (void)load_archives(&s, step, result, &early);
+    if (catalog_read(ctx, API_BRIEF | API_KUBELET, &s.catalog, err))
         return err->code;
     ctx->progress = report_progress;
     ctx->progress_arg = &s;
@@ -214,6 +217,8 @@ int loaded_sync(struct exec_ctx *ctx, const struct step *step, struct step_resul
     catalog_revision(s.catalog, revision);
     json_object_set_new(s.report, "revision", json_string(revision));
     int code = json_object_size(s.catalog) ? catalog_write_report(ctx, s.node, s.report, err) : 0;
+    if (early.code)
+        code = (*err = early).code;
     return save_state(&s, err) ? err->code : code;
 }
 
