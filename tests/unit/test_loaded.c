@@ -8,6 +8,7 @@
 #include <sys/statvfs.h>
 
 #include "peer/command/images_hosts.h"
+#include "peer/executor/bundle/bundle.h"
 #include "peer/executor/custom/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/loaded/blobs.h"
@@ -406,6 +407,58 @@ static void test_the_state_of_a_host(void **state)
     }
 }
 
+/* ---- the images of a bundle ---- */
+
+#define PROGRAMS "/root/usr/bin"
+
+/* `before` runs first in each call of ctr. An export is a copy of app.tar. */
+static int save_bundle(const char *image, const char *before)
+{
+    json_decref(map);
+    map = json_pack("{s:[], s:[]}", "images", "warnings");
+    run_script("rm -rf ../socket ../images ../certs.d; mkdir -p .." PROGRAMS "; cp ../kubeadm .." PROGRAMS);
+    put_file("/ctr.log", "", 0600);
+    put_program(PROGRAMS "/containerd", TEXTF("#!/bin/sh\n: > %s/socket; exec sleep 600\n", root));
+    put_program(PROGRAMS "/ctr", TEXTF("#!/bin/sh\ncd %s; shift 4; echo \"$*\" >> ctr.log\n%s\n"
+                                       "if [ $2 = export ]; then shift $(($# - 2)); cp app.tar $1; fi\n",
+                                       root, before));
+    staging.images = (const char *const[]){image, NULL};
+    int code = bundle_save_images(&ctx, map, &err);
+    staging.images = NULL;
+    return code;
+}
+
+static void test_a_bundle_verifies_its_images(void **state)
+{
+    static const char *const cases[][2] = {
+        {"pack -b1; truncate -s -1024 ../app.tar", "truncated"},
+        {"pack -b1; truncate -s -1 ../app.tar", "truncated"},
+        {"pack; truncate -s 2000 ../app.tar", "truncated"},
+        {": > ../app.tar", "truncated"},
+        {"rm blobs/*/$(sum one); pack", "is missing"},
+        {"printf two > blobs/sha256/$(sum one); pack", "checksum"},
+        {"oci $(image riscv64 one); pack", "is built for linux/riscv64"},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        run_script(TEXTF("oci $(image $own one); %s", cases[i][0]));
+        if (save_bundle(NULL, "") == 0 || !strstr(err.text, cases[i][1]))
+            fail_msg("%s: %s", cases[i][0], err.text);
+    }
+    run_script("docker $own one; echo x > a.tar; pack -z");
+    assert_int_equal(save_bundle(TEXTF("%s/app.tar", root), ""), KPEER_EINVAL);
+    assert_non_null(strstr(err.text, "app.tar: the archive is damaged"));
+
+    run_script("oci $(image $own one); pack -b1");
+    assert_int_equal(save_bundle(TEXTF("%s/app.tar", root), ""), 0);
+    assert_string_equal(json_string_value(json_array_get(yamljson_at(map, "images"), 0)),
+                        "docker.io/library/app:1");
+    assert_true(ctr_ran("export --local") && !ctr_ran("export --platform"));
+    assert_int_equal(save_bundle(NULL, "[ $3 != --local ] || "
+                                       "{ echo 'ctr: flag provided but not defined: -local' >&2; exit 1; }"),
+                     0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -423,6 +476,7 @@ int main(void)
         TEST(test_the_agent_cannot_load),
         TEST(test_the_archives_directory),
         TEST(test_the_state_of_a_host),
+        TEST(test_a_bundle_verifies_its_images),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

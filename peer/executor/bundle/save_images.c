@@ -2,24 +2,29 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <sodium.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/bundle/bundle.h"
+#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/images/archive.h"
 #include "peer/executor/images/need.h"
 #include "peer/executor/images/runtime.h"
+#include "peer/executor/loaded/load.h"
 #include "peer/executor/spawn_child.h"
 #include "protocol/base/mem.h"
 
-#define IMAGE_MS 600000
-#define RETRY_MS 2000
-#define POLL_MS  100
-#define POLLS    600
-#define LOG_MAX  65536
-#define LOG_TAIL 200
+#define IMAGE_MS  600000
+#define RETRY_MS  2000
+#define POLL_MS   100
+#define POLLS     600
+#define LOG_MAX   65536
+#define LOG_TAIL  200
+#define TAR_BLOCK 512
+#define SYSTEM    "kpeer-system"
 
 /* These plugins would create files or load kernel modules on this machine. */
 static const char daemon_config[] =
@@ -138,13 +143,40 @@ static void name_archive(const struct exec_ctx *ctx, const char *prefix, const c
     text_print(path, "%s/images/%s-%s.tar", ctx->cfg->state_dir, prefix, flat);
 }
 
+/* tar accepts a file that is cut off after any member, but ctr does not. */
+static bool has_end_blocks(const char *path)
+{
+    unsigned char end[2 * TAR_BLOCK];
+    cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    return lseek(fd, -(off_t)sizeof end, SEEK_END) % TAR_BLOCK == 0 &&
+           file_read_up_to(fd, end, sizeof end) == sizeof end && sodium_is_zero(end, sizeof end);
+}
+
+/* Without --local, containerd 2 may truncate the file and still succeed. Version 1.6 lacks the flag. */
+static int export_image(struct runtime *runtime, const char *name, const char *path, struct err *err)
+{
+    const char *platform = TEXTF("--platform=linux/%s", runtime->architecture);
+    const char *const local[] = {"images", "export", "--local", platform, path, name, NULL};
+    const char *const plain[] = {"images", "export", platform, path, name, NULL};
+    cleanup_result struct spawn_result res = {0}, retried = {0};
+    int code = runtime_run(runtime, &(struct runtime_call){.words = local, .limit_ms = IMAGE_MS}, &res, err);
+
+    if (code && strstr(err->text, "flag provided but not defined"))
+        code =
+            runtime_run(runtime, &(struct runtime_call){.words = plain, .limit_ms = IMAGE_MS}, &retried, err);
+    if (code || has_end_blocks(path))
+        return code;
+    err_set(err, KPEER_EIO, "ctr wrote a truncated archive");
+    return err_hint(err, "repeat the command");
+}
+
 static int save_image(struct runtime *runtime, const char *prefix, const char *from, const char *name,
                       json_t *manifest, struct err *err)
 {
     char path[PATH_MAX + 1];
-    const char *const words[] = {"images", "export", TEXTF("--platform=linux/%s", runtime->architecture),
-                                 path,     name,     NULL};
-    cleanup_result struct spawn_result res = {0};
+    json_auto_t *architectures = json_pack("{s:b}", runtime->architecture, true);
+    json_auto_t *entries = json_object();
 
     name_archive(runtime->ctx, prefix, name, path);
     if (access(path, F_OK) == 0) /* named twice; this may be a link to the user's file */
@@ -152,7 +184,10 @@ static int save_image(struct runtime *runtime, const char *prefix, const char *f
     exec_say(runtime->ctx, "images", -1, "downloading %s", from);
     if (fetch_image(runtime, from, name, err))
         return err->code;
-    if (runtime_run(runtime, &(struct runtime_call){.words = words, .limit_ms = IMAGE_MS}, &res, err)) {
+    if (strcmp(prefix, SYSTEM) == 0) /* some arm64 images of etcd and CoreDNS call themselves amd64 */
+        json_object_set(architectures, "amd64", json_true());
+    if (export_image(runtime, name, path, err) ||
+        load_verify(runtime->ctx, path, architectures, entries, err)) {
         unlink(path);
         return err_wrap(err, "cannot export %s for %s", name, runtime->architecture);
     }
@@ -162,21 +197,20 @@ static int save_image(struct runtime *runtime, const char *prefix, const char *f
 
 static int add_archive(struct exec_ctx *ctx, const char *file, json_t *manifest, struct err *err)
 {
-    struct archive_entries entries;
+    json_auto_t *architectures = json_pack("{s:b}", runtime_architecture(), true);
+    json_auto_t *entries = json_object();
     char path[PATH_MAX + 1];
 
-    if (archive_list(ctx, file, &entries, err))
-        return err->code;
-    if (!entries.count) {
-        err_set(err, KPEER_EINVAL, "%s contains no named image", file);
-        return err_hint(err, "save the image by NAME:TAG, not by its id");
-    }
-    for (size_t i = 0; i < entries.count; i++)
-        json_array_append_new(json_object_get(manifest, "images"), json_string(entries.entry[i].name));
-    name_archive(ctx, "user", entries.entry[0].name, path);
+    if (load_verify(ctx, file, architectures, entries, err))
+        return err_wrap(err, "%s", file);
+    const char *first = yamljson_text(json_object_iter_value(json_object_iter(entries)), "image");
+    for (void *at = json_object_iter(entries); at; at = json_object_iter_next(entries, at))
+        json_array_append(json_object_get(manifest, "images"),
+                          json_object_get(json_object_iter_value(at), "image"));
+    name_archive(ctx, "user", first, path);
     if (symlink(file, path) == 0)
         return 0;
-    return errno == EEXIST ? err_set(err, KPEER_EINVAL, "%s is given twice", entries.entry[0].name)
+    return errno == EEXIST ? err_set(err, KPEER_EINVAL, "%s is given twice", first)
                            : err_errno(err, errno, "cannot add %s", file);
 }
 
@@ -205,7 +239,7 @@ static int save_system_images(struct runtime *runtime, struct executor_config *c
     json_object_set_new(manifest, "kubernetes", json_string(plain.version));
     for (size_t i = 0; i < plain.count; i++) {
         const char *from = (mirrored.count == plain.count ? &mirrored : &plain)->image[i].name;
-        int code = save_image(runtime, "kpeer-system", from, plain.image[i].name, manifest, err);
+        int code = save_image(runtime, SYSTEM, from, plain.image[i].name, manifest, err);
 
         if (code == KPEER_ENOTFOUND && plain.image[i].optional)
             json_array_append_new(json_object_get(manifest, "warnings"),

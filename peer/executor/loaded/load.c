@@ -15,6 +15,7 @@
 #include "peer/executor/loaded/loaded.h"
 #include "peer/executor/patience.h"
 
+#define EXTRACTED(ctx) BLOBS_ROOT(ctx, "extracted")
 #define LOCK_MS        500
 #define REMOVAL_KEPT_S ((json_int_t)30 * 24 * 3600) /* for hosts that are off */
 
@@ -33,7 +34,8 @@ static bool is_zip(const char *path)
 }
 
 /* tar writes nothing outside of the directory. */
-static int extract_archive(struct exec_ctx *ctx, const char *path, const char *directory, struct err *err)
+static int extract_archive(struct exec_ctx *ctx, const char *path, const char *directory,
+                           struct space_guard guard, struct err *err)
 {
     const char *program = archive_compression(path);
     const char *const argv[] = {"tar",
@@ -46,7 +48,6 @@ static int extract_archive(struct exec_ctx *ctx, const char *path, const char *d
                                 ARCHIVE_TAR_OPTION(path),
                                 NULL};
     struct spawn_request request = {.program = exec_tool(ctx, TOOL_TAR), .argv = argv};
-    struct space_guard guard = space_guard_of(ctx->cfg->state_dir);
     struct patience_run patience = {.more = check_space, .arg = &guard};
     cleanup_result struct spawn_result res = {0};
     struct stat st;
@@ -74,6 +75,34 @@ static int extract_archive(struct exec_ctx *ctx, const char *path, const char *d
     err_set(err, KPEER_EINVAL, "the archive is damaged, or not a tar file: %.*s", (int)strcspn(cause, "\n"),
             cause);
     return err_hint(err, "create or copy the archive again");
+}
+
+/* `directory` is the layout's. The caller removes EXTRACTED. */
+static int read_archive(const struct layout *layout, char directory[static PATH_MAX], const char *path,
+                        struct space_guard guard, struct err *err)
+{
+    const char *extracted = EXTRACTED(layout->ctx);
+    /* One level down, because an archive can set the mode of the directory that it is extracted to. */
+    const char *inner = TEXTF("%s/archive", extracted);
+
+    if (file_remove_tree(extracted, true, err) || file_make_dirs(extracted, S_IRWXU, err) ||
+        file_make_dirs(inner, S_IRWXU, err))
+        return err->code;
+    int code = realpath(inner, directory) ? extract_archive(layout->ctx, path, directory, guard, err)
+                                          : err_errno(err, errno, "cannot open %s", inner);
+    return code ? code : layout_read(layout, err);
+}
+
+int load_verify(struct exec_ctx *ctx, const char *path, json_t *architectures, json_t *entries,
+                struct err *err)
+{
+    char directory[PATH_MAX] = "";
+    json_auto_t *files = json_object();
+    const struct layout layout = {ctx, directory, architectures, entries, files, NULL};
+    int code = read_archive(&layout, directory, path, (struct space_guard){ctx->cfg->state_dir, 0}, err);
+
+    (void)file_remove_tree(EXTRACTED(ctx), true, NULL);
+    return code;
 }
 
 static int list_hosts(struct exec_ctx *ctx, json_t *hosts, json_t *architectures, struct err *err)
@@ -112,7 +141,6 @@ static int publish_images(const struct layout *found, const struct load *load, s
 
 int load_archive(struct exec_ctx *ctx, const struct load *load, json_t *entries, struct err *err)
 {
-    const char *extracted = BLOBS_ROOT(ctx, "extracted");
     char directory[PATH_MAX] = "";
     json_auto_t *architectures = json_object();
     json_auto_t *files = json_object();
@@ -125,18 +153,12 @@ int load_archive(struct exec_ctx *ctx, const struct load *load, json_t *entries,
         lock = exec_pause(ctx, LOCK_MS, err) ? err->code : blobs_lock(ctx, err);
     if (lock < 0)
         return lock;
-    /* One level down, because an archive can set the mode of the directory that it is extracted to. */
-    const char *inner = TEXTF("%s/archive", extracted);
-    if (list_hosts(ctx, NULL, architectures, err) || file_remove_tree(extracted, true, err) ||
-        file_make_dirs(extracted, S_IRWXU, err) || file_make_dirs(inner, S_IRWXU, err))
+    if (list_hosts(ctx, NULL, architectures, err))
         return err->code;
-    int code = realpath(inner, directory) ? extract_archive(ctx, load->path, directory, err)
-                                          : err_errno(err, errno, "cannot open %s", inner);
-    if (code == 0)
-        code = layout_read(&layout, err);
+    int code = read_archive(&layout, directory, load->path, space_guard_of(ctx->cfg->state_dir), err);
     if (code == 0)
         code = publish_images(&layout, load, err);
-    (void)file_remove_tree(extracted, true, NULL);
+    (void)file_remove_tree(EXTRACTED(ctx), true, NULL);
     return code;
 }
 
