@@ -15,7 +15,8 @@ connected machine with the hosts' distribution release and architecture. An exis
 a bundle.
 
 The bundle has the packages of Kubernetes, containerd, restic, rsync and the SSH client, with all dependencies, and the
-images of a default cluster. The version and the mirrors come from *kpeer.yaml*(5).
+images of a default cluster. The version and the mirrors come from *kpeer.yaml*(5). If the registry lacks the
+NetworkPolicy controller or denies access to it, the command prints a warning and omits that image.
 
 Each _image_ is added, and later loaded on all hosts. It is a name such as _nginx:1.27_, or the path of a Docker or OCI
 archive. A path starts with a slash or a dot, or has a suffix such as _.tar_ or _.tar.gz_.

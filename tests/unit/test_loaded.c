@@ -459,6 +459,29 @@ static void test_a_bundle_verifies_its_images(void **state)
                      0);
 }
 
+static void test_a_bundle_without_the_optional_image(void **state)
+{
+    static const struct {
+        const char *image, *answer;
+        int code;
+    } cases[] = {
+        {"kube-network-policies", "not found", 0},
+        {"kube-network-policies",
+         "pull access denied, repository does not exist or may require authorization", 0},
+        {"kube-network-policies", "403 Forbidden", 0},
+        {"kube-network-policies", "i/o timeout", KPEER_EIO},
+        {"pause", "403 Forbidden", KPEER_ENOTFOUND},
+    };
+    (void)state;
+    run_script("oci $(image $own one); pack");
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        const char *fail =
+            TEXTF("case $* in *fetch*%s*) echo 'ctr: %s' >&2; exit 1; esac", cases[i].image, cases[i].answer);
+        assert_int_equal(save_bundle(NULL, fail), cases[i].code);
+        assert_int_equal(json_array_size(yamljson_at(map, "warnings")), cases[i].code == 0);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -477,6 +500,7 @@ int main(void)
         TEST(test_the_archives_directory),
         TEST(test_the_state_of_a_host),
         TEST(test_a_bundle_verifies_its_images),
+        TEST(test_a_bundle_without_the_optional_image),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -119,6 +119,8 @@ static int fetch_image(struct runtime *runtime, const char *from, const char *na
                 return strcmp(sources.names[i], name) != 0
                            ? runtime_name(runtime, sources.names[i], name, err)
                            : 0;
+        if (err->code == KPEER_EIO && parse_images_is_denied(err->text))
+            err->code = KPEER_ENOTFOUND; /* how many registries answer for an unknown name */
         if (err->code != KPEER_EIO || round >= cfg->retries)
             break;
         exec_say(runtime->ctx, "images", -1, "retrying %s: %s", from, err->text);
@@ -242,8 +244,10 @@ static int save_system_images(struct runtime *runtime, struct executor_config *c
         int code = save_image(runtime, SYSTEM, from, plain.image[i].name, manifest, err);
 
         if (code == KPEER_ENOTFOUND && plain.image[i].optional)
-            json_array_append_new(json_object_get(manifest, "warnings"),
-                                  json_sprintf("NetworkPolicy will not be enforced: %s was not found", from));
+            json_array_append_new(
+                json_object_get(manifest, "warnings"),
+                json_sprintf("NetworkPolicy will not be enforced: %s was not found, or access was denied",
+                             from));
         else if (code)
             return code;
     }
