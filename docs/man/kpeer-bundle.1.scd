@@ -19,7 +19,8 @@ images of a default cluster. The version and the mirrors come from *kpeer.yaml*(
 NetworkPolicy controller or denies access to it, the command prints a warning and omits that image.
 
 Each _image_ is added, and later loaded on all hosts. It is a name such as _nginx:1.27_, or the path of a Docker or OCI
-archive. A path starts with a slash or a dot, or has a suffix such as _.tar_ or _.tar.gz_.
+archive. A path starts with a slash or a dot, or has a suffix such as _.tar_ or _.tar.gz_. A name is downloaded
+with the mirrors and TLS settings in _registries_, but without credentials; _images.mirror_ does not apply.
 
 The command installs nothing. It works in a temporary directory in *TMPDIR* (default _/var/tmp_), which needs 1.5 GiB
 plus three times the size of your images. It verifies every image, and writes no _file_ if one is incomplete or damaged.

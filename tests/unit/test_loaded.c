@@ -482,6 +482,21 @@ static void test_a_bundle_without_the_optional_image(void **state)
     }
 }
 
+static void test_a_bundle_takes_user_images_through_registries(void **state)
+{
+    (void)state;
+    strcpy(cfg.images.mirror, "mirror.test/k8s");
+    cfg.registries[0] = (struct registry_entry){"docker.io", {"https://hub.test"}, .mirror_count = 1};
+    cfg.registry_count = 1;
+    put_file(RUNTIME_CERTS_D "/quay.io/hosts.toml", "own", 0600);
+    run_script("oci $(image $own one); pack");
+    assert_int_equal(save_bundle("acme/etcd:3", ""), 0);
+    assert_true(ctr_ran(TEXTF("fetch --hosts-dir %s/certs.d docker.io/acme/etcd:3", root)));
+    assert_true(ctr_ran("mirror.test/k8s/pause:") && !ctr_ran("k8s/etcd:3") && !ctr_ran("k8s/acme"));
+    assert_non_null(strstr(get_file("/certs.d/docker.io/hosts.toml"), "[host.\"https://hub.test\"]"));
+    assert_string_equal(get_file("/certs.d/quay.io/hosts.toml"), "own");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -501,6 +516,7 @@ int main(void)
         TEST(test_the_state_of_a_host),
         TEST(test_a_bundle_verifies_its_images),
         TEST(test_a_bundle_without_the_optional_image),
+        TEST(test_a_bundle_takes_user_images_through_registries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/bundle/bundle.h"
 #include "peer/executor/custom/yamljson.h"
+#include "peer/executor/host/registries.h"
 #include "peer/executor/images/archive.h"
 #include "peer/executor/images/need.h"
 #include "peer/executor/images/runtime.h"
@@ -24,7 +25,6 @@
 #define LOG_MAX   65536
 #define LOG_TAIL  200
 #define TAR_BLOCK 512
-#define SYSTEM    "kpeer-system"
 
 /* These plugins would create files or load kernel modules on this machine. */
 static const char daemon_config[] =
@@ -106,13 +106,41 @@ static int start_daemon(const struct runtime *runtime, pid_t *pid, struct err *e
                    n ? output + (n > LOG_TAIL ? n - LOG_TAIL : 0) : "no output");
 }
 
-/* Reports the error of the first source, which is the configured one. */
-static int fetch_image(struct runtime *runtime, const char *from, const char *name, struct err *err)
+/* The setting `registries`, and this machine's own files for other registries. Credentials are left out: ctr
+ * takes them only as arguments. */
+static int write_hosts_files(const struct runtime *runtime, struct err *err)
+{
+    const struct executor_config *cfg = runtime->ctx->cfg;
+    const struct registries all = {.entries = cfg->registries, .count = cfg->registry_count};
+    cleanup_list struct file_list own = file_list(exec_at(runtime->ctx, RUNTIME_CERTS_D), "*");
+
+    for (const struct registry_entry *entry = all.entries; entry < all.entries + all.count; entry++) {
+        const char *directory = TEXTF("%s/%s", runtime->hosts_dir,
+                                      strcmp(entry->host, REGISTRY_ANY) == 0 ? "_default" : entry->host);
+        cleanup_free char *text = registries_hosts_file(&all, entry);
+
+        if (!text)
+            return err_set(err, KPEER_ENOMEM, "out of memory");
+        if (registries_needs_hosts_file(&all, entry) &&
+            (file_make_dirs(directory, 0700, err) || file_put(TEXTF("%s/hosts.toml", directory), text,
+                                                              strlen(text), 0600, (uid_t)-1, (gid_t)-1, err)))
+            return err->code;
+    }
+    for (size_t i = 0; i < own.count; i++)
+        if (symlink(own.of[i].path, TEXTF("%s/%s", runtime->hosts_dir, own.of[i].name)) && errno != EEXIST)
+            return err_errno(err, errno, "cannot link to %s", own.of[i].path);
+    return 0;
+}
+
+/* Reports the error of the first source, which is the configured one. images.mirror would turn a user's
+ * acme/etcd into its own etcd. */
+static int fetch_image(struct runtime *runtime, bool is_system, const char *from, const char *name,
+                       struct err *err)
 {
     const struct executor_images *cfg = &runtime->ctx->cfg->images;
     struct reference_sources sources;
 
-    reference_sources(from, cfg->mirror, &sources);
+    reference_sources(from, is_system ? cfg->mirror : NULL, &sources);
     for (uint32_t round = 0;; round++) {
         for (size_t i = 0; i < sources.count; i++)
             if (runtime_pull(runtime, sources.names[i], IMAGE_MS, i ? &(struct err){0} : err) == 0)
@@ -129,8 +157,9 @@ static int fetch_image(struct runtime *runtime, const char *from, const char *na
     }
     if (err->code == KPEER_ENOTFOUND)
         err_hint(err, "check the name and tag; for a local or private image, pass a file from docker save");
-    else if (strstr(err->hint, "`"))
-        err_hint(err, "check the connection to the registry, or set images.mirror");
+    else if (strstr(err->hint, "`") || (!is_system && strstr(err->hint, "images.mirror")))
+        err_hint(err, "check the connection to the registry, or set %s",
+                 is_system ? "images.mirror" : "a mirror in registries");
     return err_wrap(err, "cannot download %s", from);
 }
 
@@ -173,20 +202,20 @@ static int export_image(struct runtime *runtime, const char *name, const char *p
     return err_hint(err, "repeat the command");
 }
 
-static int save_image(struct runtime *runtime, const char *prefix, const char *from, const char *name,
+static int save_image(struct runtime *runtime, bool is_system, const char *from, const char *name,
                       json_t *manifest, struct err *err)
 {
     char path[PATH_MAX + 1];
     json_auto_t *architectures = json_pack("{s:b}", runtime->architecture, true);
     json_auto_t *entries = json_object();
 
-    name_archive(runtime->ctx, prefix, name, path);
+    name_archive(runtime->ctx, is_system ? "kpeer-system" : "user", name, path);
     if (access(path, F_OK) == 0) /* named twice; this may be a link to the user's file */
         return 0;
     exec_say(runtime->ctx, "images", -1, "downloading %s", from);
-    if (fetch_image(runtime, from, name, err))
+    if (fetch_image(runtime, is_system, from, name, err))
         return err->code;
-    if (strcmp(prefix, SYSTEM) == 0) /* some arm64 images of etcd and CoreDNS call themselves amd64 */
+    if (is_system) /* some arm64 images of etcd and CoreDNS call themselves amd64 */
         json_object_set(architectures, "amd64", json_true());
     if (export_image(runtime, name, path, err) ||
         load_verify(runtime->ctx, path, architectures, entries, err)) {
@@ -222,7 +251,7 @@ static int save_user_images(struct runtime *runtime, json_t *manifest, struct er
     int code = 0;
 
     for (const char *const *image = runtime->ctx->cfg->staging->images; *image && !code; image++)
-        code = expand_name(*image, name) ? save_image(runtime, "user", name, name, manifest, err)
+        code = expand_name(*image, name) ? save_image(runtime, false, name, name, manifest, err)
                                          : add_archive(runtime->ctx, *image, manifest, err);
     return code;
 }
@@ -241,7 +270,7 @@ static int save_system_images(struct runtime *runtime, struct executor_config *c
     json_object_set_new(manifest, "kubernetes", json_string(plain.version));
     for (size_t i = 0; i < plain.count; i++) {
         const char *from = (mirrored.count == plain.count ? &mirrored : &plain)->image[i].name;
-        int code = save_image(runtime, SYSTEM, from, plain.image[i].name, manifest, err);
+        int code = save_image(runtime, true, from, plain.image[i].name, manifest, err);
 
         if (code == KPEER_ENOTFOUND && plain.image[i].optional)
             json_array_append_new(
@@ -261,7 +290,8 @@ int bundle_save_images(struct exec_ctx *ctx, json_t *manifest, struct err *err)
     struct runtime runtime = {.ctx = &own,
                               .kind = BY_CTR,
                               .address = TEXTF("%s/socket", cfg.state_dir),
-                              .architecture = runtime_architecture()};
+                              .architecture = runtime_architecture(),
+                              .hosts_dir = cfg.registry_count ? TEXTF("%s/certs.d", cfg.state_dir) : NULL};
     pid_t daemon = 0;
 
     own.cfg = &cfg;
@@ -269,6 +299,8 @@ int bundle_save_images(struct exec_ctx *ctx, json_t *manifest, struct err *err)
     mem_clip_text(cfg.tools[TOOL_KUBEADM], EXECUTOR_PATH_BYTES,
                   TEXTF("%s/root/usr/bin/kubeadm", cfg.state_dir));
     bool failed = file_make_dirs(TEXTF("%s/images", cfg.state_dir), 0700, err) ||
+                  (runtime.hosts_dir &&
+                   (file_make_dirs(runtime.hosts_dir, 0700, err) || write_hosts_files(&runtime, err))) ||
                   extract_programs(&own, err) || start_daemon(&runtime, &daemon, err) ||
                   save_user_images(&runtime, manifest, err) ||
                   save_system_images(&runtime, &cfg, manifest, err);

@@ -15,7 +15,6 @@
 #define ASK_MS    60000
 #define CHANGE_MS 120000
 #define IMPORT_MS (15u * 60 * 1000)
-#define CERTS_D   "/etc/containerd/certs.d"
 
 const char *runtime_architecture(void)
 {
@@ -187,9 +186,9 @@ static size_t add_registry(const struct runtime *s, const char *source, const ch
     bool own = !reference_is_public(source);
     if (own && cfg->insecure)
         argv[n++] = "--plain-http";
-    else if (files_exists(s->ctx, CERTS_D)) {
+    if (s->hosts_dir || (!(own && cfg->insecure) && files_exists(s->ctx, RUNTIME_CERTS_D))) {
         argv[n++] = "--hosts-dir";
-        argv[n++] = CERTS_D;
+        argv[n++] = s->hosts_dir ? s->hosts_dir : RUNTIME_CERTS_D;
     }
     if (own && !cfg->insecure && cfg->ca[0]) {
         argv[n++] = "--tlscacert";

@@ -12,6 +12,8 @@
 #include "peer/executor/images/parse_images.h"
 #include "protocol/base/err.h"
 
+#define RUNTIME_CERTS_D "/etc/containerd/certs.d"
+
 enum runtime_kind { BY_CTR, BY_CRICTL, BY_DOCKER };
 
 struct runtime {
@@ -20,6 +22,7 @@ struct runtime {
     const char *socket;       /* of the runtime, for crictl */
     const char *architecture; /* "amd64", as registries call this machine's */
     const char *address;      /* of a temporary containerd, which does not unpack images; NULL: the host's */
+    const char *hosts_dir;    /* with the hosts.toml files for ctr; NULL: the host's */
 };
 
 const char *runtime_architecture(void);
