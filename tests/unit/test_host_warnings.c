@@ -63,6 +63,9 @@ static void test_runtime(void **state)
     assert_string_equal(run_check(&check_runtime_version, facts), "");
     strcpy(facts.kubernetes_version, "v1.36.2");
     assert_non_null(strstr(run_check(&check_runtime_version, facts), "packages.runtime: containerd.io"));
+    assert_null(strstr(run_check(&check_runtime_version, facts), "drain"));
+    strcpy(facts.runtime, "containerd 1.6.20~ds1");
+    assert_non_null(strstr(run_check(&check_runtime_version, facts), "drain the host first"));
     strcpy(facts.runtime, "containerd 2.2.1");
     assert_string_equal(run_check(&check_runtime_version, facts), "");
     assert_string_equal(run_check(&check_runtime_package, facts), "");

@@ -452,6 +452,19 @@ static void test_a_containerd_that_is_too_old(void **state)
     assert_true(installed("containerd.io", "1") && installed("kubeadm", "1.36.2-1.1"));
 }
 
+static void test_a_containerd_that_would_be_rejected(void **state)
+{
+    set_containerd("1.7.24~ds1-6+b4");
+    strcpy(w.cfg.kubernetes_version, "v1.38");
+    is_told("set packages.runtime: containerd.io, or kubernetes: \"1.37\"");
+    assert_false(world_has(&w, "/packages", "containerd") || world_has(&w, "/packages", "kubeadm"));
+    w.cfg.packages.runtime = RUNTIME_CONTAINERD_IO;
+    strcpy(w.cfg.packages.runtime_url, "http://docker.test/{distribution}");
+    set_repository("docker.test_debian", "gpg", renewed_key, "containerd.io 2.3.2-1~debian.13~trixie\n");
+    install();
+    assert_true(installed("containerd.io", "1") && installed("kubeadm", "1.38.2-1.1"));
+}
+
 /* One that the host's own sources have needs no other. */
 static void test_containerd_of_docker_that_apt_knows(void **state)
 {
@@ -1045,6 +1058,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_an_upgrade_downloads_crictl_and_cni_plugins, begin, end),
         cmocka_unit_test_setup_teardown(test_packages_that_an_upgrade_left_behind, begin, end),
         cmocka_unit_test(test_containerd_of_docker),
+        cmocka_unit_test_setup_teardown(test_a_containerd_that_would_be_rejected, begin, end),
         cmocka_unit_test_setup_teardown(test_containerd_of_docker_that_apt_knows, begin, end),
         cmocka_unit_test_setup_teardown(test_cri_o, begin, end),
         cmocka_unit_test_setup_teardown(test_a_folder, begin, end),

@@ -19,10 +19,19 @@ static bool is_swap_due(struct exec_ctx *ctx)
     return ctx->cfg->packages.runtime == RUNTIME_CONTAINERD_IO && packages_has(ctx, "containerd");
 }
 
+/* containerd's RELEASES.md supports upgrades from 1.6 to 1.7 and 2.0, and to 2.3 only from 1.7. */
+static const char *swap_caution(const struct check_run *s)
+{
+    return text_after(s->facts->runtime, "containerd 1.") && !text_after(s->facts->runtime, "containerd 1.7")
+               ? "; from this version, drain the host first and reboot it afterwards"
+               : "";
+}
+
 static void look_runtime_package(struct check_run *s)
 {
     if (is_swap_due(s->ctx))
-        check_tell(s, FINDING_WARN, ONE_AT_A_TIME, "this host has the distribution's containerd");
+        check_tell(s, FINDING_WARN, TEXTF(ONE_AT_A_TIME "%s", swap_caution(s)),
+                   "this host has the distribution's containerd");
 }
 
 static int await_containerd(void *arg, struct err *err)
@@ -102,12 +111,13 @@ static void look_runtime_version(struct check_run *s)
         check_tell(s, FINDING_WARN, "remove that setting, or uninstall the runtime before this host joins",
                    "packages.runtime has no effect, because %s is installed", s->facts->runtime);
     else if (rules && rules->minor >= ONLY_2_MINOR && text_after(s->facts->runtime, "containerd 1."))
-        check_tell(s, FINDING_WARN,
-                   packages_has(s->ctx, "containerd")
-                       ? "set packages.runtime: containerd.io, then " ONE_AT_A_TIME
-                       : "upgrade containerd the way it was installed",
-                   "upstream does not support %s with Kubernetes 1.%u, and 1.38 needs containerd 2",
-                   s->facts->runtime, rules->minor);
+        check_tell(
+            s, FINDING_WARN,
+            packages_has(s->ctx, "containerd")
+                ? TEXTF("set packages.runtime: containerd.io, then " ONE_AT_A_TIME "%s", swap_caution(s))
+                : "upgrade containerd the way it was installed",
+            "upstream does not support %s with Kubernetes 1.%u, and 1.38 needs containerd 2",
+            s->facts->runtime, rules->minor);
 }
 
 const struct check check_runtime_version = {

@@ -96,25 +96,46 @@ static const char *missing_runtime(const struct packages_need *need)
     return need->runtime && need->runtime->need == NEED_INSTALL ? need->runtime->name : "";
 }
 
+/* The version of the containerd that apt would install; empty: none. */
+static int find_containerd(struct apt_folder *apt, const struct packages_need *need,
+                           char version[static APT_VERSION_BYTES], struct err *err)
+{
+    version[0] = '\0';
+    return text_after(missing_runtime(need), "containerd")
+               ? apt_folder_candidate(apt, need->runtime->name, version, err)
+               : 0;
+}
+
 /* The newest that works with the runtime that is here or will be. */
 static int newest_for_runtime(struct apt_folder *apt, const struct packages_need *need, unsigned *minor,
                               struct err *err)
 {
-    char version[APT_VERSION_BYTES], runtime[APT_VERSION_BYTES + 16];
-    unsigned newest;
-    int code;
+    char version[APT_VERSION_BYTES];
+    int code = find_containerd(apt, need, version, err);
+    unsigned newest = version[0] ? kubernetes_newest_for(TEXTF("containerd %s", version)) : 0;
 
     *minor = apt->ctx->newest ? apt->ctx->newest : kubernetes_newest();
-    if (strncmp(missing_runtime(need), "containerd", 10) != 0)
-        return 0;
-    code = apt_folder_candidate(apt, need->runtime->name, version, err);
-    if (code || !version[0])
-        return code;
-    snprintf(runtime, sizeof(runtime), "containerd %s", version);
-    newest = kubernetes_newest_for(runtime);
     if (newest && newest < *minor)
         *minor = newest;
-    return 0;
+    return code;
+}
+
+/* Once it is installed, preflight would reject it. */
+static int refuse_containerd(struct apt_folder *apt, const struct packages_need *need, const char *kubernetes,
+                             struct err *err)
+{
+    const struct kubernetes *rules = kubernetes_of(kubernetes);
+    char version[APT_VERSION_BYTES];
+    int code = find_containerd(apt, need, version, err);
+    const char *runtime = TEXTF("containerd %s", version);
+
+    if (code || !version[0] || !rules || kubernetes_works_with(rules, runtime))
+        return code;
+    unsigned newest = kubernetes_newest_for(runtime);
+    err_set(err, KPEER_EREFUSED, "Kubernetes %s does not work with apt's %s", kubernetes, runtime);
+    return newest < rules->minor && apt->ctx->cfg->packages.runtime == RUNTIME_CONTAINERD
+               ? err_hint(err, "set packages.runtime: containerd.io, or kubernetes: \"1.%u\"", newest)
+               : err_hint(err, "set kubernetes: \"1.%u\", or install another containerd", newest);
 }
 
 /* The newest that may be taken where nobody asks for one: what the group has chosen, if it works with the
@@ -201,6 +222,8 @@ static int find_and_install(struct apt_folder *apt, const struct packages_need *
         exec_say(apt->ctx, "packages", -1, "Kubernetes %s", version);
     if (code == 0)
         code = refuse_docker(apt->ctx, need, kube ? version : need->version, err);
+    if (code == 0)
+        code = refuse_containerd(apt, need, kube ? version : need->version, err);
     if (code == 0 && apt_upstream_version(kube ? version : need->version, &v))
         code = runtime_source_add(apt, missing_runtime(need), v.minor, err);
     code = code || !kube ? code : sources_add(apt, err);
