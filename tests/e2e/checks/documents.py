@@ -7,9 +7,9 @@ from harness.document import block, furnish, invite, lines, play, play_on_all
 from harness.lab import KEY, wait_until
 from harness.run import seldom
 
-VERSION = "v1.36.2"  # the tutorial's
+VERSION = "v1.36.3"  # a patch release of the tutorial's minor version
 # The machine below the lab may have cgroup v1, which this version refuses.
-TUTORIAL_CONFIG = f"expect: 3\nkubernetes: {VERSION[1:]}\npod_cidr: 10.10.0.0/16\nignore_preflight: [cgroups]\n"
+TUTORIAL_CONFIG = "expect: 3\nkubernetes: 1.36\npod_cidr: 10.10.0.0/16\nignore_preflight: [cgroups]\n"
 
 
 def raise_hosts(trial, count):
