@@ -200,7 +200,7 @@ void backup_request(struct node *n, uint64_t request, bool with_key)
         forward_change(n, request, &(struct rpc){.kind = RPC_BACKUP});
     } else if (is_moving(n)) {
         out_reply(n, request, KPEER_ESTATE, MOVING_TEXT, MOVING_HINT);
-    } else if (n->backup.step && !n->backup.request && !n->backup.queued) {
+    } else if (n->backup.step && !n->backup.queued) {
         n->backup.queued = request; /* the running one may lack the user's latest changes */
         n->backup.queued_with_key = with_key;
     } else if (is_busy(n)) {

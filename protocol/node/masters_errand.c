@@ -101,8 +101,8 @@ void masters_errand_serve(struct node *n, struct member *m, const struct rpc *rp
                    "the master accepts this only from hosts that may have the admin kubeconfig",
                    "run the same command on the master");
     } else if (is_busy(n, rpc->number)) {
-        rpc_finish(n, m, rpc, KPEER_ESTATE, "the master is busy with another member's request",
-                   "run the command again in a minute");
+        const struct rpc_reply waiting = rpc_progress("waiting for an earlier request");
+        rpc_answer(n, m, rpc->kind, rpc->number, &waiting);
     } else if (e->number == rpc->number) {
         rpc_answer(n, m, rpc->kind, rpc->number, &e->news);
     } else {

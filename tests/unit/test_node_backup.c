@@ -338,11 +338,36 @@ static void test_on_demand(void **state)
     world_feed(w, master, &(struct node_event){.kind = EV_BACKUP, .request = 6, .check = true});
     assert_int_equal(s.runs[STEP_BACKUP][master], 1);
     world_feed(w, master, &(struct node_event){.kind = EV_BACKUP, .request = 7});
+    world_feed(w, master, &(struct node_event){.kind = EV_BACKUP, .request = 8});
+    assert_int_equal(s.replies[master], 1); /* one may wait */
     assert_int_equal(s.code[master], KPEER_ESTATE);
     end(w, master, 0, &made);
     assert_int_equal(s.code[master], 0);
     assert_memory_equal(&s.backup[master], &made, sizeof made);
     assert_true(s.with_key[master]);
+    world_free(w);
+}
+
+static void test_a_worker_waits_for_the_backup_that_its_user_abandoned(void **state)
+{
+    static const struct step_backup first = {.made_s = 1700001000, .bytes = 5000, .digest = {3}};
+    static const struct step_backup second = {.made_s = 1700001001, .bytes = 6000, .digest = {4}};
+    struct seen s;
+    struct world *w = formed(&s, 2);
+    size_t master = master_of(w);
+    w->slow = STEP_BACKUP;
+    world_feed(w, !master, &(struct node_event){.kind = EV_BACKUP, .request = 5});
+    world_run(w, 100);
+    world_feed(w, !master, &(struct node_event){.kind = EV_BACKUP, .request = 6});
+    world_run(w, 60000);
+    assert_int_equal(s.replies[!master], 1);
+    assert_int_equal(s.code[!master], KPEER_ECANCELED);
+    end(w, master, 0, &first);
+    world_run(w, 2000);
+    assert_int_equal(s.runs[STEP_BACKUP][master], 2);
+    end(w, master, 0, &second);
+    assert_int_equal(s.replies[!master], 2);
+    assert_int_equal(s.code[!master], 0);
     world_free(w);
 }
 
@@ -692,6 +717,7 @@ int main(void)
         cmocka_unit_test(test_no_share_while_the_master_is_heard),
         cmocka_unit_test(test_on_demand),
         cmocka_unit_test(test_a_request_waits_for_the_automatic_backup),
+        cmocka_unit_test(test_a_worker_waits_for_the_backup_that_its_user_abandoned),
         cmocka_unit_test(test_refused_while_the_master_lives),
         cmocka_unit_test(test_a_worker_takes_over),
         cmocka_unit_test(test_invented_members_get_no_share),
