@@ -2,7 +2,7 @@
  * Whose turn it is to change the host. One executor runs its steps in order; but an agent that was killed
  * leaves an executor that is still ending its step while the next agent's executor begins. A step that
  * changes the host therefore holds a lock in the state folder from before it looks at the journal until its
- * process ends. The workers (worker.c) alone use this module.
+ * process ends.
  */
 #ifndef KPEER_TURN_H
 #define KPEER_TURN_H

@@ -536,6 +536,19 @@ static void test_the_key_on_the_host_is_renewed(void **state)
     assert_false(p.key_ends);
 }
 
+static void test_a_running_agent_renews_the_key(void **state)
+{
+    for (unsigned m = 34; m <= kubernetes_newest(); m++)
+        set_kubernetes(m, ended_key);
+    install();
+    packages_renew_keys(&w.ctx);
+    assert_true(has_ended(HOST_KEY));
+    for (unsigned m = 34; m <= kubernetes_newest(); m++)
+        set_kubernetes(m, renewed_key);
+    packages_renew_keys(&w.ctx);
+    assert_false(has_ended(HOST_KEY));
+}
+
 /* CRI-O's as well. */
 static void test_the_key_of_the_runtime_is_renewed(void **state)
 {
@@ -1076,6 +1089,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_socket_of_docker_alone, begin, end),
         cmocka_unit_test_setup_teardown(test_a_key_whose_copy_has_ended, begin, end),
         cmocka_unit_test_setup_teardown(test_the_key_on_the_host_is_renewed, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_running_agent_renews_the_key, begin, end),
         cmocka_unit_test_setup_teardown(test_the_key_of_the_runtime_is_renewed, begin, end),
         cmocka_unit_test_setup_teardown(test_a_repository_with_the_old_copy, begin, end),
         cmocka_unit_test_setup_teardown(test_the_renewed_copy_beyond_known_versions, begin, end),

@@ -20,6 +20,7 @@
 #include "peer/executor/packages/sources.h"
 #include "peer/executor/packages/transaction.h"
 #include "peer/executor/packages/apt_folder.h"
+#include "peer/executor/turn.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/kubernetes.h"
 
@@ -461,6 +462,18 @@ static void explain_architecture(struct exec_ctx *ctx, const struct packages_nee
     err_hint(e, strncmp(own, "arm", 3) == 0 || strcmp(own, "i386") == 0
                     ? "install the 64-bit image of this host's system"
                     : "use a machine with amd64 or arm64");
+}
+
+void packages_renew_keys(struct exec_ctx *ctx)
+{
+    cleanup_fd int turn = -1;
+    struct err why = {0};
+
+    if (ctx->dry_run ||
+        !(repository_key_expires(ctx, SOURCES_KEY) || repository_key_expires(ctx, RUNTIME_KEY)))
+        return;
+    if (turn_take(ctx, &turn, &why) || journal_refresh(ctx->journal, &why) || renew_keys(ctx, &why))
+        exec_say(ctx, "packages", -1, "cannot renew the repository's signing key: %s", why.text);
 }
 
 int packages_install(struct exec_ctx *ctx, struct err *err)

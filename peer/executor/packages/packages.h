@@ -42,7 +42,11 @@ int packages_look(struct exec_ctx *ctx, struct packages_state *out, struct err *
  * KPEER_ETIMEOUT somebody else's dpkg did not end, KPEER_EIO the rest. */
 int packages_install(struct exec_ctx *ctx, struct err *err);
 
-/* The same two for packages.extra. Of the state, only `missing`, `can_install` and the failure are set. */
+/* Fetches the signing keys that are about to expire. For a step that does not hold the turn (turn.h). */
+void packages_renew_keys(struct exec_ctx *ctx);
+
+/* packages_look and packages_install for packages.extra. Of the state, only `missing`, `can_install` and the
+ * failure are set. */
 void packages_look_extra(struct exec_ctx *ctx, struct packages_state *out);
 int packages_install_extra(struct exec_ctx *ctx, struct err *err);
 

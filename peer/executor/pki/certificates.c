@@ -17,6 +17,7 @@
 #include "peer/executor/pki/follow.h"
 #include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/packages/packages.h"
 #include "peer/executor/pki/renewal.h"
 #include "peer/executor/pki/x509.h"
 #include "protocol/base/err.h"
@@ -235,6 +236,7 @@ int kube_certificates(struct exec_ctx *ctx, const struct step *step, struct step
     result->until_s = f.until_s > 0 ? (uint64_t)f.until_s : 0;
     result->renew_s = stale ? 1 : f.renew_s > 0 ? (uint64_t)f.renew_s : 0;
     aside_look(ctx, result);
+    packages_renew_keys(ctx);
     return 0;
 }
 
