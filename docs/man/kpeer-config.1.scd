@@ -2,11 +2,15 @@ kpeer-config(1)
 
 # NAME
 
-kpeer-config - show or check kpeer's configuration, or apply kubeadm's
+kpeer-config - show, change or check settings, or apply kubeadm's configuration
 
 # SYNOPSIS
 
 *kpeer config* *print*|*export* [_flags_]
+
+*kpeer config* *set* _key_=_value_... [*--dry-run*]
+
+*kpeer config* *unset* _key_... [*--dry-run*]
 
 *kpeer config* *validate* [_file_] [_flags_]
 
@@ -14,9 +18,14 @@ kpeer-config - show or check kpeer's configuration, or apply kubeadm's
 
 # DESCRIPTION
 
-*print* shows every setting of *kpeer.yaml*(5), its effective value, and its source: default, kubeadm.yaml, file,
-environment or flag. *-o wide* adds descriptions; *-o yaml* prints an equivalent configuration file. A running agent keeps the
-settings that it started with, which may differ.
+*print* shows every setting of *kpeer.yaml*(5), its effective value, its source (default, cluster, kubeadm.yaml, file,
+environment or flag) and its scope. *-o wide* adds descriptions; *-o yaml* prints an equivalent configuration file. A
+running agent reads its file only when it starts.
+
+*set* and *unset* change settings of the scope _cluster_. They need root, and work on any member that _roles.console_
+allows. Values are written as in the environment. If one is refused, nothing changes. The command says when each takes
+effect, and names the hosts that have a value of their own, are absent or run an older kpeer. With *-o json*:
+_applied_, _absent_, _older_, and _changes_ with _key_, _before_, _value_, _effect_ and _overridden_on_.
 
 *validate* checks the file given by *--config*, or the default file, and prints the file, line and column of an error.
 A missing default file is not an error. Missing files that the configuration refers to cause warnings on standard
@@ -56,6 +65,7 @@ See *kpeer*(1). *2*: the configuration is invalid. *6*: also if a missing or old
 # EXAMPLES
 
 ```
+sudo kpeer config set backup.repository=/mnt/usb/kpeer backup.keep=24
 kpeer config print -o wide
 kpeer config print --expect 3 -o yaml > kpeer.yaml
 kpeer config validate --config kpeer.yaml

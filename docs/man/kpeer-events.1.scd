@@ -44,6 +44,8 @@ Membership and health:
 	clock, a certificate or the name servers. The text names the problem, and the hint the fix.
 *health-back*
 	The host is healthy again.
+*settings-changed*
+	The host has taken other settings of the cluster. The text lists their keys.
 *conflict*
 	The group has two clusters (repeated every minute), or another host uses this host's identity.
 

@@ -79,6 +79,9 @@ The agent's flags follow. *kpeer agent*, *kpeer preflight* and *kpeer config* al
 *--interface* _name_, *--subnet* _cidr_
 	Use this interface, or the address in this subnet, instead of the detected one.
 
+*--mirror* _name_
+	Where all hosts of a new cluster download from; see _mirror_ in *kpeer.yaml*(5).
+
 *--backup-repository* _location_, *--backup-credentials* _file_
 	Where the cluster and its volumes are backed up; see _backup.repository_ in *kpeer.yaml*(5).
 

@@ -15,6 +15,10 @@ keys, wrong types and invalid values are reported with file, line and column. It
 Windows; comments may have any encoding. In values, no-break spaces, typographic quotes and dashes, and full-width
 characters are read as their plain forms.
 
+Each key has one scope. _host_: it goes into that host's file. _cluster_: set it with *kpeer config set*. _fixed_: the
+cluster's, from its creation on. A new cluster takes the last two from the files of its first hosts. On a host, its own
+value overrides the cluster's.
+
 Each key has an environment variable: *KPEER\_* and the key in upper case, with an underscore for each dot. Lists are
 separated by commas. Flags override the environment, which overrides the file. A variable named after a flag instead
 of its key is an error; other unknown variables with this prefix cause a warning.
@@ -28,75 +32,75 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 
 *state_dir*
 	Directory of the agent's persistent state. Flag *--state-dir*. Default: _/var/lib/kpeer_.
-	Example: _state_dir: /srv/kpeer_.
+	Scope: _host_. Example: _state_dir: /srv/kpeer_.
 
 *run_dir*
 	Directory of the agent's local socket. Flag *--run-dir*. Default: _/run/kpeer_.
-	Example: _run_dir: /run/kpeer-lab_.
+	Scope: _host_. Example: _run_dir: /run/kpeer-lab_.
 
 *log_level*
 	error, warn, info or debug. Flag *--log-level*. Default: _info_.
-	Example: _log_level: debug_.
+	Scope: _host_. Example: _log_level: debug_.
 
 *key_file*
 	Path of the group key. Flag *--key-file*. Default: _/etc/kpeer/group.key_.
-	Example: _key_file: /root/group.key_.
+	Scope: _host_. Example: _key_file: /root/group.key_.
 
 *trust*
 	_key_: only hosts with the group key can join. _subnet_: any host on the subnet can join without a key; for isolated
 	networks only. Flag *--trust-subnet* sets _subnet_. Default: _key_.
-	Example: _trust: subnet_.
+	Scope: _host_. Example: _trust: subnet_.
 
 *interface*
 	Network interface to use instead of the detected one. Flag *--interface*.
-	Example: _interface: enp0s8_.
+	Scope: _host_. Example: _interface: enp0s8_.
 
 *subnet*
 	Use the address in this subnet instead of the detected one. Flag *--subnet*.
-	Example: _subnet: 192.168.56.0/24_.
+	Scope: _host_. Example: _subnet: 192.168.56.0/24_.
 
 *role*
 	_auto_, _master_ (or _control-plane_) or _worker_. Flag *--role*. Default: _auto_.
-	Example: _role: worker_.
+	Scope: _host_. Example: _role: worker_.
 
 *expect*
 	Wait for exactly this many hosts before creating the cluster. Flag *--expect*.
-	Example: _expect: 3_.
+	Scope: _host_. Example: _expect: 3_.
 
 *masters*
 	Number of masters in a new cluster: _1_, _3_ or _5_. The largest number on any member applies, as long as the cluster
 	has had only one master. To change it later, see *kpeer-masters*(1). Flag *--masters*. Default: _1_.
-	Example: _masters: 3_.
+	Scope: _fixed_. Example: _masters: 3_.
 
 *masters_away*
 	With several masters, how long one may be down before it is replaced. Default: _10m_.
-	Example: _masters_away: 1h_.
+	Scope: _cluster_. Example: _masters_away: 1h_.
 
 *name*
 	This host's name in the group and its Node's name. Flag *--name*.
-	Example: _name: worker1_.
+	Scope: _host_. Example: _name: worker1_.
 
 *labels*
 	Labels of this host's Node, as a map or a list of _KEY=VALUE_; at most 32, with 2500 characters together. Of the keys in
 	_kubernetes.io_ and _k8s.io_, only roles other than _control-plane_ and _master_ are allowed, and those that a kubelet may
 	choose itself. Labels that were set or changed with *kubectl* are kept. A change takes effect with *kpeer up*.
-	Example: _labels: {disk: ssd, node-role.kubernetes.io/storage: ""}_.
+	Scope: _host_. Example: _labels: {disk: ssd, node-role.kubernetes.io/storage: ""}_.
 
 *taints*
 	Taints of this host's Node, each _KEY[=VALUE]:EFFECT_; at most 16, with 1000 characters together. The effect is _NoSchedule_,
 	_PreferNoSchedule_ or _NoExecute_. Taints that were set or changed with *kubectl* are kept. A change takes effect with *kpeer up*.
-	Example: _taints: [dedicated=storage:NoSchedule]_.
+	Scope: _host_. Example: _taints: [dedicated=storage:NoSchedule]_.
 
 *pods_on_masters*
 	Whether this host runs ordinary pods while it is a master: _true_, _false_ or _auto_. With _auto_, the first master does
 	only if *expect* is 1, and a worker that becomes a master continues to. Default: _auto_.
-	Example: _pods_on_masters: true_.
+	Scope: _host_. Example: _pods_on_masters: true_.
 
 *roles.console*
-	On the master: the members, by name or id, that may run *kpeer kubeconfig*. Unset: all members of the cluster. _none_
+	The members, by name or id, that may run *kpeer kubeconfig* and *kpeer config set*. Unset: all members of the cluster. _none_
 	or an empty list: no member. A member chooses its own name, but its id (_kpeer members -o wide_) is verified by its
 	key.
-	Example: _roles: {console: [desk, 5f0c6b0f0d9b4f0c8a8e0d3d6a1b2c3d]}_.
+	Scope: _cluster_. Example: _roles: {console: [desk, 5f0c6b0f0d9b4f0c8a8e0d3d6a1b2c3d]}_.
 
 *hostnames*
 	Which hosts with duplicate names are renamed. _clones_: hosts that share both name and machine-id. Each one that is
@@ -105,60 +109,60 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	replaced if several hosts have it, and _localhost_ always. Any other duplicate name is an error. _auto_: all hosts
 	that share a name or a machine-id are treated as clones. _keep_: no host is renamed. *kpeer leave* restores the name
 	and machine-id. A name set by *name* is kept. Default: _clones_.
-	Example: _hostnames: auto_.
+	Scope: _host_. Example: _hostnames: auto_.
 
 *fix*
 	Whether *kpeer up* repairs this host and installs missing packages. With _false_ it only prints the fixes; for
 	example, a disabled kubelet is started by kubeadm but not at the next boot. Flag *--no-fix* sets _false_.
 	Default: _true_.
-	Example: _fix: false_.
+	Scope: _host_. Example: _fix: false_.
 
 *dry_run*
 	Do everything except change the host. Flag *--dry-run*.
-	Example: _dry_run: true_.
+	Scope: _host_. Example: _dry_run: true_.
 
 *timeout*
 	How long *kpeer up* waits for this host to be ready. Flag *--timeout*. Default: _15m_.
-	Example: _timeout: 30m_.
+	Scope: _host_. Example: _timeout: 30m_.
 
 *seeds*
 	Hosts to contact without multicast. Flag *--seed*, which may be repeated.
-	Example: _seeds: [192.168.56.11, 192.168.56.12:7373]_.
+	Scope: _host_. Example: _seeds: [192.168.56.11, 192.168.56.12:7373]_.
 
 *user*
 	User that the agent runs as. Unset: _kpeer_ if it exists, otherwise an unused id.
-	Example: _user: daemon_.
+	Scope: _host_. Example: _user: daemon_.
 
 *port*
 	Port of the agents' links (TCP) and of seeds (UDP). Default: _7373_.
-	Example: _port: 17373_.
+	Scope: _host_. Example: _port: 17373_.
 
 *multicast.group*
 	Multicast group of the announcements. Default: _239.255.73.73_.
-	Example: _multicast: {group: 239.255.73.74}_.
+	Scope: _host_. Example: _multicast: {group: 239.255.73.74}_.
 
 *multicast.port*
 	UDP port of the announcements. Default: _7373_.
-	Example: _multicast: {port: 17373}_.
+	Scope: _host_. Example: _multicast: {port: 17373}_.
 
 *settle*
 	How long to wait for further hosts before the election. Default: _3s_.
-	Example: _settle: 10s_.
+	Scope: _host_. Example: _settle: 10s_.
 
 *heartbeat*
 	Heartbeat interval; a host that misses two has failed. If hosts differ, each is judged by the interval that it
 	announces. Default: _1s_.
-	Example: _heartbeat: 500ms_.
+	Scope: _host_. Example: _heartbeat: 500ms_.
 
 *key_overlap*
 	How long a rotated key is kept, only to recognise a returning member and send it the new key. A member that is
 	offline for longer needs the new key file. From _1m_ to _720h_. Default: _168h_.
-	Example: _key_overlap: 25h_.
+	Scope: _cluster_. Example: _key_overlap: 25h_.
 
 *metrics*
 	Loopback address (_127.0.0.0/8_ or _[::1]_) and port on which the agent serves *GET /metrics*; see
 	*kpeer-metrics*(1). Unset: disabled.
-	Example: _metrics: "127.0.0.1:7374"_.
+	Scope: _host_. Example: _metrics: "127.0.0.1:7374"_.
 
 *kubernetes*
 	The Kubernetes version, with an optional _v_: _1.31.4_; _1.31_, its newest patch in the repository; or _stable_, the
@@ -167,140 +171,140 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	1.36, the newest that kpeer was tested with; *kpeer status* shows the choice and the reason. The previous minor
 	version is used while a repository lacks cri-tools or kubernetes-cni (also with _stable_), or has only its .0
 	release. A runtime that is too old for every version in the repository is ignored, and must be upgraded.
-	Example: _kubernetes: 1.23.3_.
+	Scope: _fixed_. Example: _kubernetes: 1.23.3_.
 
 *mirror*
-	Source of packages and images: _upstream_ or _aliyun_. _aliyun_ uses the package repositories of mirrors.aliyun.com,
+	Source of packages and images: _upstream_, _china_ or _aliyun_. _aliyun_ uses the package repositories of mirrors.aliyun.com,
 	including the legacy one with all versions up to 1.28, and the images of registry.aliyuncs.com/google_containers.
-	*packages.mirror*, *image_repository* and *flannel.images* override it. Default: _upstream_.
-	Example: _mirror: aliyun_.
+	_china_ adds DaoCloud's mirrors for Flannel, docker.io, ghcr.io, quay.io and registry.k8s.io. *packages.mirror*,
+	*image_repository*, *flannel.images* and *registries* override it. Flag *--mirror*. Default: _upstream_.
+	Scope: _cluster_. Example: _mirror: china_.
 
 *packages.install*
 	Whether missing packages are installed. With _false_ they are only listed. Default: _true_.
-	Example: _packages: {install: false}_.
+	Scope: _host_. Example: _packages: {install: false}_.
 
 *packages.mirror*
 	The repository's URL, or a mirror's name. Unset: the value of *mirror*. Under the URL, a minor version's repository
 	is expected at _core:/stable:/v1.31/deb/_, and the legacy one at _apt_. If the URL contains _{minor}_, that is
 	replaced (by _v1.31_, for example) and nothing is appended.
-	Example: _packages: {mirror: http://192.168.56.1/kubernetes}_.
+	Scope: _cluster_. Example: _packages: {mirror: http://192.168.56.1/kubernetes}_.
 
 *packages.layout*
 	The repository's layout. _minor_: one repository per minor version, as upstream since 1.24. _legacy_: one for all
 	versions, with the suite _kubernetes-xenial_, which mirrors still serve. _auto_: _minor_ from 1.24 and _legacy_
 	before, each falling back to the other. Default: _auto_.
-	Example: _packages: {layout: legacy}_.
+	Scope: _cluster_. Example: _packages: {layout: legacy}_.
 
 *packages.keyring*
 	File or URL of the repository's signing key. Unset: _Release.key_ in a minor version's repository, _doc/apt-key.gpg_
 	in the legacy one.
-	Example: _packages: {keyring: /root/kubernetes.asc}_.
+	Scope: _cluster_. Example: _packages: {keyring: /root/kubernetes.asc}_.
 
 *packages.key*
 	Required fingerprint of the signing key: 40 or 64 hex digits; spaces are ignored.
-	Example: _packages: {key: "0123 4567 89AB CDEF 0123 4567 89AB CDEF 0123 4567"}_.
+	Scope: _cluster_. Example: _packages: {key: "0123 4567 89AB CDEF 0123 4567 89AB CDEF 0123 4567"}_.
 
 *packages.folder*
 	Directory of .deb files to use instead of a repository, for offline installation. Signatures are not checked, so
 	restrict write access. A host without this directory gets its packages from a member that has it, and so trusts every
 	holder of the group key.
-	Example: _packages: {folder: /srv/debs}_.
+	Scope: _cluster_. Example: _packages: {folder: /srv/debs}_.
 
 *packages.extra*
-	Up to 32 additional packages to install on this host, from its apt sources or *packages.folder*. They are not held.
+	Up to 32 additional packages to install, from the host's apt sources or *packages.folder*. They are not held.
 	Removing a name does not remove its package; *kpeer leave* purges those that kpeer installed.
-	Example: _packages: {extra: [nfs-common, open-iscsi]}_.
+	Scope: _cluster_. Example: _packages: {extra: [nfs-common, open-iscsi]}_.
 
 *packages.runtime*
 	The runtime to install if there is none: _containerd_ (the distribution's), _docker_, _cri-o_, _containerd.io_
 	(Docker's newer package) or _none_. _containerd.io_ and _cri-o_ come from their own repositories, unless apt already
 	has them. With _containerd.io_, *kpeer-preflight*(1) can also replace the distribution's containerd.
 	Default: _containerd_.
-	Example: _packages: {runtime: containerd.io}_.
+	Scope: _cluster_. Example: _packages: {runtime: containerd.io}_.
 
 *packages.runtime_mirror*
 	The URL of a repository that has cri-o or containerd.io, or a mirror's name.
 	_{minor}_ in it stands for _v1.31_, the Kubernetes version, and _{distribution}_
 	for _debian_ or _ubuntu_.
-	Example: _packages: {runtime_mirror: "http://10.0.0.9/docker/debian"}_.
+	Scope: _cluster_. Example: _packages: {runtime_mirror: "http://10.0.0.9/docker/debian"}_.
 
 *image_repository*
 	The registry of kubeadm's images: HOST[:PORT][/PATH], or a mirror's name as in *mirror*.
-	Example: _image_repository: registry.k8s.io_.
+	Scope: _fixed_. Example: _image_repository: registry.k8s.io_.
 
 *firewall*
 	What to do if a firewall blocks required ports. _open_ adds rules through ufw or firewalld, and *kpeer leave* removes
 	them. _tell_ only prints them. Unmanaged nftables and iptables rules are never changed; the commands are printed.
 	Default: _open_.
-	Example: _firewall: tell_.
+	Scope: _host_. Example: _firewall: tell_.
 
 *services*
-	Whether Services of type LoadBalancer get the hosts' addresses. _false_ on the master removes the addresses that
-	*kpeer* assigned. Set it on each host that may become a master. Default: _true_.
-	Example: _services: false_.
+	Whether Services of type LoadBalancer get the hosts' addresses. _false_ removes the addresses that
+	*kpeer* assigned. Default: _true_.
+	Scope: _cluster_. Example: _services: false_.
 
 *volumes*
 	Whether this host provides volumes for claims, in _/var/lib/kpeer-volumes_. _false_ creates no new ones and keeps
 	those in use. On the master it also prevents the creation of the StorageClass _local_, and of volumes on any
 	host. Default: _true_.
-	Example: _volumes: false_.
+	Scope: _cluster_. Example: _volumes: false_.
 
 *encrypt_secrets*
-	Whether a new cluster encrypts Secrets in etcd. Set it on any one host before the cluster is created; it does not
-	change an existing cluster. The key is on every master and in every backup. Default: _false_.
-	Example: _encrypt_secrets: true_.
+	Whether a new cluster encrypts Secrets in etcd.
+	The key is on every master and in every backup. Default: _false_.
+	Scope: _fixed_. Example: _encrypt_secrets: true_.
 
 *pod_cidr*
 	Address range of pods. Default: _10.244.0.0/16_.
-	Example: _pod_cidr: 10.10.0.0/16_.
+	Scope: _fixed_. Example: _pod_cidr: 10.10.0.0/16_.
 
 *service_cidr*
 	Address range of Services. Default: _10.96.0.0/12_.
-	Example: _service_cidr: 10.112.0.0/12_.
+	Scope: _fixed_. Example: _service_cidr: 10.112.0.0/12_.
 
 *probe_image*
 	Image of the pods that verify a Node, with a tag (otherwise _latest_) or a digest.
-	Example: _probe_image: docker.io/library/nginx:alpine_.
+	Scope: _fixed_. Example: _probe_image: docker.io/library/nginx:alpine_.
 
 *ignore_preflight*
 	Checks that only warn and are not repaired, by their names in *kpeer-preflight*(1) or kubeadm. _all_: every check.
-	Example: _ignore_preflight: [NumCPU, Mem]_.
+	Scope: _host_. Example: _ignore_preflight: [NumCPU, Mem]_.
 
 *cni*
 	The pod network of a new cluster: _flannel_, or _none_ to install your own, such as Cilium or Calico. One host with
 	_none_ is enough. *kpeer up* then exits when the Node has joined. Replacing Flannel later needs no setting.
 	Default: _flannel_.
-	Example: _cni: none_.
+	Scope: _fixed_. Example: _cni: none_.
 
 *network_policy*
-	Whether NetworkPolicy is enforced in a cluster with Flannel. Set it on all masters. _auto_ installs the controller,
+	Whether NetworkPolicy is enforced in a cluster with Flannel. _auto_ installs the controller,
 	kube-network-policies, in a new cluster and leaves an existing one as it is. _true_ installs it there too, once no host has
 	an older kpeer. _false_ removes it; on a worker, it turns enforcement off for that host. A host whose kernel lacks
 	nft\_queue joins without enforcing, and *kpeer status* warns once a policy exists. Default: _auto_.
-	Example: _network_policy: true_.
+	Scope: _cluster_. Example: _network_policy: true_.
 
 *flannel.version*
 	Flannel's version. Default: _v0.28.9_.
-	Example: _flannel: {version: v0.27.4}_.
+	Scope: _fixed_. Example: _flannel: {version: v0.27.4}_.
 
 *flannel.backend*
 	Flannel's backend: vxlan, host-gw, udp, wireguard or ipip. Unset: vxlan, or the backend in your own manifest.
-	Example: _flannel: {backend: host-gw}_.
+	Scope: _fixed_. Example: _flannel: {backend: host-gw}_.
 
 *flannel.port*
 	UDP port of Flannel's tunnel. Unset: 8472 for vxlan, 51820 for wireguard. Some VMware and NSX networks drop 8472; use
-	4789 there. Set the same port on all hosts before the cluster is created, because the checks between hosts and the
-	firewall rules use it.
-	Example: _flannel: {port: 4789}_.
+	4789 there.
+	Scope: _fixed_. Example: _flannel: {port: 4789}_.
 
 *flannel.manifest*
 	Your own Flannel manifest, used instead of kpeer's.
-	Example: _flannel: {manifest: /etc/kpeer/flannel.yml}_.
+	Scope: _fixed_. Example: _flannel: {manifest: /etc/kpeer/flannel.yml}_.
 
 *flannel.images*
 	The registry that Flannel's images come from. Not set: _ghcr.io/flannel-io_, and for Flannel before v0.26.4
 	_docker.io/flannel_.
-	Example: _flannel: {images: quay.io/flannel}_.
+	Scope: _fixed_. Example: _flannel: {images: quay.io/flannel}_.
 
 *images.mirror*
 	Mirror of all images: a prefix, HOST[:PORT][/PATH], or a mirror's name as in *mirror*. Pulled images are tagged with
@@ -309,46 +313,46 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	registry.k8s.io and k8s.gcr.io. It looks for _ghcr.io/flannel-io/flannel_ as _r.example/k8s/flannel-io/flannel_, then
 	_r.example/k8s/flannel_, then under its own name. It is not needed with *image_repository*, which changes the names
 	themselves, so that the kubelet also pulls from there.
-	Example: _images: {mirror: "192.168.56.1:5000/google_containers"}_.
+	Scope: _cluster_. Example: _images: {mirror: "192.168.56.1:5000/google_containers"}_.
 
 *images.archives*
 	Directory of image archives (_.tar_, optionally compressed with gzip, xz or zstd) from _docker save_ or _ctr images
 	export_. Archives with a missing image are imported before anything is pulled. A host without this directory gets
 	images from other members, and so trusts every holder of the group key; *images.digests* limits that.
 	Images that Kubernetes itself does not need are loaded onto all hosts once this host is ready; see *kpeer-images*(1).
-	Example: _images: {archives: /srv/images}_.
+	Scope: _cluster_. Example: _images: {archives: /srv/images}_.
 
 *images.parallel*
 	Number of parallel image pulls. Default: _3_.
-	Example: _images: {parallel: 2}_.
+	Scope: _host_. Example: _images: {parallel: 2}_.
 
 *images.retries*
 	Number of retries of a failed pull, after 1, 2, 4 … seconds. There is no retry if no source has the image, or a
 	source serves a different one. Default: _3_.
-	Example: _images: {retries: 5}_.
+	Scope: _host_. Example: _images: {retries: 5}_.
 
 *images.insecure*
 	_true_: use plain HTTP, except for the public registries (registry.k8s.io, k8s.gcr.io, docker.io, quay.io, ghcr.io,
 	gcr.io). No effect with Docker and CRI-O, which have their own settings.
-	Example: _images: {insecure: true}_.
+	Scope: _cluster_. Example: _images: {insecure: true}_.
 
 *images.ca*
 	CA certificate (PEM) of private registries. No effect with Docker and CRI-O.
-	Example: _images: {ca: /etc/kpeer/registry.crt}_.
+	Scope: _cluster_. Example: _images: {ca: /etc/kpeer/registry.crt}_.
 
 *images.digests*
 	File of expected digests. Each line has an image with its tag, a space, and its digest or id (_sha256:_ and 64 hex
 	digits); # starts a comment. An image may have several lines. An image that matches none is refused and untagged.
 	Unlisted images are not checked.
-	Example: _images: {digests: /etc/kpeer/digests}_.
+	Scope: _cluster_. Example: _images: {digests: /etc/kpeer/digests}_.
 
 *images.second*
 	What *kpeer images verify* compares with: another registry's prefix, a mirror's name, a directory of archives, or a
 	file of digests. Unset: *images.digests*.
-	Example: _images: {second: /srv/images}_.
+	Scope: _host_. Example: _images: {second: /srv/images}_.
 
 *registries*
-	How containerd pulls the images of pods. A master's setting applies to all hosts, a worker's to that host; for each
+	How containerd pulls the images of pods. For each
 	registry, a host's own entry takes precedence. It is a map from _HOST[:PORT]_, as in an image's name, to these keys.
 	*mirrors*: up to 4 URLs that are tried before the registry itself; a path that contains _/v2/_ is used as it is.
 	*ca*: a PEM file with the registry's CA, up to 256 KiB. *credentials_file*: a file with _USER:PASSWORD_, of mode 0600.
@@ -356,80 +360,80 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	A mirror is contacted as the entry of its own _HOST[:PORT]_ says. The entry "\*" gives mirrors to all other registries. At
 	most 16 entries. A change, also of a credentials file, takes effect with *kpeer up*. In the environment, write the map on
 	one line, as in the example.
-	Example: _registries: {docker.io: {mirrors: [https://cache.example]}, cache.example: {ca: /etc/kpeer/ca.crt}}_.
+	Scope: _cluster_. Example: _registries: {docker.io: {mirrors: [https://cache.example]}, cache.example: {ca: /etc/kpeer/ca.crt}}_.
 
 *virtual_ip*
 	An unused IPv4 address in the hosts' network, as a highly available API endpoint. A live master serves it, and
-	*kpeer kubeconfig* uses it. Set it on a master or, before the cluster exists, on every host that may become one.
-	Example: _virtual_ip: 192.168.1.100_.
+	*kpeer kubeconfig* uses it.
+	Scope: _cluster_. Example: _virtual_ip: 192.168.1.100_.
 
 *load_balancer_ips*
 	Unused IPv4 addresses, ranges or networks in the hosts' network, 256 addresses at most. Each Service of type LoadBalancer
-	gets one of them instead of the hosts' addresses. Set it like _virtual_ip_.
-	Example: _load_balancer_ips: [192.168.1.200-192.168.1.220]_.
+	gets one of them instead of the hosts' addresses.
+	Scope: _cluster_. Example: _load_balancer_ips: [192.168.1.200-192.168.1.220]_.
 
 *failover*
-	Whether the master replaces the stateless pods of a dead host early. Set it on all masters. _auto_ does so in new clusters,
+	Whether the master replaces the stateless pods of a dead host early. _auto_ does so in new clusters,
 	and _true_ in all. With both, Services that have pods on other hosts stop using the dead one at once. _false_ leaves
 	everything to Kubernetes.
 	Default: _auto_.
-	Example: _failover: true_.
+	Scope: _cluster_. Example: _failover: true_.
 
 *failover_delay*
 	How long a host is down before its stateless pods are replaced, from 1s to 5m. Default: _10s_.
-	Example: _failover_delay: 1m_.
+	Scope: _cluster_. Example: _failover_delay: 1m_.
 
 *backup.repository*
-	On the master: where the cluster and its volumes are backed up with restic. A directory, _sftp:USER@HOST:PATH_,
+	Where the cluster and its volumes are backed up with restic. A directory, _sftp:USER@HOST:PATH_,
 	_s3:URL_, or a _rest:_, _b2:_, _azure:_, _gs:_, _swift:_ or _rclone:_ location, without a password. Flag: *--backup-repository*.
-	Example: _backup: {repository: /mnt/usb/kpeer}_.
+	Scope: _cluster_. Example: _backup: {repository: /mnt/usb/kpeer}_.
 
 *backup.credentials_file*
 	A file that only root can read, with an SSH private key, or lines such as AWS_ACCESS_KEY_ID=... and
 	RESTIC_PASSWORD=... It may be an environment file for restic, or an AWS credentials file. Shell syntax is not
 	expanded. *kpeer config validate* checks it. Flag: *--backup-credentials*.
-	Example: _backup: {credentials_file: /etc/kpeer/backup-credentials}_.
+	Scope: _cluster_. Example: _backup: {credentials_file: /etc/kpeer/backup-credentials}_.
 
 *backup.pause*
-	On the master: the longest pause of a pod for a consistent backup. _0s_ never pauses. Default: _5s_.
-	Example: _backup: {pause: 20s}_.
+	The longest pause of a pod for a consistent backup. _0s_ never pauses. Default: _5s_.
+	Scope: _cluster_. Example: _backup: {pause: 20s}_.
 
 *backup.interval*
 	How often the master backs up the cluster (*kpeer-backup*(1)). Default: _1h_.
-	Example: _backup: {interval: 15m}_.
+	Scope: _cluster_. Example: _backup: {interval: 15m}_.
 
 *backup.keep*
 	Number of backups kept on this host, and by a master also in the repository. 0 disables automatic backups. Unless it is
 	set, the number stored with the backups holds. Default: _5_.
-	Example: _backup: {keep: 24}_.
+	Scope: _cluster_. Example: _backup: {keep: 24}_.
 
 *backup.keep_daily*
 	Number of daily backups kept beside those, up to 366: the last backup of each day (UTC). On a host, they are deleted,
 	the oldest first, when a new backup needs their disk space. _auto_ is the number stored with the backups. That starts
 	at 7; on hosts only if the ConfigMap _kube-system/kpeer-daily-backups_ exists, as in new clusters. Default: _auto_.
-	Example: _backup: {keep_daily: 14}_.
+	Scope: _cluster_. Example: _backup: {keep_daily: 14}_.
 
 *backup.keep_weekly*
-	On the master: number of weekly backups kept in the repository. _auto_ is the number stored there, which starts at 4
+	Number of weekly backups kept in the repository. _auto_ is the number stored there, which starts at 4
 	in new clusters. Default: _auto_.
-	Example: _backup: {keep_weekly: 8}_.
+	Scope: _cluster_. Example: _backup: {keep_weekly: 8}_.
 
 *backup.keep_monthly*
 	The same for monthly backups, starting at 6. Default: _auto_.
-	Example: _backup: {keep_monthly: 12}_.
+	Scope: _cluster_. Example: _backup: {keep_monthly: 12}_.
 
 *share.disk*
 	MB of downloaded packages and images that this host caches for other members, in _STATE_DIR/shared_; the oldest are
 	deleted first. Loaded images do not count. 0: this host neither sends nor receives any. Default: _1000_.
-	Example: _share: {disk: 300}_.
+	Scope: _host_. Example: _share: {disk: 300}_.
 
 *share.rate*
 	Upload limit to other members, in MB/s. 0: no limit. Default: _50_.
-	Example: _share: {rate: 10}_.
+	Scope: _host_. Example: _share: {rate: 10}_.
 
 *tools.kubeadm*, *tools.kubectl*, *tools.kubelet*, *tools.systemctl*, *tools.crictl*, *tools.ctr*, *tools.ip*, *tools.iptables-save*, *tools.iptables-restore*, *tools.ping*, *tools.modprobe*, *tools.apt-get*, *tools.apt-cache*, *tools.apt-mark*, *tools.apt-helper*, *tools.dpkg*, *tools.dpkg-deb*, *tools.dpkg-query*, *tools.swapon*, *tools.swapoff*, *tools.ufw*, *tools.firewall-cmd*, *tools.nft*, *tools.journalctl*, *tools.docker*, *tools.tar*
 	Absolute paths of the programs that kpeer runs. Unset tools are found on a fixed search path. *tools.ping* has no effect.
-	Example: _tools: {kubeadm: /opt/bin/kubeadm}_.
+	Scope: _host_. Example: _tools: {kubeadm: /opt/bin/kubeadm}_.
 
 Keys with a dot are written as maps, as below.
 

@@ -220,6 +220,7 @@ static int start_process(struct agent *a, struct err *err)
     if (!rc && a->cfg->share_disk_mb && !a->cfg->dry_run)
         rc = sharing_open(&a->sharing, a->cfg->state_dir, &a->user, err);
     config_for_executor(a->cfg, &executor);
+    executor.settings = (struct executor_settings){&a->own, config_own_store, config_own_refresh};
     executor.share_bytes = a->sharing ? (uint64_t)a->cfg->share_disk_mb * 1000000 : 0;
     if (!rc)
         rc = executor_start(&executor, &a->executor_fd, &a->executor, err);
@@ -274,6 +275,7 @@ static void stop_process(struct agent *a)
     event_ring_free(a->events);
     invitation_free(a->invitation);
     secret_free(a->key);
+    json_decref(a->own.values);
     file_close(&a->signal_fd);
     file_close(&a->ending_fd);
 }
@@ -351,7 +353,7 @@ static int run_until_stopped(struct agent *a, struct err *err)
     }
 }
 
-int agent_run(const struct config *cfg, struct err *err)
+int agent_run(struct config *cfg, struct err *err)
 {
     struct err own = {0};
     struct agent *a = calloc(1, sizeof *a);
@@ -362,6 +364,7 @@ int agent_run(const struct config *cfg, struct err *err)
     log_init((enum log_level)cfg->log_level);
     log_open_journal(LOG_JOURNAL);
     a->cfg = cfg;
+    config_own_init(&a->own, cfg);
     a->signal_fd = a->executor_fd = a->ending_fd = a->program_fd = a->metrics.memory_fd = -1;
     a->executor = -1;
     int rc = start_process(a, &own);

@@ -10,6 +10,6 @@
 
 /* Runs until this host has left its group or SIGTERM or SIGINT came (0), or something failed. Call from a
  * process with one thread. notify_ready is told from here; telling why a start failed is the caller's. */
-int agent_run(const struct config *cfg, struct err *err);
+int agent_run(struct config *cfg, struct err *err);
 
 #endif

@@ -12,7 +12,7 @@
 
 #include "discovery/discovery.h"
 #include "discovery/reach.h"
-#include "peer/config/config.h"
+#include "peer/config/config_own.h"
 #include "peer/control/control.h"
 #include "peer/agent/exporter.h"
 #include "peer/agent/loop.h"
@@ -38,7 +38,8 @@ struct agent_refused {
 };
 
 struct agent {
-    const struct config *cfg;
+    const struct config *cfg; /* follows the cluster's settings, through `own` */
+    struct config_own own;
     struct privilege_user user;
     struct loop loop;
     struct store *store;
@@ -101,6 +102,11 @@ void agent_life_stop(struct agent *a);
 bool agent_knows(const char *cmd, bool *changes);
 void agent_request(void *ctx, struct control_call *call);
 void agent_gone(void *ctx, uint64_t id);
+
+/* settings.c: the core's configuration after a STEP_SETTINGS; what `kpeer status` and `config set` ask. */
+void agent_follow_settings(struct agent *a, const struct step_result *result, struct node_config *out);
+json_t *agent_setting_conflicts(const struct agent *a);
+json_t *agent_cluster_settings(const struct agent *a);
 
 /* The exporter's, likewise. */
 char *agent_metrics(void *ctx, size_t *n);

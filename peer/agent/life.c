@@ -275,6 +275,10 @@ int agent_life_start(struct agent *a, struct err *err)
         .message = on_message, .link_down = on_link_down, .refused = on_refused};
     struct node_config cfg;
     config_for_node(a->cfg, &cfg);
+    cfg.settings.stored = a->own.stored;
+    cfg.settings.offer = a->own.offer;
+    cfg.settings.edits = a->own.edits;
+    cfg.settings.own = a->own.digests;
     int rc = read_identity(a, &cfg, err);
     if (!rc)
         rc = open_node(a, &cfg, err);

@@ -50,6 +50,7 @@ static void ask_status(struct agent *a, struct control_call *call)
         report_heard(status, discovery_dropped(a->discovery));
         report_links(status, links->refused, links->shut);
         json_object_set_new(status, "rehearsal", json_boolean(a->cfg->dry_run));
+        json_object_set_new(status, "setting_conflicts", agent_setting_conflicts(a));
         add_signs(a, status);
         add_listens(a, status);
         json_object_set_new(
@@ -204,6 +205,13 @@ static const char *read_masters(const json_t *args, struct order *o)
     return masters < 1 || masters > UINT8_MAX ? "masters is out of range" : NULL;
 }
 
+/* {"edits": TEXT} */
+static const char *read_set(const json_t *args, struct order *o)
+{
+    o->ev.bytes = (const uint8_t *)text_arg(args, "edits");
+    return o->ev.bytes ? NULL : "no setting was specified";
+}
+
 /* ---- the other requests, and the table ---- */
 
 static void ask_retry(struct agent *a, struct control_call *call)
@@ -224,10 +232,10 @@ static void ask_version(struct agent *a, struct control_call *call)
 /* What the agent goes by, for whoever wants to know whether that has changed since. */
 static void ask_settings(struct agent *a, struct control_call *call)
 {
-    answer_call(call, json_pack("{s:s, s:o, s:I, s:I}", "file", a->cfg->file, "settings",
-                                config_report_origins(a->cfg), "credentials_stamp",
-                                (json_int_t)a->cfg->executor.credentials_stamp, "key_epoch",
-                                (json_int_t)keyring_newest(node_keyring(a->node))));
+    answer_call(call, json_pack("{s:s, s:o, s:o, s:I, s:I}", "file", a->cfg->file, "cluster",
+                                agent_cluster_settings(a), "settings", config_report_origins(a->cfg),
+                                "credentials_stamp", (json_int_t)a->cfg->executor.credentials_stamp,
+                                "key_epoch", (json_int_t)keyring_newest(node_keyring(a->node))));
 }
 
 /* As on SIGTERM. The end of the socket is the answer. */
@@ -272,6 +280,7 @@ static const struct request {
     {"volumes", true, .event = EV_VOLUMES, .check = "recheck"},
     {"images", true, .event = EV_IMAGES},
     {"masters", true, .event = EV_MASTERS, .read = read_masters},
+    {"set", true, .event = EV_SETTINGS, .read = read_set},
 };
 
 static const struct request *find_request(const char *cmd)

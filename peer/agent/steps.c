@@ -45,6 +45,11 @@ static int take_result(struct agent *a, const uint8_t *bytes, size_t n, struct e
     int rc = step_result_decode(bytes, n, r, err);
     if (!rc) {
         struct node_event ev = {.kind = EV_STEP_DONE, .result = r};
+        struct node_config cfg;
+        if (r->kind == STEP_SETTINGS && r->code == 0 && r->blob_bytes) {
+            agent_follow_settings(a, r, &cfg);
+            ev.config = &cfg;
+        }
         sharing_step_ended(a->sharing, r->id, clock_ms());
         agent_feed(a, &ev);
         step_result_fini(r);

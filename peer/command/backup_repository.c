@@ -202,7 +202,7 @@ int backup_repository_save(struct call *call, json_t **out, struct err *err)
     } else if (!code &&
                (json_object_size(*out) || call->cfg.executor.backup_repository[0] || op.order.options)) {
         err_set(err, KPEER_ESTATE, "the master's agent has no backup.repository, so no volume was backed up");
-        return err_hint(err, "set it in kpeer.yaml on the master, then there: `sudo kpeer up`");
+        return err_hint(err, "`sudo kpeer config set backup.repository=LOCATION`");
     }
     return code;
 }

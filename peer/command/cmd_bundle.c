@@ -52,7 +52,7 @@ static int create_bundle(struct call *call, struct step_result *res, struct err 
     const struct executor_staging staging = {.file = arguments[0],
                                              .images = (const char *const *)arguments + 1};
     if (!code)
-        code = sources_run_step(call, STEP_BUNDLE_CREATE, &staging, res, err);
+        code = sources_run_step(call, &(struct step){.kind = STEP_BUNDLE_CREATE}, &staging, res, err);
     for (int i = 0; i < call->arg_count; i++)
         free(arguments[i]);
     return code;

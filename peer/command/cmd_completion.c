@@ -13,6 +13,7 @@
 
 #define BASH_FILES(kind)                                                                                     \
     " compopt -o filenames; mapfile -t COMPREPLY < <(compgen -" kind " -- \"$cur\"); return"
+#define KEYS    "kpeer completion settings"
 #define MEMBERS "kpeer completion members 2> /dev/null"
 
 /* How each shell completes a flag's value or a command's argument. */
@@ -132,7 +133,17 @@ static void put_bash(FILE *to)
         for (size_t k = 0; k < all.count; k++)
             fprintf(to, " --%s", all.of[k].name);
         fputs("' ;;\n", to);
-        if (c->args)
+        if (c->run == cmd_config)
+            fputs("                config:*)\n"
+                  "                    words='print set unset validate export apply'\n"
+                  "                    case $COMP_CWORD:${COMP_WORDS[2]-} in\n"
+                  "                        2:*) ;;\n"
+                  "                        *:set) compopt -o nospace 2> /dev/null; words=$(" KEYS
+                  " | sed s/$/=/) ;;\n"
+                  "                        *:unset) words=$(" KEYS ") ;;\n"
+                  "                    esac ;;\n",
+                  to);
+        else if (c->args)
             fprintf(to, "                %s:*)%s ;;\n", c->name, argument_value(c).bash);
     }
     fputs("                help:*) words='", to);
@@ -170,6 +181,9 @@ static void put_zsh(FILE *to)
           "_kpeer_members() {\n    local -a members\n"
           "    members=(${(f)\"$(kpeer completion members 2> /dev/null)\"})\n"
           "    compadd -a members\n}\n\n"
+          "_kpeer_settings() {\n    case $line[1] in\n"
+          "        set) compadd -S = $(" KEYS ") ;;\n        unset) compadd $(" KEYS ") ;;\n"
+          "        *) _files ;;\n    esac\n}\n\n"
           "_kpeer() {\n    local -a commands\n    commands=(\n",
           to);
     for (size_t i = 0; i < command_count; i++) {
@@ -190,6 +204,8 @@ static void put_zsh(FILE *to)
             zsh_flag(to, &all.of[k]);
         if (c->args)
             fprintf(to, " \\\n                '1:%s'", argument_value(c).zsh);
+        if (c->run == cmd_config)
+            fputs(" \\\n                '*:setting:_kpeer_settings'", to);
         fputs("\n            ;;\n", to);
     }
     fputs("        help) _describe command commands ;;\n    esac\n}\n\n"
@@ -226,6 +242,10 @@ static void put_fish(FILE *to)
 
         if (c->args)
             fprintf(to, "%s%s\n", start, argument_value(c).fish);
+        if (c->run == cmd_config)
+            fputs("complete -c kpeer -n '__fish_seen_subcommand_from set' -a '(" KEYS ")='\n"
+                  "complete -c kpeer -n '__fish_seen_subcommand_from unset' -a '(" KEYS ")'\n",
+                  to);
         for (const struct command_option *o = all.of; o < all.of + all.count; o++) {
             fprintf(to, "%s -l %s%s", start, o->name, o->letter ? TEXTF(" -s %c", o->letter) : "");
             if (o->arg)
@@ -273,6 +293,12 @@ int cmd_completion(struct call *call, struct err *err)
 
     if (strcmp(what, "members") == 0)
         return put_members(call, err);
+    if (strcmp(what, "settings") == 0) {
+        for (size_t i = 0; i < config_schema_count; i++)
+            if (config_schema[i].scope == CONFIG_CLUSTER)
+                fprintf(call->out.to, "%s\n", config_schema[i].key);
+        return 0;
+    }
     for (size_t i = 0; i < COUNT_OF(shells); i++)
         if (strcmp(shells[i].name, what) == 0) {
             shells[i].put(call->out.to);

@@ -7,6 +7,7 @@
 #include "peer/base/credentials.h"
 #include "peer/command/command.h"
 #include "peer/command/config_apply.h"
+#include "peer/command/config_set.h"
 #include "peer/config/config_check.h"
 #include "peer/config/config_load.h"
 #include "peer/config/config_report.h"
@@ -17,7 +18,8 @@
 static int print_table(struct call *call, struct err *err)
 {
     static const struct writer_column columns[] = {
-        {"KEY", false}, {"VALUE", false}, {"FROM", false}, {"WHAT IT IS", true}};
+        {"KEY", false}, {"VALUE", false}, {"FROM", false}, {"SCOPE", false}, {"WHAT IT IS", true}};
+    static const char *const scopes[] = {"host", "cluster", "fixed"};
     cleanup_free struct writer_cell *cells = calloc(config_schema_count * COUNT_OF(columns), sizeof *cells);
 
     if (!cells)
@@ -33,9 +35,10 @@ static int print_table(struct call *call, struct err *err)
         config_value_text(value, text, sizeof text);
         writer_safe(row[1].text, sizeof row[1].text, json_is_array(value) && !*text ? "[]" : text);
         snprintf(row[2].text, sizeof row[2].text, "%s", from);
-        snprintf(row[3].text, sizeof row[3].text, "%s", key->doc);
+        snprintf(row[3].text, sizeof row[3].text, "%s", scopes[key->scope]);
+        snprintf(row[4].text, sizeof row[4].text, "%s", key->doc);
         row[1].tint = strcmp(from, "default") == 0 ? TINT_DIM : TINT_BOLD;
-        row[2].tint = TINT_DIM;
+        row[2].tint = row[3].tint = TINT_DIM;
     }
     return writer_table(&call->out, columns, COUNT_OF(columns), cells, config_schema_count, err);
 }
@@ -61,7 +64,7 @@ static size_t warn_missing(const struct call *call)
         bool tool = strncmp(key->key, "tools.", 6) == 0;
 
         if ((key->type != CONFIG_PATH && key->type != CONFIG_SOURCE) || *path != '/' ||
-            call->cfg.origin[i] == CONFIG_FROM_DEFAULT || key->makes || access(path, tool ? X_OK : F_OK) == 0)
+            call->cfg.origin[i] <= CONFIG_FROM_CLUSTER || key->makes || access(path, tool ? X_OK : F_OK) == 0)
             continue;
         fprintf(stderr, "kpeer: warning: %s: %s: %s\n", key->key, path, strerror(errno));
         missing++;
@@ -107,6 +110,8 @@ static int validate_repository(const struct executor_config *cfg, size_t *warnin
     const char *file = cfg->backup_credentials;
     json_auto_t *settings = json_object();
 
+    if (file[0] && file[0] != '/')
+        return 0; /* `config set` has checked it */
     if (file[0] && (!cfg->backup_repository[0] || access(file, R_OK) != 0)) {
         fprintf(stderr, "kpeer: warning: %s was not checked: %s\n", file,
                 cfg->backup_repository[0] ? strerror(errno) : "backup.repository is not set");
@@ -182,6 +187,10 @@ int cmd_config(struct call *call, struct err *err)
 {
     const char *what = call->args[0];
 
+    if (strcmp(what, "set") == 0 || strcmp(what, "unset") == 0)
+        return config_set_command(call, err);
+    if (call->arg_count > 2)
+        return err_set(err, KPEER_EINVAL, "config %.20s: too many arguments", what);
     if (strcmp(what, "apply") == 0 || (strcmp(what, "export") == 0 && call->arg_count == 1))
         return config_apply(call, err);
     if (call->arg_count > 1 && strcmp(what, "validate") == 0 && !is_kpeer_file(call->args[1]))
@@ -197,6 +206,7 @@ int cmd_config(struct call *call, struct err *err)
         return print_config(call, err);
     if (strcmp(what, "validate") == 0)
         return validate_config(call, NULL, err);
-    err_set(err, KPEER_EINVAL, "config: \"%.40s\" is not one of print, validate, export, apply", what);
+    err_set(err, KPEER_EINVAL, "config: \"%.40s\" is not one of print, set, unset, validate, export, apply",
+            what);
     return err_hint(err, "`kpeer config --help`");
 }

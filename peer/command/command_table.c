@@ -276,21 +276,23 @@ const struct command command_table[] = {
               "and architecture. It installs nothing there.",
      .example = "  sudo kpeer bundle site.tar\n  sudo kpeer bundle site.tar nginx:1.27 ./app.tar"},
     {.name = "config",
-     .summary = "show or check kpeer's configuration, or apply kubeadm's",
+     .summary = "show, change or check settings, or apply kubeadm's configuration",
      .run = cmd_config,
-     .args = "print|validate|export|apply",
+     .args = "print|set|unset|validate|export|apply",
      .flags = FLAGS({"force", NULL, "apply even if a missing or older file removes settings"},
                     {"skip-unreachable", NULL, "apply: leave out workers that do not respond"}),
      .min_args = 1,
-     .max_args = 2,
-     .about = "print shows each setting's value and its source: default, file, environment or flag; -o yaml "
+     .max_args = COMMAND_SETTINGS_MAX,
+     .about = "`set KEY=VALUE...` and `unset KEY...` change the cluster's settings, on any member. "
+              "print shows each setting's value, source and scope; -o yaml "
               "prints a configuration file. validate checks the file given by --config (default: "
               "/etc/kpeer/kpeer.yaml), and kubeadm.yaml or FILE, and prints the position of an error (exit "
               "2). `apply [FILE]` applies FILE "
               "(default: /etc/kpeer/kubeadm.yaml) and /etc/kpeer/patches to a running cluster, one host at a "
               "time, and rolls back a change that breaks a component; --dry-run only shows the differences. "
               "export prints the cluster's configuration in force as such a file.",
-     .example = "  kpeer config print -o wide\n  kpeer config print -o yaml > kpeer.yaml\n"
+     .example = "  sudo kpeer config set backup.repository=/mnt/usb/kpeer\n  kpeer config print -o wide\n  "
+                "kpeer config print -o yaml > kpeer.yaml\n"
                 "  kpeer config validate --config kpeer.yaml\n  sudo kpeer config apply --dry-run",
      .takes_agent_flags = true},
     {.name = "completion",

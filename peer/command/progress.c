@@ -49,6 +49,7 @@ static const struct form {
     {"verify-started", "running a test pod[, for %n]", NULL, TINT_NONE},
     {"master-replaced", "[%n is ]the new master[: %x]", "", TINT_WARN},
     {"backup-opened", "approved decrypting a backup[ on %n]", "", TINT_WARN},
+    {"settings-changed", "[%n ]has taken the cluster's settings[: %x]", "", TINT_NONE},
     {"invited", "an invitation is open[: %x]", NULL, TINT_NONE},
     {"key-given", "key given[: %x]", "%x", TINT_GOOD},
     {"invitation-spoiled", "invitation withdrawn[: %x]", "", TINT_WARN},

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/base/reference.h"
 #include "peer/base/text.h"
 #include "peer/command/daemon.h"
 #include "peer/command/progress.h"
@@ -18,15 +17,15 @@ static void show_progress(void *progress, const struct step_progress *p)
         progress_say(progress, text_after(p->line, "warning:") ? TINT_WARN : TINT_NONE, "%s", p->line);
 }
 
-int sources_run_step(struct call *call, enum step_kind kind, const struct executor_staging *staging,
+int sources_run_step(struct call *call, struct step *step, const struct executor_staging *staging,
                      struct step_result *res, struct err *err)
 {
     struct progress progress;
     const struct local_options options = {.watch = show_progress, .ctx = &progress, .staging = staging};
 
     progress_init(&progress, &call->out);
-    progress_set(&progress, step_word(kind), "", 0);
-    int code = local_run(&call->cfg, &(struct step){.kind = kind}, &options, res, err);
+    progress_set(&progress, step_word(step->kind), "", 0);
+    int code = local_run(&call->cfg, step, &options, res, err);
     progress_end(&progress);
     return code ? code : local_outcome(res, err);
 }
@@ -56,7 +55,9 @@ int sources_use_bundle(struct call *call, const char *file, struct err *err)
     cleanup_fd int turn = daemon_take_turn(cfg, err);
     const struct executor_staging staging = {.file = path,
                                              .is_member = config_has_state(cfg, "agent/cluster")};
-    int code = turn < 0 ? turn : sources_run_step(call, STEP_BUNDLE_UNPACK, &staging, &res, err);
+    int code = turn < 0
+                   ? turn
+                   : sources_run_step(call, &(struct step){.kind = STEP_BUNDLE_UNPACK}, &staging, &res, err);
     config_use_bundle(cfg);
     return code;
 }
@@ -78,12 +79,11 @@ int sources_follow_group(struct call *call, bool bundled, struct err *err)
 int sources_check_registries(struct call *call, bool only_warn, struct err *err)
 {
     cleanup_step struct step_result res = {0};
-    struct executor_config cfg;
+    const struct executor_staging staging = {
+        .force = only_warn,
+        .file = text_after(call->typed, "kpeer up") && !strstr(call->typed, "--mirror") ? call->typed : NULL};
 
-    config_for_executor(&call->cfg, &cfg);
-    if (cfg.images.archives[0] || config_has_state(&call->cfg, "agent/cluster") ||
-        !(reference_is_aliyun(cfg.image_repository) || reference_is_aliyun(cfg.images.mirror)))
+    if (config_has_state(&call->cfg, "agent/cluster"))
         return 0;
-    return sources_run_step(call, STEP_REGISTRY_CHECK, &(struct executor_staging){.force = only_warn}, &res,
-                            err);
+    return sources_run_step(call, &(struct step){.kind = STEP_REGISTRY_CHECK}, &staging, &res, err);
 }

@@ -6,7 +6,7 @@
 #include "peer/command/local.h"
 
 /* Runs a step on this host and prints each line of its progress. step_result_fini is due. */
-int sources_run_step(struct call *call, enum step_kind kind, const struct executor_staging *staging,
+int sources_run_step(struct call *call, struct step *step, const struct executor_staging *staging,
                      struct step_result *res, struct err *err);
 
 /* Unpacks the bundle `file`, and updates call->cfg to use it. */

@@ -11,6 +11,8 @@
 #include "peer/command/up_change.h"
 #include "peer/command/up_key.h"
 #include "peer/config/config_check.h"
+#include "peer/config/keysource.h"
+#include "peer/config/mirror.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
 #include "protocol/trust/invite.h"
@@ -193,6 +195,13 @@ int up_resume(struct up *up, struct err *err)
     return code;
 }
 
+/* Any other host may get a mirror from its group, so its agent checks the sources. */
+static bool starts_group(const struct call *call)
+{
+    return call->cfg.trust == TRUST_KEY && access(call->cfg.key_file, F_OK) != 0 &&
+           !command_flag(call, "code") && !command_flag(call, "ask-key") && !keysource_from_environment();
+}
+
 /* Starts an agent, unless another `kpeer up` has done so meanwhile. */
 static int start_agent(struct up *up, struct err *err)
 {
@@ -208,13 +217,13 @@ static int start_agent(struct up *up, struct err *err)
             "an agent is running here: this dry run uses port %u, and only finds hosts that use it too",
             up->call->cfg.port);
     code = config_check_start(&up->call->cfg, err);
-    bool invited = command_flag(up->call, "code"); /* then the group may turn out to have a bundle */
-    if (!code && !invited)
+    if (!code && starts_group(up->call) && up->call->cfg.fix && !up->call->cfg.dry_run)
         code = sources_check_registries(up->call, false, err);
+    if (!code && mirrors[up->call->cfg.mirror].trusts)
+        progress_say(&up->progress, TINT_NONE, "packages and images come from mirrors of %s",
+                     mirrors[up->call->cfg.mirror].trusts);
     if (!code)
         code = up_key(up->call, &up->progress, err);
-    if (!code && invited)
-        code = sources_check_registries(up->call, false, err);
     command_stop_by_signals(); /* from here on ^C leaves an agent behind, and says so */
     if (!code)
         code = daemon_start(up->call, how, sizeof how, err);

@@ -79,16 +79,23 @@ static void compare_setting(const struct config *now, const struct config_key *k
     bool told = is_given(config_origin_word(now, key)), was_told = is_given(writer_text(run, "origin"));
     char value[VALUE_BYTES];
 
-    if (in_cluster && writer_is(run, "origin", "kubeadm.yaml") && !config_given_at(now, key->offset))
+    if (in_cluster && writer_is(run, "origin", "kubeadm.yaml") &&
+        now->origin[key - config_schema] <= CONFIG_FROM_CLUSTER)
         return; /* the version, which a member does not keep (config_kubeadm.h) */
+    bool is_inherited = now->origin[key - config_schema] == CONFIG_FROM_CLUSTER;
+    if (writer_is(run, "origin", "cluster") ? now->origin[key - config_schema] <= CONFIG_FROM_CLUSTER
+                                            : is_inherited && writer_is(run, "origin", "default"))
+        return; /* the agent follows the cluster by itself */
+    /* A value that moves between this host and the cluster. */
+    bool moves = key->scope == CONFIG_CLUSTER && !told && is_inherited != writer_is(run, "origin", "cluster");
     if (was_told && !told) {
         config_value_text(theirs, value, sizeof value);
         keep_setting(key, value);
-    } else if (mine ? !json_equal(mine, theirs) : !json_is_null(theirs)) {
+    } else if (moves || (mine ? !json_equal(mine, theirs) : !json_is_null(theirs))) {
         config_value_text(mine, value, sizeof value);
         out->settings = true;
         out->version |= in_cluster && *value && strcmp(key->key, "kubernetes") == 0;
-        add_text(out->text, sizeof out->text, key->key, value);
+        add_text(out->text, sizeof out->text, key->key, is_inherited ? "removed" : value);
         if (is_fixed(key, in_cluster) && !out->kept[0]) {
             config_value_text(theirs, value, sizeof value);
             snprintf(out->kept, sizeof out->kept, "%s stays %.100s while %s", key->key,

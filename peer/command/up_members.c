@@ -19,7 +19,7 @@ static const char *find_changed(const struct up *up, const json_t *runs, bool is
     } settings[] = {{"labels", e->label_count > 0},
                     {"taints", e->taint_count > 0},
                     {"pods_on_masters", e->pods_on_masters != MASTER_PODS_AUTO},
-                    {"registries", is_master && e->registry_count > 0}};
+                    {"registries", is_master && e->own_registry_count > 0}};
 
     for (size_t i = 0; i < COUNT_OF(settings); i++) {
         const json_t *run = json_object_get(json_object_get(runs, "settings"), settings[i].key);

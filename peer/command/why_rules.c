@@ -387,8 +387,7 @@ static void note_repository(struct why *w)
         why_note(w, "backup", NULL, next,
                  TEXTF("the repository has had no backup since %s", writer_text(r, "made")));
     else if (json_is_object(r) && !*writer_text(r, "made") && why_is(w->status, "phase", "ready"))
-        why_note(w, "backup", NULL, next,
-                 "the repository has no backup yet; the master needs the setting backup.repository");
+        why_note(w, "backup", NULL, next, "the repository has no backup of this cluster yet");
     if (*writer_text(r, "settings_warning"))
         why_note(w, "backup", NULL, "correct that file on the master, then: `sudo kpeer backup`",
                  writer_text(r, "settings_warning"));

@@ -149,6 +149,29 @@ static void images_for_executor(const struct config *cfg, struct executor_config
         reference_prefix(cfg->images.second, images->second, sizeof images->second);
 }
 
+void config_add_registry(struct executor_config *cfg, const struct registry_entry *entry)
+{
+    for (size_t i = 0; i < cfg->registry_count; i++)
+        if (strcmp(cfg->registries[i].host, entry->host) == 0)
+            return;
+    if (cfg->registry_count < REGISTRIES_MAX)
+        cfg->registries[cfg->registry_count++] = *entry;
+}
+
+static void mirrors_for_executor(const struct config *cfg, struct executor_config *out)
+{
+    const struct mirror *m = mirror_of(cfg), *other = mirror_find("china");
+
+    for (size_t i = 0; m->registries && m->registries[i][0] && !out->bundled; i++) {
+        struct registry_entry entry = {.mirror_count = 1};
+
+        mem_copy_text(entry.host, sizeof entry.host, m->registries[i][0]);
+        mem_copy_text(entry.mirrors[0], sizeof entry.mirrors[0], m->registries[i][1]);
+        config_add_registry(out, &entry);
+    }
+    out->other_mirror = (struct executor_mirror){other->name, other->trusts, other->minor, other->flannel};
+}
+
 void config_for_executor(const struct config *cfg, struct executor_config *out)
 {
     *out = cfg->executor;
@@ -156,6 +179,10 @@ void config_for_executor(const struct config *cfg, struct executor_config *out)
     out->dry_run = cfg->dry_run;
     mem_copy_text(out->key_file, sizeof out->key_file, cfg->key_file);
     images_for_executor(cfg, out);
+    mirrors_for_executor(cfg, out);
+    out->has_own_addresses =
+        cfg->origin[config_find_key("virtual_ip") - config_schema] > CONFIG_FROM_CLUSTER ||
+        cfg->origin[config_find_key("load_balancer_ips") - config_schema] > CONFIG_FROM_CLUSTER;
     packages_for_executor(cfg, &out->packages);
     mem_copy_text(out->kubernetes_version, sizeof out->kubernetes_version, cfg->kubernetes);
     mem_copy_text(out->pod_cidr, sizeof out->pod_cidr, cfg->pod_cidr);

@@ -33,6 +33,7 @@ struct config_seed {
 /* Where a value comes from; later ones win. */
 enum config_origin {
     CONFIG_FROM_DEFAULT = 0,
+    CONFIG_FROM_CLUSTER,
     CONFIG_FROM_KUBEADM,
     CONFIG_FROM_FILE,
     CONFIG_FROM_ENVIRONMENT,
@@ -133,6 +134,19 @@ enum config_type {
     CONFIG_REGISTRIES,  /* a map of maps (config_registries.h); outside a file in YAML's flow style */
 };
 
+enum config_scope {
+    CONFIG_HOST = 0,
+    CONFIG_CLUSTER,
+    CONFIG_FIXED, /* the cluster's, from its creation on */
+};
+
+/* What other hosts get of a value that is a path. */
+enum config_content {
+    CONFIG_PLAIN = 0,
+    CONFIG_PUBLIC_FILE, /* the file's content */
+    CONFIG_SECRET_FILE, /* only the name of a Secret */
+};
+
 struct config_key {
     const char *key;          /* "flannel.version" */
     const char *flag;         /* "interface" for --interface; NULL: none */
@@ -150,6 +164,12 @@ struct config_key {
     bool common;             /* all commands take the flag, and not only those that start an agent */
     bool makes;              /* CONFIG_PATH: kpeer makes it, so that it may be missing */
     const char *const_value; /* a flag without value sets this; NULL: "true" */
+    enum config_scope scope;
+    enum config_content content;
+    bool is_source;      /* of downloads: even a host with `role: worker` offers it to a new cluster */
+    bool stays_local;    /* hosts often differ in it, so only `kpeer config set` gives it to the cluster */
+    const char *effect;  /* when a change applies; NULL: within a minute, or with the next download */
+    const char *instead; /* the cluster keeps it elsewhere: how to change it */
 };
 
 extern const struct config_key config_schema[];
@@ -172,8 +192,8 @@ struct config_setting {
     const char *value;
 };
 
-/* Whether somebody wrote this setting down, in the file, the environment or as a flag, be it with the value
- * that it has anyway: config_given(cfg, hostnames), config_given(cfg, packages.install). */
+/* Whether somebody has set this, on this host or for the cluster, even to the value that it has anyway:
+ * config_given(cfg, hostnames), config_given(cfg, packages.install). */
 #define config_given(cfg, field) config_given_at(cfg, offsetof(struct config, field))
 bool config_given_at(const struct config *cfg, size_t offset);
 
@@ -184,6 +204,9 @@ void config_env_name(const struct config_key *key, char out[static 64]);
  */
 void config_for_node(const struct config *cfg, struct node_config *out);
 void config_for_executor(const struct config *cfg, struct executor_config *out);
+
+/* Unless there is an entry for that registry, or no room. */
+void config_add_registry(struct executor_config *cfg, const struct registry_entry *entry);
 
 /* The interface and the subnet that the user named, as discovery takes them. */
 int config_pin(const struct config *cfg, struct evidence_pin *pin, struct err *err);

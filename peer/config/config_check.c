@@ -81,6 +81,16 @@ int config_check_ranges(const struct config *cfg, struct err *err)
     return at_line(cfg, "pod_cidr", "service_cidr", KPEER_EINVAL, err);
 }
 
+int config_check_pool(const struct config *cfg, struct err *err)
+{
+    struct ipset pool = {.count = 0};
+    int code = 0;
+
+    for (size_t i = 0; !code && i < cfg->executor.pool_count; i++)
+        code = at_line(cfg, "load_balancer_ips", NULL, ipset_add(&pool, cfg->executor.pool[i], err), err);
+    return code;
+}
+
 static int check_networks(const struct config *cfg, struct err *err)
 {
     struct network pods, services;
@@ -109,10 +119,7 @@ static int check_networks(const struct config *cfg, struct err *err)
                  cfg->seeds[i].address);
         code = at_line(cfg, "seeds", "pod_cidr", check_hosts_network(cfg, "seed", host, err), err);
     }
-    struct ipset pool = {.count = 0};
-    for (size_t i = 0; !code && i < cfg->executor.pool_count; i++)
-        code = at_line(cfg, "load_balancer_ips", NULL, ipset_add(&pool, cfg->executor.pool[i], err), err);
-    return code;
+    return code ? code : config_check_pool(cfg, err);
 }
 
 /* ---- checks to ignore ---- */

@@ -9,6 +9,7 @@
 
 /* KPEER_EINVAL, all of them, names the settings and what to write instead. */
 int config_check_ranges(const struct config *cfg, struct err *err);
+int config_check_pool(const struct config *cfg, struct err *err);
 int config_check(const struct config *cfg, struct err *err);
 
 /* The same, unless this host has a cluster already: what that was made with can no longer be changed. */

@@ -10,6 +10,7 @@
 
 #include "peer/base/file.h"
 #include "peer/config/config_check.h"
+#include "peer/config/config_cluster.h"
 #include "peer/config/config_kubeadm.h"
 #include "peer/config/config_near.h"
 #include "peer/config/config_value.h"
@@ -213,6 +214,9 @@ int config_load(struct config *out, const struct config_source *src, struct err 
             cfg->seeds[i].port = cfg->port;
     config_use_bundle(cfg);
     config_kubeadm_load(cfg, src->kubeadm_file);
+    cfg->executor.own_registry_count = cfg->executor.registry_count;
+    cleanup_free char *shared = config_cluster_read(cfg);
+    config_cluster_apply(cfg, shared);
     cfg->node.version_lapses = cfg->executor.version_lapses = is_from_kubeadm(cfg, "kubernetes");
     /* A fault in kubeadm.yaml must not stop every command: config_check reports it. */
     if (!code && !is_from_kubeadm(cfg, "pod_cidr") && !is_from_kubeadm(cfg, "service_cidr"))

@@ -1,6 +1,6 @@
 /*
- * Fills a configuration from all its sources; later ones win: default, file, environment, flag. Commands, the
- * agent and tests use this module.
+ * Fills a configuration from all its sources; later ones win: default, cluster, file, environment, flag.
+ * Commands, the agent and tests use this module.
  */
 #ifndef KPEER_CONFIG_LOAD_H
 #define KPEER_CONFIG_LOAD_H

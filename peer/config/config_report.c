@@ -129,7 +129,9 @@ json_t *config_report(const struct config *cfg)
     json_t *root = json_object();
 
     for (size_t i = 0; root && i < config_schema_count; i++) {
-        json_t *value = config_report_value(cfg, &config_schema[i]);
+        bool is_secret =
+            config_schema[i].content == CONFIG_SECRET_FILE && cfg->origin[i] == CONFIG_FROM_CLUSTER;
+        json_t *value = is_secret ? NULL : config_report_value(cfg, &config_schema[i]);
 
         if (value && put_value(root, config_schema[i].key, value)) {
             json_decref(root);
@@ -141,7 +143,7 @@ json_t *config_report(const struct config *cfg)
 
 const char *config_origin_word(const struct config *cfg, const struct config_key *key)
 {
-    static const char *const words[] = {"default", "kubeadm.yaml", "file", "environment", "flag"};
+    static const char *const words[] = {"default", "cluster", "kubeadm.yaml", "file", "environment", "flag"};
 
     return words[cfg->origin[key - config_schema]];
 }

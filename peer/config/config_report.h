@@ -21,7 +21,7 @@ json_t *config_report(const struct config *cfg);
 /* {"KEY": {"value", "origin"}} of all keys, by their full names; a value that is not set is null. */
 json_t *config_report_origins(const struct config *cfg);
 
-/* Where the value in force comes from: "default", "file", "environment", "flag". */
+/* Where the value in force comes from: "default", "cluster", "file", "environment", "flag". */
 const char *config_origin_word(const struct config *cfg, const struct config_key *key);
 
 #endif

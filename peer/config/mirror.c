@@ -6,7 +6,20 @@
 
 #include "protocol/base/mem.h"
 
-const char *const mirror_words[] = {"upstream", "aliyun", NULL};
+const char *const mirror_words[] = {"upstream", "aliyun", "china", NULL};
+
+#define ALIYUN                                                                                               \
+    .minor = "https://mirrors.aliyun.com/kubernetes-new/core/stable/{minor}/deb/",                           \
+    .legacy = "https://mirrors.aliyun.com/kubernetes/apt",                                                   \
+    .docker = "https://mirrors.aliyun.com/docker-ce/linux/{distribution}",                                   \
+    .images = "registry.aliyuncs.com/google_containers"
+
+/* From the README of github.com/DaoCloud/public-image-mirror. */
+static const char *const daocloud[][2] = {{"docker.io", "https://docker.m.daocloud.io"},
+                                          {"ghcr.io", "https://ghcr.m.daocloud.io"},
+                                          {"quay.io", "https://quay.m.daocloud.io"},
+                                          {"registry.k8s.io", "https://k8s.m.daocloud.io"},
+                                          {NULL, NULL}};
 
 const struct mirror mirrors[] = {
     /* Upstream closed its repository of all versions in 2024. */
@@ -14,11 +27,12 @@ const struct mirror mirrors[] = {
      .minor = "https://pkgs.k8s.io/core:/stable:/{minor}/deb/",
      .docker = "https://download.docker.com/linux/{distribution}",
      .crio = "https://download.opensuse.org/repositories/isv:/cri-o:/stable:/{minor}/deb/"},
-    {.name = "aliyun",
-     .minor = "https://mirrors.aliyun.com/kubernetes-new/core/stable/{minor}/deb/",
-     .legacy = "https://mirrors.aliyun.com/kubernetes/apt",
-     .docker = "https://mirrors.aliyun.com/docker-ce/linux/{distribution}",
-     .images = "registry.aliyuncs.com/google_containers"},
+    {.name = "aliyun", .trusts = "Alibaba Cloud", ALIYUN},
+    {.name = "china",
+     .trusts = "Alibaba Cloud and DaoCloud",
+     ALIYUN,
+     .flannel = "ghcr.m.daocloud.io/flannel-io",
+     .registries = daocloud},
 };
 
 const size_t mirror_count = COUNT_OF(mirrors);

@@ -18,6 +18,8 @@ struct mirror {
     const char *docker;  /* Docker's repository, {distribution} standing for "debian"; NULL: upstream's */
     const char *crio;    /* CRI-O's, {minor} as above; NULL: upstream's */
     const char *flannel; /* what stands in place of ghcr.io/flannel-io; NULL: that itself */
+    const char *trusts;  /* who runs it */
+    const char *const (*registries)[2]; /* for containerd: registry and mirror, ended by NULL; may be NULL */
 };
 
 /* Rows of the table, in the order of mirror_words. */

@@ -3,7 +3,7 @@
  *
  * The agent starts it before it drops root and talks to it in frames (protocol/wire/step.h) over a
  * sequenced-packet socket pair. The executor listens on no network and takes no path, argument vector or
- * shell line from the agent: what it may run is fixed by its configuration, copied when it is forked. Each
+ * shell line from the agent: what it may run is fixed by its configuration. Each
  * step runs in a worker process of its own process group; steps that change the host run one after the other
  * in the order asked, the others side by side. When the agent goes away it ends its workers in order and
  * exits.
@@ -28,6 +28,13 @@
 
 /* In the state directory: an unpacked bundle, or empty on a host that gets its files from the members. */
 #define EXECUTOR_BUNDLE "bundle"
+
+/* Likewise: the directory of the cluster's settings; in that, those of a backup that is being recovered. */
+#define EXECUTOR_SETTINGS  "settings"
+#define EXECUTOR_RECOVERED "recovered"
+
+/* Starts the value of a setting whose file is in a Secret. */
+#define EXECUTOR_SECRET "secret"
 
 /* The programs that steps may run; an empty path means: by its name on SPAWN_PATH. */
 enum executor_tool {
@@ -125,7 +132,6 @@ enum namespace_stage {
 /* Whether a master runs the users' pods; AUTO: its taint is left as it is. */
 enum master_pods { MASTER_PODS_AUTO = 0, MASTER_PODS_YES, MASTER_PODS_NO };
 
-/* From root's own configuration; the agent cannot change it once the executor runs. */
 /* What `kpeer config apply` gives an executor of its own. No agent can: a step carries neither. */
 struct executor_staging {
     const char *file; /* NULL: the default one */
@@ -139,7 +145,27 @@ struct executor_staging {
     bool moves_volumes; /* leave --move-volumes */
 };
 
+struct executor_config;
+
+/* How an agent's executor follows the cluster's settings. Each step calls `refresh` first. */
+struct executor_settings {
+    void *ctx; /* NULL: it does not */
+    int (*store)(void *ctx, const char *text, bool records, struct err *err);
+    void (*refresh)(void *ctx, struct executor_config *cfg);
+};
+
+/* What is suggested if the upstream sources are unreachable. */
+struct executor_mirror {
+    const char *name, *trusts, *packages, *flannel;
+};
+
+/* From root's own configuration. The agent can only change the cluster's settings beneath that. */
 struct executor_config {
+    struct executor_settings settings;
+    struct executor_mirror other_mirror;
+    bool has_settings;                      /* the cluster has some */
+    bool shares_repository;                 /* backup.repository is one of them */
+    bool has_own_addresses;                 /* virtual_ip or load_balancer_ips is set on this host */
     const struct executor_staging *staging; /* may be NULL */
     bool by_command;                        /* a command has started this executor, not the agent */
     char state_dir[EXECUTOR_PATH_BYTES];    /* holds the executor's own folder; absolute */
@@ -168,6 +194,7 @@ struct executor_config {
     int pods_on_masters; /* enum master_pods */
     struct registry_entry registries[REGISTRIES_MAX];
     size_t registry_count;
+    size_t own_registry_count; /* the first ones; the others are from the cluster or the mirror */
     int64_t credentials_stamp; /* registry_stamp when the configuration was read */
     struct executor_images images;
     uint64_t share_bytes; /* of files that are kept for other members; 0: nothing is shared */

@@ -34,6 +34,7 @@
 #include "peer/executor/turn.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "protocol/wire/field.h"
+#include "protocol/wire/settings.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 #include "protocol/formation/record.h"
@@ -41,7 +42,7 @@
 #define LOOKING_NICE 10
 #define MOST_MS      ((uint32_t)PATIENCE_STILL_MS * PATIENCE_MOST)
 
-static step_function run_inspect, run_rename, run_machine_id, run_preflight, run_undo;
+static step_function run_inspect, run_rename, run_machine_id, run_preflight, run_settings, run_undo;
 
 static step_function *const functions[STEP_KIND_COUNT] = {
 #define STEP(kind, word, function, fields, flags) [kind] = (function),
@@ -159,6 +160,21 @@ static int run_preflight(struct exec_ctx *ctx, const struct step *step, struct s
     return refuse_unfit(result, err);
 }
 
+static int run_settings(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                        struct err *err)
+{
+    const struct executor_settings *hooks = &ctx->cfg->settings;
+    const char *text = (const char *)step->blob;
+
+    if (!hooks->ctx || step->blob_bytes > SETTINGS_BYTES || text[step->blob_bytes - 1] != '\0')
+        return err_set(err, KPEER_EINVAL, "the cluster's settings are malformed");
+    result->blob = (uint8_t *)strdup(text);
+    if (!result->blob)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    result->blob_bytes = strlen(text) + 1;
+    return ctx->dry_run ? 0 : hooks->store(hooks->ctx, text, step->force, err);
+}
+
 static void say_back(void *ctx, const char *path)
 {
     exec_say(ctx, "undo", -1, PHRASE_RESTORED "%s", path);
@@ -190,6 +206,8 @@ static int run_undo(struct exec_ctx *ctx, const struct step *step, struct step_r
     (void)file_remove_tree(FILES_STATE(ctx, "repository"), true, NULL);
     bool had_registries = host_has_registries(ctx);
     int code = journal_undo(ctx->journal, host_undoers, say_back, say_left, ctx, err);
+    if (code == 0)
+        (void)file_remove_tree(TEXTF("%s/" EXECUTOR_SETTINGS, ctx->cfg->state_dir), true, NULL);
     return code == 0 && had_registries ? host_remove_credentials(ctx, err) : code;
 }
 
@@ -251,7 +269,8 @@ static int open_journal(struct exec_ctx *ctx, struct err *err)
     char dir[PATH_MAX];
     int code;
 
-    if (ctx->dry_run || ctx->kind == STEP_HEALTH || ctx->kind == STEP_REGISTRY_CHECK)
+    if (ctx->dry_run || ctx->kind == STEP_HEALTH || ctx->kind == STEP_REGISTRY_CHECK ||
+        ctx->kind == STEP_SETTINGS || ctx->kind == STEP_SETTINGS_SHARE)
         return journal_open(NULL, &ctx->journal, err);
     snprintf(dir, sizeof(dir), "%s/executor", ctx->cfg->state_dir);
     code = journal_open(dir, &ctx->journal, err);
@@ -385,6 +404,8 @@ void worker_run(const struct executor_config *cfg, const struct step *step, int 
     struct step own = *step;
     struct err err = {0};
 
+    if (cfg->settings.ctx)
+        cfg->settings.refresh(cfg->settings.ctx, &settings);
     if (keeps_installed_version(&ctx))
         settings.kubernetes_version[0] = '\0';
     patience_begin(&ctx, step->timeout_ms ? worker_limit_ms(step) : 0);

@@ -23,4 +23,6 @@ void worker_run(const struct executor_config *cfg, const struct step *step, int 
 /* A result that says a step failed, its texts made fit for a frame. */
 void worker_fail(struct step_result *result, uint32_t id, enum step_kind kind, const struct err *err);
 
+step_function settings_share;
+
 #endif

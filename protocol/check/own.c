@@ -170,8 +170,8 @@ static const struct trait {
 } traits[] = {
     {PROBE_KUBERNETES, key_of_version, say_version, NULL},
     {PROBE_RANGES, key_of_ranges, say_ranges,
-     "use the same kpeer.yaml on all hosts, with the networks of kubeadm.yaml if a host has one, then on "
-     "each: `sudo kpeer up`"},
+     "remove all but one host's values of pod_cidr and service_cidr, and keep the networks of kubeadm.yaml, "
+     "then there: `sudo kpeer up`"},
 };
 
 /* Nodes of one cluster differ in their version only while an upgrade is unfinished. */

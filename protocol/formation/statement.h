@@ -37,6 +37,7 @@ enum statement_kind {
     STATEMENT_HEALTH = 19,        /* protocol/node/health_report.c */
     STATEMENT_NETWORK = 24,       /* protocol/node/network.c */
     STATEMENT_DISK = 25,          /* protocol/node/disk.c */
+    STATEMENT_SETTINGS = 26,      /* protocol/node/settings.c */
     STATEMENT_KIND_MAX = 127,
 };
 

@@ -436,7 +436,18 @@ static void apps_free(struct node *n)
         free_report(n->member[i]);
 }
 
+/* The watch and the hosts' orders depend on them too. */
+static void follow_settings(struct node *n, const char *keys)
+{
+    (void)keys;
+    for (size_t i = 0; i < n->member_count; i++)
+        apps_recheck(n, n->member[i]);
+    if (n->apps.watch)
+        out_cancel(n, n->apps.watch);
+}
+
 const struct part part_apps = {.tick = apps_tick,
+                               .settings_changed = follow_settings,
                                .wake = apps_wake,
                                .free = apps_free,
                                .progress = apps_progress,

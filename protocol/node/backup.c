@@ -10,15 +10,16 @@
 #include "protocol/base/mem.h"
 #include "protocol/node/state.h"
 
-#define START_MS   60000  /* after the agent's start: one that ends again and again takes none */
-#define SETTLE_MS  5000   /* after the last host has joined … */
-#define LATEST_MS  300000 /* … but a host that does not get ready delays a backup no longer than this */
-#define PAUSE_MS   60000 /* between two that changes of the members ask for; doubled after each failure … */
-#define RETRY_MS   600000 /* … up to this */
-#define COPIES_MAX 5
-#define TELL_MS    20000 /* whoever has not said that it keeps one is told again */
-#define LOOK_MS    5000  /* how often the members are looked at before the first one */
-#define FRESH_S    3600
+#define START_MS    60000  /* after the agent's start: one that ends again and again takes none */
+#define SETTLE_MS   5000   /* after the last host has joined … */
+#define SETTINGS_MS 60000  /* from a change of its settings to the next backup */
+#define LATEST_MS   300000 /* … but a host that does not get ready delays a backup no longer than this */
+#define PAUSE_MS    60000 /* between two that changes of the members ask for; doubled after each failure … */
+#define RETRY_MS    600000 /* … up to this */
+#define COPIES_MAX  5
+#define TELL_MS     20000 /* whoever has not said that it keeps one is told again */
+#define LOOK_MS     5000  /* how often the members are looked at before the first one */
+#define FRESH_S     3600
 
 /* ---- who has a share of the key ---- */
 
@@ -453,5 +454,18 @@ void backup_show(const struct node *n, struct node_status *out)
         out->backup_copies = count_copies(n, &could);
 }
 
-const struct part part_backup = {
-    .tick = backup_tick, .wake = backup_wake, .free = backup_free, .result = backup_result};
+static void follow_settings(struct node *n, const char *keys)
+{
+    struct backup *b = &n->backup;
+    if (!strstr(keys, "backup."))
+        return;
+    b->unsent_ms = 0;
+    if (b->due_ms > n->now_ms + SETTINGS_MS)
+        b->due_ms = n->now_ms + SETTINGS_MS;
+}
+
+const struct part part_backup = {.settings_changed = follow_settings,
+                                 .tick = backup_tick,
+                                 .wake = backup_wake,
+                                 .free = backup_free,
+                                 .result = backup_result};

@@ -79,10 +79,22 @@ static void floating_result(struct node *n, const struct running *run, const str
 void floating_show(const struct node *n, struct node_status *out)
 {
     out->floating = n->floating.status;
-    if (n->cfg.floating && is_member(n) && n->health.passed && !is_wanted(n))
-        mem_clip_text(out->floating.problem, sizeof out->floating.problem,
-                      "virtual_ip and load_balancer_ips have no effect on a worker: set them on a master");
 }
 
-const struct part part_floating = {
-    .tick = floating_tick, .wake = floating_wake, .progress = floating_progress, .result = floating_result};
+/* A master publishes the addresses when its step starts. */
+static void follow_settings(struct node *n, const char *keys)
+{
+    struct floating *f = &n->floating;
+
+    if (!f->step || !node_is_master(n) || (!strstr(keys, "virtual_ip") && !strstr(keys, "load_balancer_ips")))
+        return;
+    f->canceled = f->published = true;
+    f->retry_ms = 0;
+    out_cancel(n, f->step);
+}
+
+const struct part part_floating = {.settings_changed = follow_settings,
+                                   .tick = floating_tick,
+                                   .wake = floating_wake,
+                                   .progress = floating_progress,
+                                   .result = floating_result};

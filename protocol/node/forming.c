@@ -31,7 +31,7 @@ static void node_check_group(struct node *n)
     }
     n->work.group_digest = check_config_digest(host, count);
     bool green = check_group(host, count, n->formation.constituted, &fault) && network_check(n, &fault);
-    if (!work_block(n, &fault, green))
+    if (!work_block(n, &fault, green || settings_may_resolve(n, &fault)))
         return;
     n->formation_stale = true;
     n->work.blocked_count = 0;

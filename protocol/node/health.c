@@ -418,5 +418,16 @@ static uint64_t health_wake(struct node *n)
 
 /* ---- what is shown ---- */
 
-const struct part part_health = {
-    .tick = health_tick, .wake = health_wake, .result = health_result, .statement = health_heard};
+static void follow_settings(struct node *n, const char *keys)
+{
+    (void)keys;
+    n->health.update_ms = 0;
+    if (n->health.look_ms)
+        n->health.look_ms = n->now_ms;
+}
+
+const struct part part_health = {.settings_changed = follow_settings,
+                                 .tick = health_tick,
+                                 .wake = health_wake,
+                                 .result = health_result,
+                                 .statement = health_heard};

@@ -29,6 +29,7 @@ void node_config_default(struct node_config *cfg)
 static const struct part *const parts[] = {
     &part_alive,           /* who is there: all else goes by that */
     &part_masters,         /* who acts for the cluster */
+    &part_settings,        /* the cluster's settings */
     &part_network,         /* whether its pod network is Flannel */
     &part_forming,         /* who founds it */
     &part_work,            /* what this host does next; it may have been elected just now */
@@ -199,6 +200,7 @@ static void start_node(struct node *n, const struct node_event *ev)
     out_text(out_event(n, EVENT_AGENT_STARTED, &n->me->id), "kpeer %s", n->cfg.version);
     key_start(n);
     masters_start(n);
+    settings_start(n);
     work_start(n);
     n->beacon_ms = n->now_ms;
 }
@@ -323,6 +325,8 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         take_progress(n, ev->progress);
         break;
     case EV_STEP_DONE:
+        if (ev->config)
+            settings_take_config(n, ev->config);
         take_result(n, ev->result);
         break;
     case EV_LEAVE:
@@ -375,6 +379,9 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         break;
     case EV_IMAGES:
         images_announce(n, ev->request);
+        break;
+    case EV_SETTINGS:
+        settings_request(n, ev->request, (const char *)ev->bytes);
         break;
     case EV_VOLUMES:
         volumes_request(n, ev->request, ev->check);

@@ -17,6 +17,7 @@
 #include "protocol/formation/member.h"
 #include "protocol/formation/record.h"
 #include "protocol/base/secret.h"
+#include "protocol/wire/settings.h"
 #include "protocol/wire/step.h"
 
 struct node;
@@ -113,6 +114,13 @@ struct node_config {
     uint8_t masters;         /* so many are to be masters; 0: not told */
     uint32_t master_away_ms; /* a master that is gone so long is replaced; default 600000 */
     uint32_t withheld; /* capabilities that are not announced, so that a test can have an older member */
+    /* In the form of protocol/wire/settings.h. Borrowed for the node's life; each may be NULL. */
+    struct {
+        const char *stored; /* this host's copy of the cluster's settings */
+        const char *offer;  /* its values for a new cluster */
+        const char *edits;  /* what has changed in its configuration */
+        const char *own;    /* the keys for which it has a value of its own, each with a digest of that */
+    } settings;
 };
 void node_config_default(struct node_config *cfg);
 
@@ -232,6 +240,7 @@ enum node_event_kind {
     EV_GONE,       /* whoever made `request` has gone away and waits no more */
     EV_UNHEARD,    /* others are heard, and none of them hears this host any more */
     EV_IMAGES,     /* the user has changed the loaded images; answered by ACT_REPLY */
+    EV_SETTINGS,   /* the user edits the cluster's settings by the text `bytes`; answered by ACT_REPLY */
 };
 
 struct node_event {
@@ -249,6 +258,7 @@ struct node_event {
     const struct host_nets *nets; /* EV_HOST, or NULL */
     const struct step_progress *progress;
     const struct step_result *result;
+    const struct node_config *config; /* with the result of a STEP_SETTINGS; may be NULL */
     const struct reach_report *reach; /* EV_REACH */
     bool force;                       /* EV_LEAVE */
     bool keep_key;                    /* EV_EVICT: it is gone for good, and the group's key stays */
@@ -358,6 +368,7 @@ struct member_view {
     char cluster[STEP_ID_BYTES]; /* that it is part of; empty: none */
     bool heard;                  /* since the agent here started */
     bool loads_images;           /* false: its kpeer is too old */
+    bool follows_settings;       /* likewise */
     uint32_t expect;             /* hosts, as it was told; 0: it was not */
     struct health_report fault;
     char disk_warning[DISK_WARNING_BYTES]; /* empty unless its disk is filling */
@@ -464,6 +475,16 @@ void node_member_view(const struct node *node, size_t i, uint64_t now_ms,
 void node_status_view(const struct node *node, uint64_t now_ms, struct node_status *out);
 /* The committed record, or NULL. */
 const struct record *node_record(const struct node *node);
+
+/* What a member states about settings. Both texts are borrowed, and their sizes include the NUL. */
+struct stated_settings {
+    bool is_offer;             /* `text` is its offer, not its copy of the cluster's settings */
+    const uint8_t *text, *own; /* as in struct node_config */
+    size_t text_bytes, own_bytes;
+};
+bool node_settings_of(const struct node *n, const struct peer_id *id, struct stated_settings *out);
+/* This host's copy of the cluster's settings. */
+const char *node_settings(const struct node *n);
 
 /* Who acts for the cluster: its founder, until another master is elected or takes its place. */
 struct acting_master {

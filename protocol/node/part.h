@@ -30,6 +30,7 @@ struct part {
     void (*profile_changed)(struct node *n);                                               /* of any member */
     void (*statement)(struct node *n, const struct statement *s); /* a new further statement */
     void (*prepare)(const struct node *n, struct step *step);     /* any part's, before it runs */
+    void (*settings_changed)(struct node *n, const char *keys);   /* n->cfg is already the new one */
 };
 
 #define PARTS_CALL(n, hook, ...)                                                                             \

@@ -14,8 +14,6 @@ static void begin_profile(const struct node *n, struct profile *p)
     memcpy(p->name, n->cfg.name, sizeof p->name);
     memcpy(p->version, n->cfg.version, sizeof p->version);
     memcpy(p->box_pk, n->me->box_pk, sizeof p->box_pk);
-    memcpy(p->pod_cidr, n->cfg.pod_cidr, sizeof p->pod_cidr);
-    memcpy(p->service_cidr, n->cfg.service_cidr, sizeof p->service_cidr);
     memcpy(p->wanted_version, n->cfg.wanted_version, sizeof p->wanted_version);
 }
 
@@ -38,6 +36,8 @@ static bool refresh_profile(struct node *n, struct member *self)
     changed |= mem_put(p->address, n->address, sizeof p->address);
     changed |= mem_put(&p->facts, &facts, sizeof p->facts);
     changed |= mem_put(&p->nets, &n->nets, sizeof p->nets);
+    changed |= mem_put(p->pod_cidr, n->cfg.pod_cidr, sizeof p->pod_cidr);
+    changed |= mem_put(p->service_cidr, n->cfg.service_cidr, sizeof p->service_cidr);
     if (n->cfg.version_lapses && n->committed)
         changed |= mem_put(p->wanted_version, (char[STEP_VERSION_BYTES]){0}, sizeof p->wanted_version);
     uint32_t epoch = keyring_newest(&n->keys.ring);

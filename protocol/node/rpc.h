@@ -33,6 +33,7 @@ enum rpc_kind {
     RPC_FORGET = 13,
     RPC_BACKUP = 14,
     RPC_IMAGES = 15,
+    RPC_SETTINGS = 16,
     RPC_KINDS,
 };
 
@@ -53,6 +54,10 @@ struct rpc {
             uint8_t key[512]; /* of the backup: a shares_list that only the new master can open */
             size_t key_bytes;
         } promote;
+        struct {
+            const uint8_t *text; /* protocol/wire/settings.h, with its NUL */
+            size_t bytes;
+        } edits;
     };
 };
 

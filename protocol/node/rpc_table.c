@@ -17,6 +17,7 @@ static const struct schema_field timeout[] = {SCHEMA_FIELD(rpc, timeout_ms)};
 static const struct schema_field share[] = {SCHEMA_FIELD(rpc, box)};
 static const struct schema_field masters[] = {SCHEMA_FIELD(rpc, wanted, .max = MASTERS_WANTED_MAX)};
 static const struct schema_field member[] = {SCHEMA_FIELD(rpc, member.b)};
+static const struct schema_field edits[] = {SCHEMA_BLOB(rpc, edits.text, edits.bytes, SETTINGS_BYTES)};
 static const struct schema_field promote[] = {
     SCHEMA_FIELD(rpc, promote.backup.made_s, .max = UINT32_MAX),
     SCHEMA_FIELD(rpc, promote.backup.bytes, .max = (uint64_t)1 << 40),
@@ -41,4 +42,5 @@ const struct rpc_method rpc_methods[RPC_KINDS] = {
     [RPC_FORGET] = {ARGUMENTS(member), masters_errand_serve, forward_reply, RELEASED(masters)},
     [RPC_BACKUP] = {NO_ARGUMENTS, masters_errand_serve, repository_take_reply, RELEASED(masters)},
     [RPC_IMAGES] = {NO_ARGUMENTS, images_serve, NULL, NULL, NULL},
+    [RPC_SETTINGS] = {ARGUMENTS(edits), settings_serve, settings_reply, NULL, NULL},
 };

@@ -478,9 +478,8 @@ void serve_kubeconfig_reply(struct node *n, struct member *m, uint64_t number, c
     } else if (out_requester(n, request) == &part_images) {
         images_kubeconfig(n, plain, code ? 0 : size);
     } else if (code == KPEER_EREFUSED) {
-        out_reply(
-            n, request, code, "this host is not allowed to have the admin kubeconfig",
-            "name this host under roles.console in the master's kpeer.yaml, then there: `sudo kpeer up`");
+        out_reply(n, request, code, "this host is not allowed to have the admin kubeconfig",
+                  "add this host on a master: `sudo kpeer config set roles.console=NAME,NAME`");
     } else if (code) {
         out_reply(n, request, code, "the master could not provide its admin kubeconfig", "");
     } else {

@@ -36,6 +36,7 @@
 #include "protocol/node/repository.h"
 #include "protocol/node/send.h"
 #include "protocol/node/serve.h"
+#include "protocol/node/settings.h"
 #include "protocol/node/status.h"
 #include "protocol/node/store.h"
 #include "protocol/node/succeed.h"
@@ -107,6 +108,7 @@ struct node {
     struct gossip gossip;
     struct further further;
     struct pod_network network;
+    struct settings settings;
     struct masters masters;
     struct plan plan;
     struct way way;

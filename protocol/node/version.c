@@ -142,7 +142,7 @@ const struct member *version_awaited(const struct node *n)
 
 bool version_hears(const struct node *n)
 {
-    return n->cfg.choose_version && !n->work.fixed && !n->facts.kubernetes_version[0] &&
+    return n->cfg.fix && !n->cfg.dry_run && !n->work.fixed && !n->facts.kubernetes_version[0] &&
            n->now_ms < version_heard_ms(n);
 }
 

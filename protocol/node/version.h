@@ -25,7 +25,7 @@ struct version_choice version_choose(const struct node *n);
  */
 bool version_is_open(const struct node *n);
 
-/* Whether packages have to wait a moment, in which others may be heard; until then. */
+/* Whether packages have to wait a moment, in which others and their settings may be heard; until then. */
 bool version_hears(const struct node *n);
 uint64_t version_heard_ms(const struct node *n);
 

@@ -90,6 +90,7 @@ void node_member_view(const struct node *n, size_t i, uint64_t now_ms, struct me
     out->phase_ms = now_ms > m->phase_since_ms ? now_ms - m->phase_since_ms : 0;
     memcpy(out->cluster, m->profile.cluster_id, sizeof out->cluster);
     out->heard = m->self || m->heard_ms;
+    out->follows_settings = !member_lacks(m, CAN_FOLLOW_SETTINGS);
     out->loads_images = !member_lacks(m, CAN_LOAD_IMAGES);
     out->expect = m->self ? n->cfg.expect : m->outline.expect;
     note_read(m->profile.note, &note);

@@ -102,7 +102,7 @@ enum step_kind work_next(const struct node *n)
     /* Before what may take long or stay red: packages, for one. */
     if (rename_next(n) != STEP_NONE)
         return rename_next(n);
-    if (version_hears(n) || network_listens(n))
+    if (version_hears(n) || network_listens(n) || settings_are_awaited(n))
         return STEP_NONE;
     if (!runs_kubernetes && w->preflight != PREFLIGHT_GREEN)
         return n->cfg.fix && !w->fixed ? STEP_FIX : STEP_PREFLIGHT;
@@ -219,6 +219,16 @@ void work_retry(struct node *n)
     w->stale_facts |= w->have_facts && !w->joined[0]; /* the user may have changed this host */
     upkeep_retry(n);
     health_retry(n);
+}
+
+void work_prepare_again(struct node *n)
+{
+    struct work *w = &n->work;
+    if (w->joined[0] || w->inited || (!w->fixed && w->preflight == PREFLIGHT_UNKNOWN && !w->failures))
+        return;
+    work_retry(n);
+    w->preflight = PREFLIGHT_UNKNOWN;
+    w->prepared = false;
 }
 
 /* What kept this host from being the master may be mended by now, and the group may have no other one. */

@@ -115,6 +115,8 @@ extern const struct part part_work;
 void work_start(struct node *n);
 void work_tick(struct node *n);
 void work_retry(struct node *n);
+/* A host that is no Node yet has other settings. No main step may be running. */
+void work_prepare_again(struct node *n);
 /* Brings our own profile up to date in what hangs on the work; true if that changed it. */
 bool work_put_profile(struct node *n, struct profile *p);
 bool work_able(const struct node *n);

@@ -158,6 +158,8 @@ def check_keys(tables, page, faults):
         said = told.group(1) if told else "-"
         if said != tables.keys[key]:
             faults.tell(page.where, f"{key}: the default is {tables.keys[key]}, not {said}")
+        if f"Scope: _{tables.scopes[key]}_." not in there[key]:
+            faults.tell(page.where, f"{key}: the scope is {tables.scopes[key]}")
         for flag in sorted(flags_in(there[key]) - tables.shared - tables.agent):
             faults.tell(page.where, f"{key}: there is no flag --{flag}")
     check_key_examples(tables, page, there, faults)

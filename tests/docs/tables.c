@@ -52,6 +52,7 @@ static void put_key(const struct config_key *key)
 
     config_env_name(key, name);
     printf("key %s %s\n", key->key, key->def ? key->def : "-");
+    printf("scope %s %s\n", key->key, (const char *[]){"host", "cluster", "fixed"}[key->scope]);
     printf("environment %s\n", name);
     if (key->flag)
         printf("%s %s\n", key->common ? "shared" : "agent", key->flag);

@@ -8,7 +8,7 @@ import subprocess
 class Tables:
     def __init__(self, program):
         self.program, self.said, self.version = program, {}, ""
-        self.commands, self.summary, self.args, self.keys = {}, {}, {}, {}
+        self.commands, self.summary, self.args, self.keys, self.scopes = {}, {}, {}, {}, {}
         self.shared, self.agent, self.takes_agent = set(), set(), set()
         self.environment, self.rows = set(), set()
         self.exits, self.words = collections.defaultdict(set), collections.defaultdict(set)
@@ -22,6 +22,8 @@ class Tables:
                 self.commands[first].add(rest)
             elif kind == "key":
                 self.keys[first] = rest
+            elif kind == "scope":
+                self.scopes[first] = rest
             elif kind == "takes":
                 self.takes_agent.add(first)
             elif kind == "row":

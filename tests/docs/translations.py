@@ -1,7 +1,7 @@
 """A translation has its original's headings, and in each section its blocks of code, their marks, and its words in code.
 
-Comments in blocks are translated, so they are left out here; anything else that changes in an original has to change in its
-translation. That prose says the same no check can tell.
+Comments in blocks are translated, and commands may add `--mirror china`. Anything else that changes in an original has to
+change in its translation. That prose says the same no check can tell.
 """
 
 import re
@@ -16,7 +16,7 @@ class Section:
 
 
 def without_comments(block):
-    lines = [re.sub(r"(^|\s+)#.*", "", line) for line in block.splitlines()]
+    lines = [re.sub(r"(^|\s+)#.*| --mirror china", "", line) for line in block.splitlines()]
     return [line for line in lines if line]
 
 

@@ -142,7 +142,7 @@ static void set_ranges(const char *pod, const char *service)
 static void test_ranges(void **state)
 {
     strcpy(profile[2].pod_cidr, "10.245.0.0/16");
-    is_told("use the same kpeer.yaml on all hosts");
+    is_told("remove all but one host's values of pod_cidr");
     set_ranges("10.245.0.0/16", "10.96.0.0/12");
     all_is_well();
     strcpy(profile[2].nets.net[0], "10.245.3.0/24");

@@ -83,6 +83,17 @@ static bool has_users_network(const struct parts_folder *f)
            json_is_true(json_object_get(custom, "without_flannel"));
 }
 
+/* The agent offers them to the new cluster. */
+static int keep_settings(const struct exec_ctx *ctx, const struct parts_folder *f, struct err *err)
+{
+    const char *path = TEXTF("%s/" EXECUTOR_SETTINGS "/" EXECUTOR_RECOVERED, ctx->cfg->state_dir);
+    cleanup_free char *text = file_text(PARTS_PATH(f, PARTS_SETTINGS), CONFIG_MAX);
+    if (!text)
+        return file_remove(path, err);
+    int rc = file_make_parents(path, err);
+    return rc ? rc : file_put(path, text, strlen(text), 0644, (uid_t)-1, (gid_t)-1, err);
+}
+
 int adopt_step_open(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                     struct err *err)
 {
@@ -103,6 +114,8 @@ int adopt_step_open(struct exec_ctx *ctx, const struct step *step, struct step_r
         rc = file_put(PARTS_PATH(&open, NAME_FILE), made, strlen(made), 0600, (uid_t)-1, (gid_t)-1, err);
     if (rc == 0 && has_users_network(&open))
         result->network = STEP_NETWORK_OTHER;
+    if (rc == 0 && !only_checks)
+        rc = keep_settings(ctx, &open, err);
     if (rc == 0 && !only_checks && rename(open.path, kept.path))
         rc = err_errno(err, errno, "cannot store the backup's contents");
     if (rc == 0)

@@ -45,7 +45,7 @@ static bool is_known(const char *name)
         if (strcmp(parts_pki[i], name) == 0)
             return true;
     return strcmp(name, PARTS_ETCD) == 0 || strcmp(name, PARTS_CONFIG) == 0 ||
-           strcmp(name, PARTS_CUSTOM) == 0;
+           strcmp(name, PARTS_CUSTOM) == 0 || strcmp(name, PARTS_SETTINGS) == 0;
 }
 
 struct opening {

@@ -12,9 +12,10 @@
 #include "peer/executor/context.h"
 #include "protocol/base/err.h"
 
-#define PARTS_ETCD   "etcd.db"
-#define PARTS_CONFIG "cluster-configuration.yaml"
-#define PARTS_CUSTOM "custom.json" /* custom/custom.h; older backups lack it */
+#define PARTS_ETCD     "etcd.db"
+#define PARTS_CONFIG   "cluster-configuration.yaml"
+#define PARTS_CUSTOM   "custom.json" /* custom/custom.h; older backups lack it */
+#define PARTS_SETTINGS "settings"    /* the cluster's, if it has any */
 
 /* Files below /etc/kubernetes/pki that no other host has and kubeadm cannot make anew, as "ca.key"; NULL
  * behind the last. */

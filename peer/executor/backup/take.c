@@ -72,6 +72,9 @@ static int fill_backup(struct exec_ctx *ctx, const struct parts_folder *f, struc
         rc = add_custom(ctx, s, custom, err);
     if (rc == 0)
         rc = add_configuration(ctx, s, err);
+    if (rc == 0 && ctx->cfg->has_settings)
+        rc = sealed_add_file(s, PARTS_SETTINGS,
+                             TEXTF("%s/" EXECUTOR_SETTINGS "/cluster", ctx->cfg->state_dir), err);
     if (rc == 0)
         rc = sealed_add_file(s, PARTS_ETCD, PARTS_PATH(f, PARTS_ETCD), err);
     if (rc == 0)

@@ -6,8 +6,7 @@
 #include "peer/executor/host/look.h"
 #include "protocol/base/mem.h"
 
-#define CHOOSE                                                                                               \
-    "in /etc/kpeer/kpeer.yaml, choose unused addresses in the hosts' network, outside of DHCP's range"
+#define CHOOSE "choose unused addresses in the hosts' network, outside of DHCP's range"
 
 /* DMI values; but for the first they are those that cloud-init's ds-identify tests. */
 static const struct {
@@ -69,7 +68,7 @@ static void look_floating(struct check_run *s)
     struct ipset pool = {.count = 0};
     struct err why = {0};
 
-    if (!virtual_ip && !cfg->pool_count)
+    if (!cfg->has_own_addresses || (!virtual_ip && !cfg->pool_count))
         return;
     for (size_t i = 0; i < cfg->pool_count; i++)
         (void)ipset_add(&pool, cfg->pool[i], NULL);

@@ -113,8 +113,7 @@ enum outcome policy_judge(struct probing *p, const char *label, const json_t *ca
                              NOT_ENFORCED "its kernel lacks %s", missing);
     if (!own && !policy_is_noted(canary, POLICY_INSTALLED))
         return probes_report(p, OUTCOME_WARNED,
-                             HINT_ON "the masters, set network_policy: true in kpeer.yaml and run `sudo "
-                                     "kpeer up`; see docs/networking.md",
+                             "`sudo kpeer config set network_policy=true`; see docs/networking.md",
                              NOT_ENFORCED "the cluster has no controller for it");
     if (parse_pod_named(pods, apps_text(own, "metadata", "name", NULL), &pod) && pod.running)
         return OUTCOME_PASSED;

@@ -181,7 +181,7 @@ static int run_pass(struct pass *p, struct err *err)
     cleanup_containerd struct containerd_config c = {.count = 0};
 
     memcpy(p->entries, cfg->registries, sizeof cfg->registries);
-    p->r = (struct registries){.entries = p->entries, .count = cfg->registry_count};
+    p->r = (struct registries){.entries = p->entries, .count = cfg->own_registry_count};
     int code = registry_check_files(p->r.entries, p->r.count, err);
     for (size_t i = 0; i < p->r.count && code == 0; i++)
         if (p->r.entries[i].credentials_file[0])
@@ -217,7 +217,7 @@ static void look_registries(struct check_run *s)
         check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
                    "containerd's files differ from the setting registries");
     else if (p.kept[0])
-        check_tell(s, FINDING_WARN, "remove your files there, or the registry's entry in kpeer.yaml",
+        check_tell(s, FINDING_WARN, "remove your files there, or the registry's entry in the setting",
                    "your files in %s take precedence over the setting registries", p.kept);
     else if (p.r.kept)
         check_tell(s, FINDING_WARN, "remove them there, or the credentials_file in kpeer.yaml",

@@ -1,6 +1,7 @@
 #include "peer/executor/host/cluster_registries.h"
 
 #include <limits.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,7 +23,7 @@
 #define UPPERCASE       "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define RESET           "`kubectl -n " PROBE_NAMESPACE " delete secret " REGISTRIES_SECRET "`"
 
-/* ---- this host's copy: {entries, published, pending} ---- */
+/* ---- this host's copy: {entries, published, pending, settings} ---- */
 
 #define COPY_FILE(ctx) TEXTF("%s/executor/registries.json", (ctx)->cfg->state_dir)
 
@@ -37,6 +38,17 @@ static int name_ca(const struct exec_ctx *ctx, size_t index, char out[static REG
 bool cluster_registries_has_copy(const struct exec_ctx *ctx)
 {
     return access(COPY_FILE(ctx), F_OK) == 0;
+}
+
+/* Of the entries that come from the cluster's settings; 0: there are none. */
+static json_int_t digest_settings(const struct executor_config *cfg)
+{
+    uint8_t hash[crypto_generichash_BYTES_MIN];
+    size_t count = cfg->registry_count - cfg->own_registry_count;
+
+    crypto_generichash(hash, sizeof hash, (const uint8_t *)(cfg->registries + cfg->own_registry_count),
+                       count * sizeof cfg->registries[0], NULL, 0);
+    return count ? (json_int_t)mem_get_be(hash, sizeof(uint32_t)) + 1 : 0;
 }
 
 static json_t *load_copy(const struct exec_ctx *ctx)
@@ -54,13 +66,14 @@ static int write_private(struct exec_ctx *ctx, const char *path, const char *tex
 
 static int store_copy(struct exec_ctx *ctx, json_t *entries, json_t *published, bool pending, struct err *err)
 {
-    json_auto_t *copy =
-        json_pack("{s:O, s:O, s:b}", "entries", entries, "published", published, "pending", pending);
+    json_auto_t *copy = json_pack("{s:O, s:O, s:b, s:I}", "entries", entries, "published", published,
+                                  "pending", pending, "settings", digest_settings(ctx->cfg));
     cleanup_text char *text = json_dumps(copy, JSON_COMPACT);
 
     if (!text)
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    bool is_needed = pending || json_object_size(entries) || json_object_size(published);
+    bool is_needed =
+        pending || json_object_size(entries) || json_object_size(published) || digest_settings(ctx->cfg);
     return write_private(ctx, COPY_FILE(ctx), is_needed ? text : NULL, err);
 }
 
@@ -157,6 +170,9 @@ int cluster_registries_append(const struct exec_ctx *ctx, struct registries *r,
             return err_set(err, KPEER_ENOMEM, "out of memory");
         r->count++;
     }
+    for (size_t i = ctx->cfg->own_registry_count; i < ctx->cfg->registry_count; i++)
+        if (!has_registry(r, ctx->cfg->registries[i].host))
+            entries[r->count++] = ctx->cfg->registries[i];
     return 0;
 }
 
@@ -234,21 +250,34 @@ static int read_view(struct exec_ctx *ctx, const char *name, struct view *v, str
     v->copy = load_copy(ctx);
     v->own = json_object();
     v->wanted = json_copy(v->shared);
-    for (size_t i = 0; is_master && i < ctx->cfg->registry_count && code == 0; i++)
+    for (size_t i = 0; is_master && i < ctx->cfg->own_registry_count && code == 0; i++)
         code = export_entry(&ctx->cfg->registries[i], name, v->own, err);
     if (code == 0 && is_master)
         cluster_registries_merge(v->wanted, name, v->own, json_object_get(v->copy, "published"));
     return code ? code : check_entries(v->wanted, err);
 }
 
-static bool is_current(const struct view *v)
+static bool is_current(const struct exec_ctx *ctx, const struct view *v)
 {
-    return json_equal(v->wanted, v->shared) && json_equal(v->wanted, json_object_get(v->copy, "entries")) &&
+    return json_integer_value(json_object_get(v->copy, "settings")) == digest_settings(ctx->cfg) &&
+           json_equal(v->wanted, v->shared) && json_equal(v->wanted, json_object_get(v->copy, "entries")) &&
            json_equal(v->own, json_object_get(v->copy, "published")) &&
            !json_is_true(json_object_get(v->copy, "pending"));
 }
 
 /* ---- the steps ---- */
+
+int cluster_registries_replace(struct exec_ctx *ctx, struct err *err)
+{
+    json_auto_t *entries = json_object();
+    int code = 0;
+
+    for (size_t i = 0; i < ctx->cfg->own_registry_count && code == 0; i++)
+        code = export_entry(&ctx->cfg->registries[i], "", entries, err);
+    if (code == 0)
+        code = check_entries(entries, err);
+    return code || ctx->cfg->staging->dry_run ? code : registries_secret_write(ctx, entries, err);
+}
 
 void host_compare_registries(struct exec_ctx *ctx, const char *name, struct step_result *result)
 {
@@ -259,7 +288,7 @@ void host_compare_registries(struct exec_ctx *ctx, const char *name, struct step
     if (check_ignored(ctx->cfg, &check_registries) || result->finding_count == STEP_FINDINGS_MAX)
         return;
     int code = read_view(ctx, name, &v, &why);
-    if (code ? !v.shared && code == KPEER_EIO : is_current(&v)) /* another probe checks the API server */
+    if (code ? !v.shared && code == KPEER_EIO : is_current(ctx, &v)) /* another probe checks the API server */
         return;
     struct finding *f = &result->findings[result->finding_count++];
     f->level = FINDING_WARN;

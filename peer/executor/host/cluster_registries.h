@@ -19,7 +19,11 @@ void cluster_registries_merge(json_t *shared, const char *name, json_t *own, jso
 
 bool cluster_registries_has_copy(const struct exec_ctx *ctx);
 
-/* Appends the registries of this host's copy that `r` does not have. `entries` is r->entries. */
+/* For `kpeer config set`: makes the setting the Secret's only content. */
+int cluster_registries_replace(struct exec_ctx *ctx, struct err *err);
+
+/* Appends the registries of this host's copy, then of the cluster's settings, that `r` does not have.
+ * `entries` is r->entries. */
 int cluster_registries_append(const struct exec_ctx *ctx, struct registries *r,
                               struct registry_entry entries[static REGISTRIES_ALL_MAX], struct err *err);
 

@@ -4,6 +4,8 @@
 
 #include "peer/executor/host/check.h"
 #include "peer/executor/host/host.h"
+#include "peer/executor/images/images.h"
+#include "peer/executor/packages/last_failure.h"
 #include "protocol/base/kubernetes.h"
 
 #define FIX "`sudo kpeer preflight --fix`"
@@ -111,6 +113,12 @@ int host_fix(struct exec_ctx *ctx, const struct step *step, struct step_result *
     result->have_facts = true;
     ctx->newest = kubernetes_newest_for(result->facts.runtime);
     s = check_begin(ctx, step->role, &result->facts, result->findings);
+    /* The check of the packages reports the failure. */
+    if (!s.member && !ctx->dry_run && !ctx->cfg->by_command && !result->facts.kubernetes_version[0] &&
+        images_check_sources(ctx, false, err)) {
+        last_failure_keep(ctx, err);
+        return err->code;
+    }
     for (size_t i = 0; i < check_count && code == 0; i++) {
         s.check = check_table[i];
         s.later = check_count - 1 - i;

@@ -38,4 +38,7 @@ int images_prepare(struct exec_ctx *ctx, enum step_role role, struct err *err);
  * staging->force: the host has no source for the pod network's images. */
 step_function images_check_registries;
 
+/* KPEER_EPREFLIGHT if a source that this host needs is unreachable; the hint has a command that works. */
+int images_check_sources(struct exec_ctx *ctx, bool only_warn, struct err *err);
+
 #endif

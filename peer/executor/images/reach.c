@@ -1,5 +1,7 @@
-/* Checks the registries that Alibaba Cloud's mirror does not replace, before a runtime is installed. */
+/* Finds within seconds whether the sources of packages and images are reachable. */
 #include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/reference.h"
@@ -8,20 +10,66 @@
 #include "peer/executor/network/cni.h"
 #include "protocol/base/mem.h"
 
-#define PROBE_MS     15000
-#define HUB          "registry-1.docker.io"
-#define FLANNEL_HINT "set flannel.images in kpeer.yaml to a mirror, such as ghcr.m.daocloud.io/flannel-io"
+#define PROBE_MS 15000
+#define HUB      "registry-1.docker.io"
 
-static bool has_mirror(const struct executor_config *cfg, const char *registry)
+enum source { PACKAGES, KUBERNETES, FLANNEL, APPLICATIONS, MIRROR_PACKAGES, MIRROR_IMAGES, SOURCES };
+
+struct sources {
+    char url[SOURCES][REFERENCE_BYTES]; /* SCHEME://HOST; empty: not needed */
+    bool is_down[SOURCES];
+    char flannel[2 * REFERENCE_BYTES];
+};
+
+static void add_registry(const struct executor_config *cfg, struct sources *s, enum source which,
+                         const char *image)
 {
+    char registry[REFERENCE_BYTES];
+
+    reference_registry(image, registry);
     for (size_t i = 0; i < cfg->registry_count; i++)
         if (strcmp(cfg->registries[i].host, registry) == 0 || strcmp(cfg->registries[i].host, "*") == 0)
-            return true;
-    return false;
+            return;
+    mem_clip_text(s->url[which], REFERENCE_BYTES,
+                  TEXTF("https://%s", strcmp(registry, "docker.io") == 0 ? HUB : registry));
+}
+
+static void add_repository(struct sources *s, enum source which, const char *url)
+{
+    const char *host = strstr(url, "://");
+
+    if (host && text_after(url, "http"))
+        mem_clip_text(s->url[which], REFERENCE_BYTES,
+                      TEXTF("%.*s", (int)(host + 3 - url) + (int)strcspn(host + 3, "/"), url));
+}
+
+/* A registry that the user has set up may need more than a probe can offer, so it is left out. */
+static void list_sources(struct exec_ctx *ctx, struct sources *s)
+{
+    const struct executor_config *cfg = ctx->cfg;
+    bool lacks_kubeadm = !exec_has_program(exec_tool(ctx, TOOL_KUBEADM));
+    bool has_mirror = reference_is_aliyun(cfg->image_repository) || reference_is_aliyun(cfg->images.mirror);
+    struct parse_images images = {0};
+    char name[REFERENCE_BYTES];
+
+    if (lacks_kubeadm && cfg->packages.install && !cfg->packages.folder[0])
+        add_repository(s, PACKAGES, cfg->packages.minor_url);
+    if (cfg->images.archives[0] || !(has_mirror || s->url[PACKAGES][0]))
+        return;
+    add_registry(cfg, s, APPLICATIONS, "docker.io");
+    if (cfg->images.insecure || (cfg->images.mirror[0] && !reference_is_aliyun(cfg->images.mirror)))
+        return;
+    if (!cfg->images.mirror[0] && !cfg->image_repository[0])
+        add_registry(cfg, s, KUBERNETES, "registry.k8s.io");
+    if (cni_images(ctx, &images, NULL) || !images.count || !reference_full(images.names[0], name))
+        return;
+    add_registry(cfg, s, FLANNEL, name);
+    for (size_t i = 0; i < images.count; i++)
+        text_append(s->flannel, sizeof s->flannel, ", ", "%s", images.names[i]);
 }
 
 /* apt's helper uses the host's resolver and proxy. Any response counts, even an untrusted certificate. */
-static bool is_unreachable(struct exec_ctx *ctx, const char *host)
+static bool is_unreachable(struct exec_ctx *ctx, const char *url)
 {
     static const char *const failures[] = {"Could not resolve", "resolving '",     "Could not connect",
                                            "Unable to connect", "Cannot initiate", "timed out",
@@ -33,9 +81,10 @@ static bool is_unreachable(struct exec_ctx *ctx, const char *host)
         return false;
     const char *const argv[] = {"",
                                 "-oAcquire::Retries=0",
+                                "-oAcquire::http::Timeout=5",
                                 "-oAcquire::https::Timeout=5",
                                 "download-file",
-                                TEXTF("https://%s/v2/", host),
+                                TEXTF("%s/v2/", url),
                                 TEXTF("%s/response", directory),
                                 NULL};
     int code = exec_ask(ctx, TOOL_APT_HELPER, argv, PROBE_MS, &res, NULL);
@@ -46,24 +95,76 @@ static bool is_unreachable(struct exec_ctx *ctx, const char *host)
     return code == KPEER_ETIMEOUT;
 }
 
-static int check_flannel(struct exec_ctx *ctx, struct err *err)
+/* Side by side, because a firewall that drops packets makes each one wait. */
+static void probe_sources(struct exec_ctx *ctx, struct sources *s, enum source first, enum source end)
+{
+    pid_t child[SOURCES] = {0};
+    int status = 0;
+
+    for (enum source i = first; i < end; i++) {
+        child[i] = s->url[i][0] ? fork() : -1;
+        if (child[i] == 0)
+            _exit(is_unreachable(ctx, s->url[i]));
+    }
+    for (enum source i = first; i < end; i++)
+        s->is_down[i] =
+            child[i] > 0 && waitpid(child[i], &status, 0) > 0 && WIFEXITED(status) && WEXITSTATUS(status);
+}
+
+/* Without the user's name and password. */
+static const char *host_of(const char *url)
+{
+    return strrchr(url, strchr(url, '@') ? '@' : '/') + 1;
+}
+
+static int report_unreachable(struct exec_ctx *ctx, struct sources *s, struct err *err)
 {
     const struct executor_config *cfg = ctx->cfg;
-    char name[REFERENCE_BYTES], registry[REFERENCE_BYTES], names[2 * REFERENCE_BYTES] = "";
-    struct parse_images images = {0};
+    char hosts[ERR_TEXT_BYTES] = "";
+    bool is_upstream = !s->is_down[PACKAGES] || strcmp(host_of(s->url[PACKAGES]), "pkgs.k8s.io") == 0;
 
-    if (cni_images(ctx, &images, NULL) || !images.count || !reference_full(images.names[0], name) ||
-        cfg->images.insecure || (cfg->images.mirror[0] && !reference_is_aliyun(cfg->images.mirror)))
+    for (enum source i = PACKAGES; i < APPLICATIONS; i++)
+        if (s->is_down[i])
+            text_append(hosts, sizeof hosts, ", ", "%s", host_of(s->url[i]));
+    bool only_flannel = !s->is_down[PACKAGES] && !s->is_down[KUBERNETES];
+    err_set(err, KPEER_EPREFLIGHT, "%s %s unreachable%s", hosts, strchr(hosts, ',') ? "are" : "is",
+            only_flannel ? TEXTF(", so this host cannot get %s", s->flannel) : "");
+    if (is_upstream) {
+        add_repository(s, MIRROR_PACKAGES, cfg->other_mirror.packages);
+        add_registry(cfg, s, MIRROR_IMAGES, cfg->other_mirror.flannel);
+        probe_sources(ctx, s, MIRROR_PACKAGES, SOURCES);
+    }
+    const char *typed = cfg->staging && cfg->staging->file ? cfg->staging->file : "kpeer up";
+    if (is_upstream && !s->is_down[MIRROR_PACKAGES] && !s->is_down[MIRROR_IMAGES])
+        return err_hint(err, "if you trust %s: `sudo %s --mirror %s`", cfg->other_mirror.trusts, typed,
+                        cfg->other_mirror.name);
+    return err_hint(err, "check this host's DNS, route and proxy; or set %s; or use --bundle",
+                    only_flannel ? "flannel.images" : "packages.mirror and images.mirror");
+}
+
+int images_check_sources(struct exec_ctx *ctx, bool only_warn, struct err *err)
+{
+    struct sources s = {.flannel = ""};
+
+    list_sources(ctx, &s);
+    probe_sources(ctx, &s, PACKAGES, MIRROR_PACKAGES);
+    if (spawn_canceled())
+        return err_set(err, KPEER_ECANCELED, "stopped on request");
+    bool lacks_images = s.is_down[KUBERNETES] || s.is_down[FLANNEL];
+    if (s.is_down[APPLICATIONS] && !s.is_down[PACKAGES])
+        exec_say(ctx, "images", -1,
+                 "warning: Docker Hub is unreachable, so pods cannot pull images such as nginx; add a mirror "
+                 "for docker.io to the setting registries");
+    if (!s.is_down[PACKAGES] && !lacks_images)
         return 0;
-    reference_registry(name, registry);
-    if (has_mirror(cfg, registry) ||
-        !is_unreachable(ctx, strcmp(registry, "docker.io") == 0 ? HUB : registry))
-        return 0;
-    for (size_t i = 0; i < images.count; i++)
-        text_append(names, sizeof names, ", ", "%s", images.names[i]);
-    err_set(err, KPEER_EPREFLIGHT, "%s is unreachable, and the mirror aliyun does not have %s", registry,
-            names);
-    return err_hint(err, FLANNEL_HINT);
+    int code = report_unreachable(ctx, &s, err);
+    /* An installed runtime may have the images, or mirrors of its own. */
+    if (!only_warn && (s.is_down[PACKAGES] || !(exec_has_program("containerd") || exec_has_program("crio") ||
+                                                exec_ignores(ctx->cfg, "ImagePull", NULL))))
+        return code;
+    exec_say(ctx, "images", -1, "warning: %s", err->text);
+    exec_say(ctx, "images", -1, "%s", err->hint);
+    return 0;
 }
 
 int images_check_registries(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
@@ -73,18 +174,5 @@ int images_check_registries(struct exec_ctx *ctx, const struct step *step, struc
     (void)result;
     if (!ctx->cfg->staging)
         return err_set(err, KPEER_EREFUSED, "only a command can check the registries");
-    if (!has_mirror(ctx->cfg, "docker.io") && is_unreachable(ctx, HUB))
-        exec_say(ctx, "images", -1,
-                 "warning: Docker Hub is unreachable, so pods cannot pull images such as nginx; add a mirror "
-                 "for docker.io to registries in kpeer.yaml");
-    int code = check_flannel(ctx, err);
-    if (spawn_canceled())
-        return err_set(err, KPEER_ECANCELED, "stopped on request");
-    /* An installed runtime may have the images, or mirrors of its own. */
-    if (!code || !(ctx->cfg->staging->force || exec_has_program("containerd") || exec_has_program("crio") ||
-                   exec_ignores(ctx->cfg, "ImagePull", NULL)))
-        return code;
-    exec_say(ctx, "images", -1, "warning: %s", err->text);
-    exec_say(ctx, "images", -1, "unless this host has these images, %s", err->hint);
-    return 0;
+    return images_check_sources(ctx, ctx->cfg->staging->force, err);
 }

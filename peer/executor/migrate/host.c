@@ -114,7 +114,7 @@ int migrate_check_space(const struct migrate_task *t, struct volume_store *store
     struct volume added = {0};
 
     if (!t->ctx->cfg->volumes)
-        return err_set(err, KPEER_EREFUSED, "its kpeer.yaml has volumes: false");
+        return err_set(err, KPEER_EREFUSED, "it has the setting volumes: false");
     mem_clip_text(added.claim, sizeof added.claim, t->request.claim);
     for (size_t i = 0; i < t->request.volume_count; i++)
         if (!volume_has_room(&store->records, added.claim) || !volume_add(&store->records, &added))

@@ -21,6 +21,8 @@
 #include "protocol/base/mem.h"
 
 #define SETTINGS          PROBE_PATH "/secrets/kpeer-backup"
+#define CREDENTIALS       PROBE_PATH "/secrets/kpeer-backup-credentials"
+#define SHARED            "*" /* in the place of a master's name: the cluster's settings */
 #define ORDER_NAME        "kpeer-backup-order"
 #define ORDER             PROBE_PATH "/secrets/" ORDER_NAME
 #define KEY               "backup.json"
@@ -36,13 +38,51 @@ int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err 
     char name[STEP_NAME_BYTES];
 
     node_name_read(ctx, name);
-    if (!cfg->backup_repository[0] && (cfg->staging || !yamljson_is(settings, "from", name)))
+    bool is_own =
+        yamljson_is(settings, "from", name) || (cfg->has_settings && yamljson_is(settings, "from", SHARED));
+    if (!cfg->backup_repository[0] && (cfg->staging || !is_own))
         return 0; /* a command lacks the flags of its agent */
-    if (json_object_update_new(settings,
-                               json_pack("{s:s,s:s}", "location", cfg->backup_repository, "from", name)))
+    if (json_object_update_new(settings, json_pack("{s:s,s:s}", "location", cfg->backup_repository, "from",
+                                                   cfg->shares_repository ? SHARED : name)))
         return err_set(err, KPEER_ENOMEM, "out of memory");
+    if (cfg->backup_repository[0] && text_after(cfg->backup_credentials, EXECUTOR_SECRET))
+        return 0;
+    json_object_del(settings, "credentials");
     return credentials_read(cfg->backup_repository, cfg->backup_repository[0] ? cfg->backup_credentials : "",
                             settings, err);
+}
+
+int settings_share_credentials(struct exec_ctx *ctx, const char *name, struct err *err)
+{
+    const struct executor_config *cfg = ctx->cfg;
+    json_auto_t *fields = json_pack("{s:s}", "credentials", name);
+
+    if (!name[0])
+        return cfg->staging->dry_run ? 0 : api_delete(ctx, API_BRIEF, CREDENTIALS, err);
+    if (!cfg->backup_repository[0])
+        return err_set(err, KPEER_EINVAL, "backup.credentials_file needs backup.repository");
+    if (credentials_read(cfg->backup_repository, cfg->backup_credentials, fields, err))
+        return err->code;
+    if (yamljson_text(fields, "doubt")[0])
+        return err_set(err, KPEER_EINVAL, "%s", yamljson_text(fields, "doubt"));
+    return cfg->staging->dry_run ? 0 : access_write_secret(ctx, API_BRIEF, CREDENTIALS, KEY, fields, err);
+}
+
+/* A rollback returns both Secrets to their earlier content, but not the master's copy. */
+static void take_credentials(struct exec_ctx *ctx, json_t *settings, const json_t *copy)
+{
+    static const char *const fields[] = {"credentials", "env",     "files", "ssh_key",
+                                         "login",       "offered", "doubt"};
+    const char *name = ctx->cfg->backup_credentials;
+    json_auto_t *shared = NULL;
+
+    if (!text_after(name, EXECUTOR_SECRET "-") || yamljson_is(settings, "credentials", name))
+        return;
+    (void)access_read_secret(ctx, API_BRIEF, CREDENTIALS, KEY, &shared, &(struct err){0});
+    const json_t *source = yamljson_is(shared, "credentials", name) ? shared : copy;
+    for (size_t i = 0; yamljson_is(source, "credentials", name) && i < COUNT_OF(fields); i++)
+        if (json_object_set(settings, fields[i], json_object_get(source, fields[i])))
+            json_object_del(settings, fields[i]);
 }
 
 /* ---- the Secrets ---- */
@@ -57,6 +97,7 @@ int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err)
     else if (code)
         return code;
     keys_remember(*out, copy); /* after a recovery, the Secret may be the older one */
+    take_credentials(ctx, *out, copy);
     code = settings_configure(ctx, *out, err);
     if (!code && yamljson_text(*out, "location")[0] && keys_have_choice(*out))
         (void)keys_choose_password(ctx, *out, &(struct err){0}); /* the next use reports a failure */
@@ -144,7 +185,7 @@ int settings_check(const json_t *settings, struct err *err)
 
     if (!location[0]) {
         err_set(err, KPEER_ESTATE, "this cluster has no backup repository");
-        return err_hint(err, "set backup.repository in kpeer.yaml on the master, then: `sudo kpeer up`");
+        return err_hint(err, "`sudo kpeer config set backup.repository=LOCATION`");
     }
     if (location[0] != '/' || access(TEXTF("%s/config", location), R_OK) == 0)
         return 0;
@@ -250,7 +291,7 @@ int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct er
         err_hint(err, "check the server and the credentials; if the repository is lost: " CREATE);
     if (code && doubt_of(settings) && (create || !was_opened(settings))) {
         err_set(err, code, "%s", TEXTF("%s (%s)", doubt_of(settings), err->text));
-        err_hint(err, "correct that on the master, then: `sudo kpeer config validate && sudo kpeer up`");
+        err_hint(err, "correct the file, then: `sudo kpeer config set backup.credentials_file=FILE`");
     }
     if (!code && settings_warning(settings))
         exec_say(ctx, NULL, -1, "warning: %s", settings_warning(settings));

@@ -23,6 +23,10 @@
 /* Adds this host's own settings, if it has any. */
 int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err *err);
 
+/* For `kpeer config set`: stores the credentials file in a third Secret, under `name`, which the settings
+ * then have as `credentials`. An empty name deletes it. */
+int settings_share_credentials(struct exec_ctx *ctx, const char *name, struct err *err);
+
 /* With the admin kubeconfig. The location is empty if backups to a repository are off. The caller releases
  * *out, also after a failure. */
 int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err);

@@ -32,12 +32,13 @@ def test_its_pod_network_is_never_ignored(trial: Trial) -> None:
     lab = trial.lab(2)
     other, holder = lab.hosts
     holder.put(FILE, CLUSTER + f"networking: {{podSubnet: {PODS}}}\nkubernetesVersion: stable-1.20\n")
+    other.configure("pod_cidr: 10.244.0.0/16\n")
     for host in lab.hosts:
         host.kpeer("up", "--expect", "2", "--timeout", "2s", seconds=60).expect(4)
     wait_until("the other host knows the conflict", lambda: PODS in other.kpeer("why").text, 60)
     holder.kpeer("preflight", seconds=60).expect(5, "networks of\\s+kubeadm.yaml")
     assert not any(host.has("/etc/kubernetes/admin.conf") for host in lab.hosts)
-    other.sh(f"echo 'pod_cidr: {PODS}' >>/etc/kpeer/kpeer.yaml").expect(0)
+    other.configure("")
     other.kpeer("up", seconds=120).expect(0)
     assert other.cluster()["pod_cidr"] == PODS and other.cluster()["founder_name"] == holder.name
     holder.path(FILE).unlink()

@@ -25,9 +25,9 @@ def block(name, documents=("README.md", "docs/tutorial.md")):
     return found[0]
 
 
-def lines(name):
+def lines(name, **where):
     """The block's lines, continued ones as one, without their comments."""
-    return [re.sub(r"\s+#.*", "", line) for line in block(name).replace("\\\n", " ").splitlines()]
+    return [re.sub(r"\s+#.*", "", line) for line in block(name, **where).replace("\\\n", " ").splitlines()]
 
 
 def furnish(host):

@@ -36,3 +36,11 @@ def connect(lab):
         host.put("/etc/hosts", host.get("/etc/hosts") + f"{network.HOST_ONLY}.1 {' '.join(public.NAMES)}\n")
         host.put(CA, lab.mirrors.ca.read_text())
         host.run("update-ca-certificates").expect(0)
+
+
+def block_upstream(host):
+    """Its packets for Kubernetes' repository and the public registries vanish."""
+    nowhere = f"{network.HOST_ONLY}.99"
+    text = host.get("/etc/hosts").replace(" " + " ".join(public.UPSTREAM), "")
+    host.put("/etc/hosts", f"{text}{nowhere} {' '.join(public.UPSTREAM)}\n")
+    host.run("ip", "neighbour", "replace", nowhere, "lladdr", "02:00:00:00:00:99", "dev", "eth1").expect(0)

@@ -67,7 +67,7 @@ def test_aliyun_without_the_other_registries(trial: Trial) -> None:
     hosts = host.get("/etc/hosts").replace(" ghcr.io", "").replace(" registry-1.docker.io", "")
     host.put("/etc/hosts", hosts + "192.168.56.99 ghcr.io\n127.0.0.1 registry-1.docker.io\n")  # silent; refusing
     before = Tree(host.root)
-    host.kpeer("up").expect(5, "ghcr.io is unreachable.*flannel-cni-plugin", "flannel.images", "Docker Hub")
+    host.kpeer("up").expect(5, "ghcr.io is unreachable.*flannel-cni-plugin", "--mirror china", "Docker Hub")
     assert_same(before, Tree(host.root, before), "after the refusal")
     assert "warning: ghcr.io is unreachable" in host.kpeer("preflight").text
     host.configure("mirror: aliyun\nflannel:\n  images: k8s.gcr.io/flannel-io\n"

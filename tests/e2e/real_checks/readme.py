@@ -35,9 +35,9 @@ def config_for(version):
     return f"kubernetes: {version}\npackages:\n  layout: minor\n" if kubernetes.origin() == "debian" else None
 
 
-def install(trial):
-    """Three hosts after the README's section "Install"."""
-    lab = trial.bare(3, keys=False, config=config_for(OWN))
+def install(trial, count=3):
+    """Hosts after the README's section "Install"."""
+    lab = trial.bare(count, keys=False, config=config_for(OWN))
     internet.connect(lab)
     offer(lab, OWN)
     version = lab.hosts[0].kpeer("version", "-o", "json").expect(0).json()["version"]

@@ -71,7 +71,8 @@ def back_up(life: Life) -> None:
                       *(() if life.password else ("--init",))).json()["repository"]
     life.password = report.get("password", life.password)
     if not life.restored:  # else a host was wiped, before or after its part
-        life.backups[report["made"]] = Backup(dict(life.claims), life.masters()[0], list(life.hosts), life.version)
+        life.backups[report["made"]] = Backup(dict(life.claims), life.masters()[0], list(life.hosts), life.version,
+                                              life.shared)
     life.await_idle()
     listed = {each["made"]: each["claims"] for each in life.pick().ask("backup", "--list").expect(0).json()["backups"]
               if each["repository"]}
@@ -82,19 +83,30 @@ def back_up(life: Life) -> None:
 def edit_settings(life: Life) -> None:
     """With a small number, backups expire."""
     periods = ("daily", "weekly", "monthly") if life.is_current else ("daily",)
-    life.settings = f"  keep: {life.chance.choice((3, 4, 20))}\n" + "".join(f"  keep_{each}: 0\n" for each in periods)
-    for host in life.hosts:
+    numbers = {"keep": str(life.chance.choice((3, 4, 20)))} | {f"keep_{each}": "0" for each in periods}
+    life.settings = "".join(f"  {key}: {value}\n" for key, value in numbers.items())
+    for host in life.hosts if life.has_files else ():
         life.configure(host)
         life.run(host, "kpeer", "up")
+    if not life.has_files:
+        life.share_settings({f"backup.{key}": value for key, value in numbers.items()})
     back_up(life)
 
 
+def set_config(life: Life) -> None:
+    life.share_settings({"failover_delay": f"{life.chance.randint(11, 59)}s"})
+
+
 def mistype_password(life: Life) -> None:
-    for host in life.masters():
+    for host in life.hosts:
         host.put(CREDENTIALS, "RESTIC_PASSWORD=mistyped\n", 0o600)
+    if not life.has_files:
+        life.run(life.pick(), "kpeer", "config", "set", f"backup.credentials_file={CREDENTIALS}")
     life.pick().kpeer("backup", seconds=SECONDS)
-    for host in life.masters():
+    for host in life.hosts:
         life.configure(host)
+    if not life.has_files:
+        life.run(life.pick(), "kpeer", "config", "unset", "backup.credentials_file")
     back_up(life)
 
 
@@ -164,7 +176,7 @@ def recover(life: Life) -> None:
     backup = life.backups[made]
     for host in life.hosts:
         life.firmware.switch_off(host)
-    life.hosts[:], life.version, life.claims = backup.hosts, backup.version, {}
+    life.hosts[:], life.version, life.shared, life.claims = backup.hosts, backup.version, backup.shared, {}
     life.wipe(*life.hosts)
     if not life.is_bare:
         life.prepare_runtime(*life.hosts)
@@ -302,6 +314,7 @@ ACTIONS = {
     "move": Action(move, 6, BRIEF),
     "backup": Action(back_up, 8, ANY),
     "edit-settings": Action(edit_settings, 2),
+    "config-set": Action(set_config, 3, ANY, lambda life: life.is_current),
     "mistype-password": Action(mistype_password, 2, (), lambda life: life.backups),
     "check-backups": Action(check_backups, 2, ANY, lambda life: life.backups and life.is_current),
     "restore-claim": Action(restore_claim, 4, BRIEF, lambda life: life.backups),

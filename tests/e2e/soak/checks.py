@@ -34,6 +34,11 @@ def leftovers(host: Host) -> list[str]:
     return [f"{host.name}: {each}" for each in found]
 
 
+def missing_settings(life: Life, host: Host) -> list[str]:
+    rows = dict(line.split()[:2] for line in host.kpeer("config", "print").out.splitlines()) if life.shared else {}
+    return [f"{host.name} has {key} {rows.get(key)}" for key, value in life.shared.items() if rows.get(key) != value]
+
+
 def application_problems(life: Life) -> list[str]:
     items = own(life.cluster.get("pods,statefulsets,deployments"))
     pods = [each for each in items if each["kind"] == "Pod" and not has_ended(each)]
@@ -49,7 +54,8 @@ def problems(life: Life) -> list[str]:
         life.cluster.master = life.workload.master = life.masters()[0]
         return (life.cluster.host_problems() or application_problems(life) or life.cluster.leftovers()
                 or [str(done) for host in life.hosts if (done := host.kpeer("status")).status]
-                or [each for host in life.hosts for each in leftovers(host)] or life.workload.silent_services())
+                or [each for host in life.hosts for each in leftovers(host) + missing_settings(life, host)]
+                or life.workload.silent_services())
     except (OSError, IndexError) as error:  # a host is restarting
         return [repr(error)]
 

@@ -48,6 +48,7 @@ class Backup:
     master: Host
     hosts: list[Host]
     version: str
+    shared: dict[str, str]
 
 
 class QuickCluster(Cluster):
@@ -87,6 +88,8 @@ class Life:
         self.trial, self.share = trial, pathlib.Path(share)
         self.hosts: list[Host] = []
         self.version, self.settings, self.kubelet, self.password = upgrade.OWN, "", KUBELET, ""
+        self.has_files = True  # else the hosts have no settings of their own
+        self.shared: dict[str, str] = {}  # by `kpeer config set`
         self.claims: dict[str, Claim] = {}  # what must exist
         self.backups: dict[str, Backup] = {}
         self.containers: dict[str, set[str]] = {}  # each with its application and host
@@ -101,6 +104,7 @@ class Life:
 
     def form(self, program: pathlib.Path, is_bare: bool) -> None:
         self.program, self.is_bare = program.read_bytes(), is_bare
+        self.has_files = is_bare or not self.is_current
         options = {"disk": "12G", "bind": [f"{self.share}:{RECORDS}:rw", f"{upgrade.VERSIONS}:/opt/versions"]}
         self.lab: Lab = self.trial.bare(3, mirrors=True, **options) if is_bare else self.trial.full(3, **options)
         self.hosts = list(self.lab.hosts)
@@ -116,12 +120,14 @@ class Life:
         self.prepare_runtime(*self.hosts)
         self.workload = QuickWorkload(*self.hosts, self.share)
         self.workload.deploy()
+        if not self.has_files:
+            self.share_settings({"backup.repository": REPOSITORY})
         self.sync(*self.hosts)
 
     @property
     def is_current(self) -> bool:
         """Whether kpeer is newer than the release."""
-        return b"skip-unreachable" in self.program
+        return b"settings-changed" in self.program
 
     def masters(self) -> list[Host]:
         return [host for host in self.hosts if host.has("/etc/kubernetes/manifests/kube-apiserver.yaml")]
@@ -141,8 +147,8 @@ class Life:
         subprocess.run(["sync", "--file-system", *(host.disk for host in hosts)], check=True)
 
     def configure(self, host: Host) -> None:
-        host.configure(f"{upgrade.CONFIG if self.is_bare else ''}backup:\n  repository: {REPOSITORY}\n"
-                       f"  credentials_file: {CREDENTIALS}\n{self.settings}")
+        backup = f"backup:\n  repository: {REPOSITORY}\n  credentials_file: {CREDENTIALS}\n{self.settings}"
+        host.configure((upgrade.CONFIG if self.is_bare else "") + (backup if self.has_files else ""))
         host.put(KUBEADM_FILE, self.kubelet)
         host.put(CREDENTIALS, "", 0o600)
         self.sync(host)
@@ -232,6 +238,10 @@ class Life:
         done.expect(0)
         wait_until(f"the effect of {done}", effect or (lambda: True), SECONDS / 4)
         return done
+
+    def share_settings(self, values: dict[str, str]) -> None:
+        self.run(self.pick(), "kpeer", "config", "set", *(f"{key}={value}" for key, value in values.items()))
+        self.shared = self.shared | values
 
     def is_refused(self, host: Host, *words: str) -> bool:
         """By its dry run. Then the command itself must be refused too."""

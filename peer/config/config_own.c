@@ -1,0 +1,246 @@
+#include "peer/config/config_own.h"
+
+#include <sodium.h>
+#include <sys/stat.h>
+
+#include "peer/base/file.h"
+#include "peer/base/text.h"
+#include "peer/config/config_cluster.h"
+#include "peer/config/config_report.h"
+#include "protocol/base/mem.h"
+
+#define RECORD(own) TEXTF("%s/" EXECUTOR_SETTINGS "/own.json", (own)->cfg->state_dir)
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+
+    return text ? text : "";
+}
+
+static bool has_lapsed(const json_t *entry)
+{
+    return json_is_true(json_object_get(entry, "lapsed"));
+}
+
+static bool has_value(const char *text, const char *key, const char *value)
+{
+    struct settings_line line;
+
+    return settings_find(text, key, &line) &&
+           settings_equal(&line, &(struct settings_line){.value = value, .value_bytes = (int)strlen(value)});
+}
+
+static bool is_default(const struct config_key *key, const char *value)
+{
+    cleanup_free struct config *plain = calloc(1, sizeof *plain);
+
+    if (!plain || !key->def)
+        return false;
+    config_cluster_reset(plain, key);
+    json_auto_t *usual = config_cluster_export(plain, key, NULL);
+    return usual && strcmp(json_string_value(usual), value) == 0;
+}
+
+const char *config_digest(const char *value, char out[static CONFIG_DIGEST_BYTES])
+{
+    uint8_t hash[crypto_generichash_BYTES_MIN];
+
+    crypto_generichash(hash, sizeof hash, (const uint8_t *)value, strlen(value), NULL, 0);
+    mem_hex(out, hash, CONFIG_DIGEST_BYTES / 2);
+    return out;
+}
+
+/* ---- what the agent starts with ---- */
+
+static bool has_secrets(const struct config *cfg, const struct config_key *key)
+{
+    for (size_t i = 0; key->type == CONFIG_REGISTRIES && i < cfg->executor.own_registry_count; i++)
+        if (cfg->executor.registries[i].ca[0] || cfg->executor.registries[i].credentials_file[0])
+            return true;
+    return key->content == CONFIG_SECRET_FILE;
+}
+
+/* Secrets need Kubernetes, so only a master passes them on. Without a record, nothing is known to be new. */
+static void add_value(struct config_own *own, const struct config_key *key, const json_t *record)
+{
+    const struct config *cfg = own->cfg;
+    json_auto_t *exported = config_cluster_export(cfg, key, &(struct err){0});
+    const char *value = json_string_value(exported);
+
+    if (!value || !*value)
+        return;
+    json_object_set_new(own->values, key->key,
+                        json_pack("{s:s,s:s}", "value", value, "origin", config_origin_word(cfg, key)));
+    if (key->stays_local)
+        return;
+    bool is_usual = is_default(key, value);
+    if (!is_usual && !has_secrets(cfg, key) && (key->is_source || cfg->role != ROLE_WORKER))
+        (void)settings_add(own->offer, SETTINGS_FILE, key->key, value);
+    if (!record && !is_usual)
+        (void)settings_add(own->edits, SETTINGS_FILL, key->key, value);
+    else if (record && key->scope == CONFIG_CLUSTER &&
+             strcmp(text_of(json_object_get(record, key->key), "value"), value) != 0)
+        (void)settings_add(own->edits, SETTINGS_FILE, key->key, value);
+}
+
+static void take_lapsed(struct config_own *own, const json_t *record)
+{
+    const char *key;
+    json_t *entry;
+
+    json_object_foreach(own->values, key, entry)
+    {
+        const json_t *before = json_object_get(record, key);
+
+        if (has_lapsed(before) && strcmp(text_of(before, "value"), text_of(entry, "value")) == 0 &&
+            strcmp(text_of(before, "origin"), text_of(entry, "origin")) == 0)
+            json_object_set_new(entry, "lapsed", json_true());
+    }
+}
+
+void config_own_init(struct config_own *own, struct config *cfg)
+{
+    own->cfg = cfg;
+    own->values = json_object();
+    json_auto_t *record = json_load_file(RECORD(own), 0, NULL);
+    cleanup_free char *stored = config_cluster_read(cfg);
+    cleanup_free char *recovered =
+        file_text(TEXTF("%s/" EXECUTOR_SETTINGS "/" EXECUTOR_RECOVERED, cfg->state_dir), SETTINGS_BYTES - 1);
+
+    for (const struct config_key *key = config_schema; key < config_schema + config_schema_count; key++) {
+        const json_t *before = json_object_get(record, key->key);
+
+        if (config_is_shared(key) && cfg->origin[key - config_schema] > CONFIG_FROM_CLUSTER)
+            add_value(own, key, record);
+        else if (key->scope == CONFIG_CLUSTER && strcmp(text_of(before, "origin"), "file") == 0)
+            (void)settings_add(own->edits, SETTINGS_WITHDRAW, key->key, text_of(before, "value"));
+    }
+    struct settings_line found;
+    for (struct settings_line line = {.rest = recovered}; settings_next(&line);)
+        if (!settings_find(own->offer, line.key, &found))
+            (void)settings_put(own->offer, &line);
+    mem_copy_text(own->stored, sizeof own->stored, stored ? stored : "");
+    take_lapsed(own, record);
+    config_own_follow(own, own->stored);
+}
+
+/* ---- as the cluster's settings change ---- */
+
+void config_own_follow(struct config_own *own, const char *text)
+{
+    const char *name;
+    json_t *entry;
+
+    own->digests[0] = '\0';
+    json_object_foreach(own->values, name, entry)
+    {
+        const struct config_key *key = config_find_key(name);
+        const char *value = text_of(entry, "value");
+
+        if (own->cfg->origin[key - config_schema] >= CONFIG_FROM_ENVIRONMENT &&
+            key->content != CONFIG_SECRET_FILE && key->type != CONFIG_REGISTRIES && !text_after(text, "#0") &&
+            has_value(text, name, value))
+            json_object_set_new(entry, "lapsed", json_true());
+        if (has_lapsed(entry))
+            config_cluster_reset(own->cfg, key);
+        else
+            (void)settings_add(own->digests, SETTINGS_FILE, name,
+                               config_digest(value, (char[CONFIG_DIGEST_BYTES]){0}));
+    }
+    config_cluster_apply(own->cfg, text);
+}
+
+int config_own_store(void *arg, const char *text, bool records, struct err *err)
+{
+    struct config_own *own = arg;
+    int code = config_cluster_write(own->cfg, text, err);
+
+    config_own_follow(own, text);
+    cleanup_free char *record = json_dumps(own->values, 0);
+    return code || !records || !record
+               ? code
+               : file_put(RECORD(own), record, strlen(record), S_IRUSR | S_IWUSR, (uid_t)-1, (gid_t)-1, err);
+}
+
+void config_own_refresh(void *arg, struct executor_config *out)
+{
+    struct config_own *own = arg;
+    cleanup_free char *text = config_cluster_read(own->cfg);
+    const struct executor_settings hooks = out->settings;
+    uint64_t share_bytes = out->share_bytes;
+
+    if (!text)
+        return;
+    json_auto_t *record = json_load_file(RECORD(own), 0, NULL);
+    take_lapsed(own, record);
+    config_own_follow(own, text);
+    config_for_executor(own->cfg, out);
+    out->settings = hooks;
+    out->share_bytes = share_bytes;
+}
+
+/* ---- for `kpeer status` ---- */
+
+static bool have_other_entry(const char *own, const struct settings_line *line)
+{
+    json_auto_t *mine = json_loads(own, 0, NULL),
+                *shared = json_loadb(line->value, (size_t)line->value_bytes, 0, NULL);
+    const char *host;
+    json_t *entry;
+
+    json_object_foreach(shared, host, entry)
+    {
+        if (json_object_get(mine, host) && !json_equal(json_object_get(mine, host), entry))
+            return true;
+    }
+    return false;
+}
+
+/* A source of downloads that only this host has is no mistake. Other such values may have no effect at all.
+ */
+static bool contradicts(const struct config_key *key, const char *value, const char *text)
+{
+    struct settings_line line;
+
+    if (!settings_find(text, key->key, &line))
+        return key->scope == CONFIG_CLUSTER && !key->is_source && !key->stays_local &&
+               !is_default(key, value);
+    return key->type == CONFIG_REGISTRIES ? have_other_entry(value, &line)
+                                          : !has_value(text, key->key, value);
+}
+
+static json_t *report_conflict(const struct config_own *own, const struct config_key *key,
+                               const json_t *entry)
+{
+    const char *origin = text_of(entry, "origin"), *place = origin;
+    json_auto_t *value = config_report_value(own->cfg, key);
+    char typed[CONFIG_PATH_BYTES];
+
+    config_value_text(value, typed, sizeof typed);
+    if (strcmp(origin, "file") == 0)
+        place = own->cfg->file;
+    const char *remove = own->cfg->origin[key - config_schema] < CONFIG_FROM_ENVIRONMENT
+                             ? TEXTF("remove it from %s, then: `sudo kpeer up`", place)
+                             : "restart the agent without it: `sudo systemctl stop kpeer && sudo kpeer up`";
+    const char *share =
+        key->scope == CONFIG_CLUSTER && key->type != CONFIG_REGISTRIES
+            ? TEXTF("; or set it for all hosts: `sudo kpeer config set %s=%s`", key->key, typed)
+            : "";
+    return json_pack("{s:s,s:o,s:o}", "key", key->key, "text",
+                     json_sprintf("this host's %s (from %s) differs from the cluster's", key->key, place),
+                     "next", json_sprintf("%s%s", remove, share));
+}
+
+json_t *config_own_conflicts(const struct config_own *own, const char *text)
+{
+    json_t *all = json_array(), *entry;
+    const char *name;
+
+    json_object_foreach(own->values, name, entry)
+    {
+        if (!has_lapsed(entry) && contradicts(config_find_key(name), text_of(entry, "value"), text))
+            json_array_append_new(all, report_conflict(own, config_find_key(name), entry));
+    }
+    return all;
+}
