@@ -19,8 +19,8 @@ kpeer-config - show, change or check settings, or apply kubeadm's configuration
 # DESCRIPTION
 
 *print* shows every setting of *kpeer.yaml*(5), its effective value, its source (default, cluster, kubeadm.yaml, file,
-environment or flag) and its scope. *-o wide* adds descriptions; *-o yaml* prints an equivalent configuration file. A
-running agent reads its file only when it starts.
+environment or flag) and its scope. *-o wide* adds descriptions; *-o yaml* prints a configuration file, without
+the cluster's registries and secrets. Keep only its host settings: any other value in it overrides the cluster's. A running agent reads its file only when it starts.
 
 *set* and *unset* change settings of the scope _cluster_. They need root, and work on any member that _roles.console_
 allows. Values are written as in the environment. If one is refused, nothing changes. The command says when each takes
@@ -67,7 +67,6 @@ See *kpeer*(1). *2*: the configuration is invalid. *6*: also if a missing or old
 ```
 sudo kpeer config set backup.repository=/mnt/usb/kpeer backup.keep=24
 kpeer config print -o wide
-kpeer config print --expect 3 -o yaml > kpeer.yaml
 kpeer config validate --config kpeer.yaml
 sudo kpeer config export > cluster.yaml
 sudo kpeer config apply cluster.yaml --dry-run

@@ -138,7 +138,8 @@ static void put_bash(FILE *to)
                   "                    words='print set unset validate export apply'\n"
                   "                    case $COMP_CWORD:${COMP_WORDS[2]-} in\n"
                   "                        2:*) ;;\n"
-                  "                        *:set) compopt -o nospace 2> /dev/null; words=$(" KEYS
+                  "                        *:set) [[ ${COMP_LINE-} =~ =[^\\ ]*$ ]] && return\n"
+                  "                            compopt -o nospace 2> /dev/null; words=$(" KEYS
                   " | sed s/$/=/) ;;\n"
                   "                        *:unset) words=$(" KEYS ") ;;\n"
                   "                    esac ;;\n",

@@ -47,7 +47,13 @@ static int print_config(struct call *call, struct err *err)
 {
     if (!writer_is_data(&call->out))
         return print_table(call, err);
-    return writer_value_new(&call->out, config_report(&call->cfg), err);
+    json_t *report = config_report(&call->cfg);
+    /* In a file, the cluster's entries would lack their CAs and credentials. */
+    for (size_t i = call->cfg.executor.own_registry_count; i < call->cfg.executor.registry_count; i++)
+        json_object_del(json_object_get(report, "registries"), call->cfg.executor.registries[i].host);
+    if (!call->cfg.executor.own_registry_count)
+        json_object_del(report, "registries");
+    return writer_value_new(&call->out, report, err);
 }
 
 /* What is well written and will fail all the same: files that are named and not there, checks that nobody
@@ -190,7 +196,7 @@ int cmd_config(struct call *call, struct err *err)
     if (strcmp(what, "set") == 0 || strcmp(what, "unset") == 0)
         return config_set_command(call, err);
     if (call->arg_count > 2)
-        return err_set(err, KPEER_EINVAL, "config %.20s: too many arguments", what);
+        return err_set(err, KPEER_EINVAL, "config: \"%.40s\" is an extra argument", call->args[2]);
     if (strcmp(what, "apply") == 0 || (strcmp(what, "export") == 0 && call->arg_count == 1))
         return config_apply(call, err);
     if (call->arg_count > 1 && strcmp(what, "validate") == 0 && !is_kpeer_file(call->args[1]))

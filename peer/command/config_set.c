@@ -213,21 +213,24 @@ static json_t *report_edit(const struct change *c, const json_t *hosts, const st
 {
     json_t *value = report_value(c->edits, key->key), *own = json_array();
     const char *effective = value ? json_string_value(value) : key->def ? key->def : "";
+    const char *effect = key->effect      ? key->effect
+                         : key->is_source ? "from the next download on"
+                                          : "within a minute";
     const json_t *host;
 
     for (size_t i = 0; (host = json_array_get(hosts, i)) != NULL; i++) {
         json_auto_t *digest = report_value(writer_text(host, "own"), key->key);
 
-        if (digest &&
-            strcmp(json_string_value(digest), config_digest(effective, (char[CONFIG_DIGEST_BYTES]){0})) != 0)
+        if (digest && strcmp(json_string_value(digest),
+                             config_digest(effective, (char[CONFIG_DIGEST_BYTES]){0})) != 0) {
             json_array_append(own, json_object_get(host, "name"));
+            if (json_is_true(json_object_get(host, "master")) && !key->is_source && !key->stays_local)
+                effect = "only when the master's own value is removed";
+        }
     }
     return json_pack("{s:s,s:o?,s:o?,s:s,s:o}", "key", key->key, "before",
                      report_value(writer_text(c->before, "text"), key->key), "value", value, "effect",
-                     key->effect      ? key->effect
-                     : key->is_source ? "from the next download on"
-                                      : "within a minute",
-                     "overridden_on", own);
+                     TEXTF("%.*s", (int)strcspn(effect, value ? "" : ";"), effect), "overridden_on", own);
 }
 
 static json_t *report_change(const struct change *c)
@@ -271,7 +274,8 @@ static void print_edit(const struct change *c, const json_t *edit)
     if (key->words == mirror_words && *value && mirror_find(value)->trusts)
         (void)fprintf(to, "this mirror trusts %s\n", mirror_find(value)->trusts);
     print_hosts(c, json_object_get(edit, "overridden_on"),
-                TEXTF("its own %s still counts there; see `sudo kpeer status` on that host", key->key));
+                TEXTF("its own %s still counts there; `sudo kpeer status` on that host says how to remove it",
+                      key->key));
 }
 
 int config_set_command(struct call *call, struct err *err)

@@ -11,6 +11,7 @@
 #include "peer/command/up_change.h"
 #include "peer/command/up_key.h"
 #include "peer/config/config_check.h"
+#include "peer/config/config_own.h"
 #include "peer/config/keysource.h"
 #include "peer/config/mirror.h"
 #include "protocol/base/mem.h"
@@ -224,6 +225,8 @@ static int start_agent(struct up *up, struct err *err)
                      mirrors[up->call->cfg.mirror].trusts);
     if (!code)
         code = up_key(up->call, &up->progress, err);
+    for (size_t i = 0; !code && !up->call->cfg.dry_run && i < up->call->setting_count; i++)
+        config_own_forget(&up->call->cfg, up->call->setting[i].key);
     command_stop_by_signals(); /* from here on ^C leaves an agent behind, and says so */
     if (!code)
         code = daemon_start(up->call, how, sizeof how, err);

@@ -1,7 +1,7 @@
 #include "peer/config/config_cluster.h"
 
 #include <sodium.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
@@ -29,18 +29,21 @@ static bool has_data(const struct config_key *key, const struct settings_line *l
 int config_cluster_write(const struct config *cfg, const char *text, struct err *err)
 {
     int code = file_make_dirs(PATH_OF(cfg, ""), DIRECTORY_MODE, err);
+    mode_t mode = FILE_MODE;
 
     for (struct settings_line line = {.rest = text}; !code && settings_next(&line);) {
         uint8_t data[FILE_BYTES];
         size_t size = 0;
 
+        if (text_after(line.key, "packages.") && memchr(line.value, '@', (size_t)line.value_bytes))
+            mode = S_IRUSR | S_IWUSR; /* a URL with a password */
         if (has_data(config_find_key(line.key), &line) &&
             sodium_base642bin(data, sizeof data, line.value + strlen(DATA),
                               (size_t)line.value_bytes - strlen(DATA), NULL, &size, NULL, VARIANT) == 0)
             code = file_put(PATH_OF(cfg, line.key), data, size, FILE_MODE, (uid_t)-1, (gid_t)-1, err);
     }
     if (!code)
-        code = file_put(PATH_OF(cfg, "cluster"), text, strlen(text), FILE_MODE, (uid_t)-1, (gid_t)-1, err);
+        code = file_put(PATH_OF(cfg, "cluster"), text, strlen(text), mode, (uid_t)-1, (gid_t)-1, err);
     return code || text_after(text, "#0") ? code : file_remove(PATH_OF(cfg, EXECUTOR_RECOVERED), err);
 }
 
@@ -63,16 +66,18 @@ static bool is_own(const struct config *cfg, const char *key)
     return cfg->origin[config_find_key(key) - config_schema] > CONFIG_FROM_CLUSTER;
 }
 
-/* The cluster's signing key and layout do not fit a repository that this host has chosen for itself. */
+/* Keys, CAs and plain HTTP do not fit a source that this host has chosen for itself. */
 static bool is_overridden(const struct config *cfg, const char *key)
 {
     const char *name = TEXTF(" %s ", key);
 
-    if (strstr(" packages.folder images.archives ", name))
-        return is_own(cfg, key) || cfg->executor.bundled;
-    return is_own(cfg, key) ||
-           (strstr(" packages.mirror packages.key packages.keyring packages.layout ", name) &&
-            (is_own(cfg, "mirror") || is_own(cfg, "packages.mirror")));
+    if (is_own(cfg, key))
+        return true;
+    if (strstr(" packages.mirror packages.key packages.keyring packages.layout ", name))
+        return is_own(cfg, "mirror") || is_own(cfg, "packages.mirror");
+    if (strstr(" images.mirror images.insecure images.ca ", name))
+        return is_own(cfg, "mirror") || is_own(cfg, "images.mirror");
+    return cfg->executor.bundled && strstr(" packages.folder images.archives ", name);
 }
 
 /* A host's own entries replace only those of the same registries. */

@@ -9,7 +9,7 @@
 #include "peer/config/config_report.h"
 #include "protocol/base/mem.h"
 
-#define RECORD(own) TEXTF("%s/" EXECUTOR_SETTINGS "/own.json", (own)->cfg->state_dir)
+#define RECORD(cfg) TEXTF("%s/" EXECUTOR_SETTINGS "/own.json", (cfg)->state_dir)
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -65,9 +65,13 @@ static bool has_secrets(const struct config *cfg, const struct config_key *key)
 static void add_value(struct config_own *own, const struct config_key *key, const json_t *record)
 {
     const struct config *cfg = own->cfg;
-    json_auto_t *exported = config_cluster_export(cfg, key, &(struct err){0});
-    const char *value = json_string_value(exported);
+    struct err why = {0};
+    json_auto_t *exported = config_cluster_export(cfg, key, &why);
+    const char *value = json_string_value(exported),
+               *before = text_of(json_object_get(record, key->key), "value");
 
+    if (!value && !key->stays_local)
+        json_object_set_new(own->values, key->key, json_pack("{s:s}", "error", why.text));
     if (!value || !*value)
         return;
     json_object_set_new(own->values, key->key,
@@ -77,11 +81,13 @@ static void add_value(struct config_own *own, const struct config_key *key, cons
     bool is_usual = is_default(key, value);
     if (!is_usual && !has_secrets(cfg, key) && (key->is_source || cfg->role != ROLE_WORKER))
         (void)settings_add(own->offer, SETTINGS_FILE, key->key, value);
-    if (!record && !is_usual)
-        (void)settings_add(own->edits, SETTINGS_FILL, key->key, value);
-    else if (record && key->scope == CONFIG_CLUSTER &&
-             strcmp(text_of(json_object_get(record, key->key), "value"), value) != 0)
-        (void)settings_add(own->edits, SETTINGS_FILE, key->key, value);
+    bool has_changed = record && key->scope == CONFIG_CLUSTER && strcmp(before, value) != 0;
+    bool only_fills = key->type == CONFIG_REGISTRIES; /* its Secret adds them to those of `config set` */
+    if (has_changed && only_fills)
+        (void)settings_add(own->edits, SETTINGS_WITHDRAW, key->key, before);
+    if (has_changed || (!record && !is_usual))
+        (void)settings_add(own->edits, has_changed && !only_fills ? SETTINGS_FILE : SETTINGS_FILL, key->key,
+                           value);
 }
 
 static void take_lapsed(struct config_own *own, const json_t *record)
@@ -103,7 +109,7 @@ void config_own_init(struct config_own *own, struct config *cfg)
 {
     own->cfg = cfg;
     own->values = json_object();
-    json_auto_t *record = json_load_file(RECORD(own), 0, NULL);
+    json_auto_t *record = json_load_file(RECORD(own->cfg), 0, NULL);
     cleanup_free char *stored = config_cluster_read(cfg);
     cleanup_free char *recovered =
         file_text(TEXTF("%s/" EXECUTOR_SETTINGS "/" EXECUTOR_RECOVERED, cfg->state_dir), SETTINGS_BYTES - 1);
@@ -151,16 +157,29 @@ void config_own_follow(struct config_own *own, const char *text)
     config_cluster_apply(own->cfg, text);
 }
 
+static int write_record(const struct config *cfg, const json_t *values, struct err *err)
+{
+    cleanup_free char *text = json_dumps(values, 0);
+
+    return text ? file_put(RECORD(cfg), text, strlen(text), S_IRUSR | S_IWUSR, (uid_t)-1, (gid_t)-1, err)
+                : err_set(err, KPEER_ENOMEM, "out of memory");
+}
+
 int config_own_store(void *arg, const char *text, bool records, struct err *err)
 {
     struct config_own *own = arg;
     int code = config_cluster_write(own->cfg, text, err);
 
     config_own_follow(own, text);
-    cleanup_free char *record = json_dumps(own->values, 0);
-    return code || !records || !record
-               ? code
-               : file_put(RECORD(own), record, strlen(record), S_IRUSR | S_IWUSR, (uid_t)-1, (gid_t)-1, err);
+    return code || !records ? code : write_record(own->cfg, own->values, err);
+}
+
+void config_own_forget(const struct config *cfg, const struct config_key *key)
+{
+    json_auto_t *record = json_load_file(RECORD(cfg), 0, NULL);
+
+    if (has_lapsed(json_object_get(record, key->key)) && json_object_del(record, key->key) == 0)
+        (void)write_record(cfg, record, NULL);
 }
 
 void config_own_refresh(void *arg, struct executor_config *out)
@@ -172,7 +191,7 @@ void config_own_refresh(void *arg, struct executor_config *out)
 
     if (!text)
         return;
-    json_auto_t *record = json_load_file(RECORD(own), 0, NULL);
+    json_auto_t *record = json_load_file(RECORD(own->cfg), 0, NULL);
     take_lapsed(own, record);
     config_own_follow(own, text);
     config_for_executor(own->cfg, out);
@@ -204,8 +223,7 @@ static bool contradicts(const struct config_key *key, const char *value, const c
     struct settings_line line;
 
     if (!settings_find(text, key->key, &line))
-        return key->scope == CONFIG_CLUSTER && !key->is_source && !key->stays_local &&
-               !is_default(key, value);
+        return !key->is_source && !key->stays_local && !is_default(key, value);
     return key->type == CONFIG_REGISTRIES ? have_other_entry(value, &line)
                                           : !has_value(text, key->key, value);
 }
@@ -239,7 +257,16 @@ json_t *config_own_conflicts(const struct config_own *own, const char *text)
 
     json_object_foreach(own->values, name, entry)
     {
-        if (!has_lapsed(entry) && contradicts(config_find_key(name), text_of(entry, "value"), text))
+        if (*text_of(entry, "error"))
+            json_array_append_new(
+                all,
+                json_pack(
+                    "{s:s,s:o,s:s}", "key", name, "text",
+                    json_sprintf("the other hosts do not get this host's %s: %s", name,
+                                 text_of(entry, "error")),
+                    "next",
+                    "correct the file, then: `sudo systemctl restart kpeer`; or give each host its own"));
+        else if (!has_lapsed(entry) && contradicts(config_find_key(name), text_of(entry, "value"), text))
             json_array_append_new(all, report_conflict(own, config_find_key(name), entry));
     }
     return all;

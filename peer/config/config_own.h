@@ -23,6 +23,9 @@ struct config_own {
 void config_own_init(struct config_own *own, struct config *cfg);
 void config_own_follow(struct config_own *own, const char *text);
 
+/* The user has typed this flag again, so it counts again. */
+void config_own_forget(const struct config *cfg, const struct config_key *key);
+
 /* The hooks of struct executor_settings; `own` is a struct config_own. */
 int config_own_store(void *own, const char *text, bool records, struct err *err);
 void config_own_refresh(void *own, struct executor_config *out);

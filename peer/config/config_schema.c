@@ -492,7 +492,7 @@ const struct config_key config_schema[] = {
      .type = CONFIG_REGISTRIES,
      .scope = CONFIG_CLUSTER,
      .is_source = true,
-     .effect = "within a minute",
+     .effect = "within a minute; this replaces all entries, with their CAs and credentials",
      FIELD(executor.registries)},
     {.key = "failover",
      .def = "auto",

@@ -232,18 +232,22 @@ static void announce_change(struct node *n, const char *before, const char *afte
 {
     struct settings_line other;
     char keys[ERR_TEXT_BYTES] = "";
+    bool is_news = false; /* a value that this host has itself is not */
 
     for (int pass = 0; pass < 2; pass++)
         for (struct settings_line line = {.rest = pass ? before : after}; settings_next(&line);) {
             bool found = settings_find(pass ? after : before, line.key, &other);
 
-            if (!found || (!pass && !settings_equal(&line, &other)))
-                (void)snprintf(keys + strlen(keys), sizeof keys - strlen(keys), "%s%s", *keys ? ", " : "",
-                               line.key);
+            if (found && (pass || settings_equal(&line, &other)))
+                continue;
+            is_news |= !settings_find(n->cfg.settings.own, line.key, &other);
+            (void)snprintf(keys + strlen(keys), sizeof keys - strlen(keys), "%s%s", *keys ? ", " : "",
+                           line.key);
         }
     if (!*keys)
         return;
-    out_text(out_event(n, EVENT_SETTINGS_CHANGED, &n->me->id), "%s", keys);
+    if (is_news)
+        out_text(out_event(n, EVENT_SETTINGS_CHANGED, &n->me->id), "%s", keys);
     n->settings.must_prepare = !is_node(n);
     if (!is_node(n) && n->work.main_step && n->work.main_kind == STEP_PREPARE)
         out_cancel(n, n->work.main_step); /* its registry may never answer */
@@ -372,8 +376,8 @@ static void submit_edits(struct node *n)
     s->edits[0] = '\0';
     for (struct settings_line edit = {.rest = n->cfg.settings.edits}; settings_next(&edit);)
         if (edit.mark != SETTINGS_FILL || !is_disputed(n, edit.key))
-            strncat(s->edits, edit.value - strlen(edit.key) - 2,
-                    strlen(edit.key) + (size_t)edit.value_bytes + 3);
+            mem_append_text(s->edits, SETTINGS_BYTES, edit.value - strlen(edit.key) - 2,
+                            strlen(edit.key) + (size_t)edit.value_bytes + 3);
     begin_call(n, 0);
 }
 

@@ -87,7 +87,7 @@ const char *settings_body(const char *text)
 uint64_t settings_serial(const char *text, const char *cluster_id)
 {
     char *end = NULL;
-    uint64_t serial = *text == '#' ? strtoull(text + 1, &end, DECIMAL) : 0;
+    uint64_t serial = *text == '#' ? strtoul(text + 1, &end, DECIMAL) : 0;
 
     return serial && *end == ' ' && strncmp(end + 1, cluster_id, strlen(cluster_id)) == 0 ? serial : 0;
 }

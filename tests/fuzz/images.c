@@ -122,7 +122,8 @@ static void extracted_archive(const uint8_t *bytes, size_t n)
     json_auto_t *images = json_object();
     json_auto_t *files = json_object();
     struct exec_ctx ctx = {0};
-    const struct layout layout = {&ctx, TEXTF("%s/layout", fuzz_folder()), architectures, images, files};
+    const struct layout layout = {&ctx, TEXTF("%s/layout", fuzz_folder()), architectures, images, files,
+                                  NULL};
     struct err err = {0};
     const char *key;
     json_t *value;

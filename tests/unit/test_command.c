@@ -153,7 +153,7 @@ static void test_wrong_usage(void **state)
         {"kpeer up --expect= 3", "wants a value"},
         {"kpeer members --json", "unknown flag --json"},
         {"kpeer --config /c up", "the command comes first"},
-        {"kpeer config apply /b /c", "\"/c\" is an extra argument"},
+        {"kpeer key show /c", "\"/c\" is an extra argument"},
         {"kpeer members --force", "unknown flag"},
         {"kpeer members --expect 3", "unknown flag"},
         {"kpeer members -o xml", "table, wide, json or yaml"},

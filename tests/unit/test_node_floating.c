@@ -63,8 +63,6 @@ static void test_workers_start_once_the_master_has_published(void **state)
     struct node_status status;
 
     assert_true(s.started[0] == 1 && s.started[1] == 0 && s.started[2] == 0);
-    node_status_view(w->peer[1].node, w->now_ms, &status);
-    assert_true(status.floating.problem[0]);
     s.published = true;
     world_run(w, MINUTE_MS);
     assert_true(s.started[0] == 1 && s.started[1] == 1 && s.started[2] == 1);

@@ -192,7 +192,7 @@ static const struct finding *fix_with(const char *settings)
 {
     assert_int_equal(parse(settings, NULL), 0);
     memcpy(world.cfg.registries, cfg.executor.registries, sizeof world.cfg.registries);
-    world.cfg.registry_count = cfg.executor.registry_count;
+    world.cfg.own_registry_count = world.cfg.registry_count = cfg.executor.registry_count;
     assert_int_equal(world_fix(&world), 0);
     assert_null(strstr(world.said, ENCODED));
     return world_finding(&world, "registries");

@@ -21,7 +21,6 @@
 
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789.:-"
 #define UPPERCASE       "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-#define RESET           "`kubectl -n " PROBE_NAMESPACE " delete secret " REGISTRIES_SECRET "`"
 
 /* ---- this host's copy: {entries, published, pending, settings} ---- */
 
@@ -228,7 +227,7 @@ static int check_entries(json_t *entries, struct err *err)
         json_dumpb(entries, NULL, 0, JSON_COMPACT) > REGISTRIES_SECRET_MAX_BYTES) {
         err_set(err, KPEER_ELIMIT, "the masters share more than %d registries or %zu bytes", REGISTRIES_MAX,
                 REGISTRIES_SECRET_MAX_BYTES);
-        return err_hint(err, "remove some from kpeer.yaml, or use smaller CA files; then: `sudo kpeer up`");
+        return err_hint(err, "remove some from the setting, or use smaller CA files");
     }
     json_object_foreach(entries, host, value)
     {
@@ -246,7 +245,8 @@ static int read_view(struct exec_ctx *ctx, const char *name, struct view *v, str
     if (code == 0)
         code = check_entries(v->shared, err);
     if (code && code != KPEER_EIO)
-        err_hint(err, "have the masters publish their settings again: " RESET);
+        err_hint(err,
+                 "`sudo kpeer config unset registries`; then set it again, unless a master's file has it");
     v->copy = load_copy(ctx);
     v->own = json_object();
     v->wanted = json_copy(v->shared);

@@ -8,9 +8,11 @@
 #include "peer/base/text.h"
 #include "peer/executor/images/images.h"
 #include "peer/executor/network/cni.h"
+#include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
 
 #define PROBE_MS 15000
+#define SLOW_MS  4000
 #define HUB      "registry-1.docker.io"
 
 enum source { PACKAGES, KUBERNETES, FLANNEL, APPLICATIONS, MIRROR_PACKAGES, MIRROR_IMAGES, SOURCES };
@@ -18,6 +20,7 @@ enum source { PACKAGES, KUBERNETES, FLANNEL, APPLICATIONS, MIRROR_PACKAGES, MIRR
 struct sources {
     char url[SOURCES][REFERENCE_BYTES]; /* SCHEME://HOST; empty: not needed */
     bool is_down[SOURCES];
+    bool is_slow; /* a probe had to wait */
     char flannel[2 * REFERENCE_BYTES];
 };
 
@@ -99,6 +102,7 @@ static bool is_unreachable(struct exec_ctx *ctx, const char *url)
 static void probe_sources(struct exec_ctx *ctx, struct sources *s, enum source first, enum source end)
 {
     pid_t child[SOURCES] = {0};
+    uint64_t began_ms = clock_ms();
     int status = 0;
 
     for (enum source i = first; i < end; i++) {
@@ -109,6 +113,7 @@ static void probe_sources(struct exec_ctx *ctx, struct sources *s, enum source f
     for (enum source i = first; i < end; i++)
         s->is_down[i] =
             child[i] > 0 && waitpid(child[i], &status, 0) > 0 && WIFEXITED(status) && WEXITSTATUS(status);
+    s->is_slow |= clock_ms() > began_ms + SLOW_MS;
 }
 
 /* Without the user's name and password. */
@@ -138,6 +143,8 @@ static int report_unreachable(struct exec_ctx *ctx, struct sources *s, struct er
     if (is_upstream && !s->is_down[MIRROR_PACKAGES] && !s->is_down[MIRROR_IMAGES])
         return err_hint(err, "if you trust %s: `sudo %s --mirror %s`", cfg->other_mirror.trusts, typed,
                         cfg->other_mirror.name);
+    if (s->is_down[PACKAGES] && !s->is_slow)
+        return 0; /* apt fails as quickly, and knows more about the cause */
     return err_hint(err, "check this host's DNS, route and proxy; or set %s; or use --bundle",
                     only_flannel ? "flannel.images" : "packages.mirror and images.mirror");
 }
@@ -159,6 +166,8 @@ int images_check_sources(struct exec_ctx *ctx, bool only_warn, struct err *err)
         return 0;
     int code = report_unreachable(ctx, &s, err);
     /* An installed runtime may have the images, or mirrors of its own. */
+    if (!code)
+        return 0;
     if (!only_warn && (s.is_down[PACKAGES] || !(exec_has_program("containerd") || exec_has_program("crio") ||
                                                 exec_ignores(ctx->cfg, "ImagePull", NULL))))
         return code;

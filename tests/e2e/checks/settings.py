@@ -74,6 +74,7 @@ def test_set_on_a_worker(trial: Trial) -> None:
     wait_until("the Service has addresses again", lambda: service(master, "web")[0], 30)
 
 
+@seldom
 def test_a_flag_on_one_host_reaches_all(trial: Trial) -> None:
     lab = trial.lab(3)
     first, master, late = lab.hosts
@@ -86,10 +87,14 @@ def test_a_flag_on_one_host_reaches_all(trial: Trial) -> None:
     late.kpeer("config", "unset", "mirror").expect(0)
     await_setting(lab.hosts, "mirror", "upstream", "default")
     assert not conflicts(first)
+    first.kpeer("up", "--mirror", "aliyun").expect(0)
+    assert ALIYUN not in late.kpeer("images", "list").text
+    late.kpeer("config", "set", "mirror=upstream").expect(0, f"{first.name}: its own mirror")
     late.kpeer("leave").expect(0)
     assert not late.has("/var/lib/kpeer/settings")
 
 
+@seldom
 def test_a_master_passes_on_the_changes_of_its_file(trial: Trial) -> None:
     lab = trial.lab(2)
     lab.form("--expect", "2")
@@ -98,11 +103,15 @@ def test_a_master_passes_on_the_changes_of_its_file(trial: Trial) -> None:
     master.configure("failover: false\nfailover_delay: 30s\n")
     master.kpeer("up").expect(0)
     await_setting([worker], "failover_delay", "30s", "cluster")
-    worker.kpeer("config", "set", "failover_delay=30s").expect(0)
-    master.configure("")
+    worker.kpeer("config", "set", "failover_delay=40s").expect(0, "only when the master's own value is removed")
+    worker.kpeer("config", "set", "failover_delay=30s", "registries={quay.io: {insecure: true}}").expect(0)
+    assert "quay.io" not in master.kpeer("config", "print", "-o", "yaml").expect(0).out
+    master.put("/etc/large.crt", CA * 200)
+    master.configure("registries: {ghcr.io: {insecure: true}}\nimages: {ca: /etc/large.crt}\n")
     master.kpeer("up").expect(0)
     await_setting(lab.hosts, "failover", "auto", "default")
-    assert setting(master, "failover_delay") == ("30s", "cluster")
+    assert setting(master, "failover_delay") == ("30s", "cluster") and conflicts(master) == ["images.ca"]
+    assert "quay.io" in worker.kpeer("config", "print", "-o", "json").json()["registries"]
 
 
 @seldom
