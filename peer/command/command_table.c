@@ -291,8 +291,7 @@ const struct command command_table[] = {
               "(default: /etc/kpeer/kubeadm.yaml) and /etc/kpeer/patches to a running cluster, one host at a "
               "time, and rolls back a change that breaks a component; --dry-run only shows the differences. "
               "export prints the cluster's configuration in force as such a file.",
-     .example = "  sudo kpeer config set backup.repository=/mnt/usb/kpeer\n  kpeer config print -o wide\n  "
-                "kpeer config print -o yaml > kpeer.yaml\n"
+     .example = "  sudo kpeer config set backup.repository=/mnt/usb/kpeer\n  kpeer config print -o wide\n"
                 "  kpeer config validate --config kpeer.yaml\n  sudo kpeer config apply --dry-run",
      .takes_agent_flags = true},
     {.name = "completion",

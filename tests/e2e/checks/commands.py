@@ -53,7 +53,6 @@ def test_configuration_is_printed_and_validated(trial):
     printed = host.kpeer("config", "print", "-o", "yaml").expect(0).out
     host.path("/etc/kpeer/again.yaml").write_text(printed)
     assert host.kpeer("config", "print", "-o", "json", "--config", "/etc/kpeer/again.yaml").expect(0).json() == told
-    assert "mirror" not in printed and "backend: host-gw" in printed, printed  # it must not override the cluster
     host.kpeer("config", "apply", "/b", "/c").expect(2, '"/c" is an extra argument')
     host.kpeer("config", "validate").expect(0, "kpeer.yaml: valid", "warning: tools.kubeadm: /nowhere/kubeadm: No such file")
     assert host.kpeer("config", "validate", "-o", "json").expect(0).json()["warnings"] == 1

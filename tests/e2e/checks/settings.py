@@ -111,7 +111,7 @@ def test_a_master_passes_on_the_changes_of_its_file(trial: Trial) -> None:
     master.kpeer("up").expect(0)
     await_setting(lab.hosts, "failover", "auto", "default")
     assert setting(master, "failover_delay") == ("30s", "cluster") and conflicts(master) == ["images.ca"]
-    assert "quay.io" in worker.kpeer("config", "print", "-o", "json").json()["registries"]
+    assert "quay.io" in " ".join(setting(worker, "registries"))
 
 
 @seldom
