@@ -59,7 +59,7 @@ def test_configuration_is_printed_and_validated(trial):
     file.write_text("expect: 3\nexpct: 4\n")
     host.kpeer("config", "validate").expect(2, "kpeer.yaml:2:1", "expct")
     file.unlink()
-    host.kpeer("config", "shout").expect(2, "not one of print, validate")
+    host.kpeer("config", "shout").expect(2, "not one of print, set, unset, validate")
     host.kpeer("config", "validate").expect(0, "not found: using the defaults")
 
 
