@@ -39,4 +39,4 @@ def test_one_flag_is_enough(trial: Trial) -> None:
     assert wait_until(f"a page at {url}", lambda: page(lab, url), 120).startswith("pod web-")
     for host in lab.hosts:
         host.run("crictl", "pull", "nginx").expect(0)
-    trial.note(f"refused after {refused.seconds:.1f} s; kpeer up took " + ", ".join(f"{up.seconds:.0f} s" for up in ups))
+    trial.note(f"refused after {refused.seconds:.1f} s; up took " + ", ".join(f"{up.seconds:.0f} s" for up in ups))
