@@ -143,6 +143,13 @@ static void remove_nodes(struct exec_ctx *ctx, const char *own)
                           NULL);
 }
 
+/* If this host has the name of an old Node, the kubelet has started that Node's kube-proxy before kubeadm
+ * replaced the lost master's address in its ConfigMap. */
+static int restart_proxy(struct exec_ctx *ctx, struct err *err)
+{
+    return api_delete_each(ctx, API_RETRY, API_SYSTEM "/pods?labelSelector=k8s-app%3Dkube-proxy", "", err);
+}
+
 /* A backup without this part lacks the files that its configuration may mount, so kpeer's own is used. */
 static int load_custom(const struct parts_folder *f, json_t **out, struct err *err)
 {
@@ -206,6 +213,8 @@ int adopt_step_init(struct exec_ctx *ctx, const struct step *step, struct step_r
         rc = volumes_withdraw(ctx, err);
     if (rc == 0)
         rc = keep_network(ctx, err);
+    if (rc == 0)
+        rc = restart_proxy(ctx, err);
     cleanup_free char *made = file_text(PARTS_PATH(&f, NAME_FILE), BACKUP_NAME_BYTES);
     if (rc == 0)
         rc = ledger_record_recovery(ctx, made ? made : "", err);
