@@ -19,3 +19,6 @@ endif()
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/sim/CMakeLists.txt)
   add_subdirectory(sim)
 endif()
+
+add_executable(vm_pause vm/pause.c)
+target_link_libraries(vm_pause PRIVATE kpeer_executor)

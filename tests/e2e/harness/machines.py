@@ -105,13 +105,13 @@ class Machine:
 
 class Machines:
     """Machines with kpeer and one key. clones: they share name and machine-id. disk: a folder, there as /dev/vdb.
-    bare: without kpeer and key."""
+    bare: without kpeer and key. packages: the same, but with these, and no package of kpeer is built."""
 
-    def __init__(self, count=1, release="trixie", clones=False, disk=None, config="", bare=False):
-        made = package(release)
+    def __init__(self, count=1, release="trixie", clones=False, disk=None, config="", bare=False, packages=()):
+        made = None if packages else package(release)
         self.hosts, self.name = [], "machines"
         if not (FOLDER / release).exists():
-            self.tool("make", release, *libraries(made))
+            self.tool("make", release, *(packages or libraries(made)))
         words = ["--clones"] if clones else []
         self.down()  # a run that was killed left its machines
         with Lab.guard:
@@ -119,7 +119,7 @@ class Machines:
         try:
             self.tool("start", count, release, *words, *(["--disk", disk] if disk else []))
             self.hosts = [Machine(number, self) for number in range(1, count + 1)]
-            if not bare:
+            if made and not bare:
                 self.furnish(made, config)
         except BaseException:
             self.down()
