@@ -46,18 +46,22 @@ static void add_repository(struct sources *s, enum source which, const char *url
                       TEXTF("%.*s", (int)(host + 3 - url) + (int)strcspn(host + 3, "/"), url));
 }
 
+static bool uses_aliyun(const struct executor_config *cfg)
+{
+    return reference_is_aliyun(cfg->image_repository) || reference_is_aliyun(cfg->images.mirror);
+}
+
 /* A registry that the user has set up may need more than a probe can offer, so it is left out. */
 static void list_sources(struct exec_ctx *ctx, struct sources *s)
 {
     const struct executor_config *cfg = ctx->cfg;
     bool lacks_kubeadm = !exec_has_program(exec_tool(ctx, TOOL_KUBEADM));
-    bool has_mirror = reference_is_aliyun(cfg->image_repository) || reference_is_aliyun(cfg->images.mirror);
     struct parse_images images = {0};
     char name[REFERENCE_BYTES];
 
     if (lacks_kubeadm && cfg->packages.install && !cfg->packages.folder[0])
         add_repository(s, PACKAGES, cfg->packages.minor_url);
-    if (cfg->images.archives[0] || !(has_mirror || s->url[PACKAGES][0]))
+    if (cfg->images.archives[0] || !(uses_aliyun(cfg) || s->url[PACKAGES][0]))
         return;
     add_registry(cfg, s, APPLICATIONS, "docker.io");
     if (cfg->images.insecure || (cfg->images.mirror[0] && !reference_is_aliyun(cfg->images.mirror)))
@@ -143,8 +147,8 @@ static int report_unreachable(struct exec_ctx *ctx, struct sources *s, struct er
     if (is_upstream && !s->is_down[MIRROR_PACKAGES] && !s->is_down[MIRROR_IMAGES])
         return err_hint(err, "if you trust %s: `sudo %s --mirror %s`", cfg->other_mirror.trusts, typed,
                         cfg->other_mirror.name);
-    if (s->is_down[PACKAGES] && !s->is_slow)
-        return 0; /* apt fails as quickly, and knows more about the cause */
+    if (!s->is_slow && (s->is_down[PACKAGES] || !uses_aliyun(cfg)))
+        return 0; /* the download fails as quickly, and tells more about the cause */
     return err_hint(err, "check this host's DNS, route and proxy; or set %s; or use --bundle",
                     only_flannel ? "flannel.images" : "packages.mirror and images.mirror");
 }
