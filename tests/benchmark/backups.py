@@ -11,8 +11,8 @@ from collections.abc import Callable
 from harness.full import FullLab
 from harness.lab import Host, wait_until
 from kpeerlab import state
-from years_checks.moves import VOLUMES
-from years_checks.repository import SECONDS, back_up, create_volume, form
+from lifecycle_tests.moves import VOLUMES
+from lifecycle_tests.repository import SECONDS, back_up, create_volume, form
 
 from . import report
 from .figures import Figures, Summary

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from harness.full import FullLab
 from harness.lab import Host, kubernetes, wait_until
 from kpeerlab import state
-from years_checks.volumes import claims_and_pod
+from lifecycle_tests.volumes import claims_and_pod
 
 from . import report
 from .figures import Aim, Figures

@@ -8,9 +8,9 @@ from collections.abc import Callable
 from harness.full import FullLab
 from harness.lab import Host, wait_until
 from kpeerlab import state
-from years_checks.floating import deployment
-from years_checks.moves import MOVE_SECONDS, VOLUMES, offer_rsync
-from years_checks.volumes import claims_and_pod
+from lifecycle_tests.floating import deployment
+from lifecycle_tests.moves import MOVE_SECONDS, VOLUMES, offer_rsync
+from lifecycle_tests.volumes import claims_and_pod
 
 from . import report
 from .figures import Figures

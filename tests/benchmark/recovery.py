@@ -10,8 +10,8 @@ from harness.asker import Asker
 from harness.full import FullLab
 from harness.lab import kubernetes, wait_until
 from kpeerlab import state
-from years_checks.failover import application
-from years_checks.floating import apply
+from lifecycle_tests.failover import application
+from lifecycle_tests.floating import apply
 
 from . import report
 from .figures import Aim

@@ -61,7 +61,7 @@ def check_parses(tables, where, code, faults):
 
 def used_in(tests):
     """The names of blocks that tests run."""
-    return {name for path in tests.glob("e2e/*checks/*.py") for name in USED.findall(path.read_text(encoding="utf-8"))}
+    return {name for path in tests.glob("e2e/*_tests/*.py") for name in USED.findall(path.read_text(encoding="utf-8"))}
 
 
 def check_marks(where, text, used, faults):

@@ -1,4 +1,4 @@
-/* Creating a namespace's objects, with an API in memory. years_checks/namespace.py has the real one. */
+/* Creating a namespace's objects, with an API in memory. lifecycle_tests/namespace.py has the real one. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* The parts of the backup repository that need no restic. years_checks/repository.py has the rest. */
+/* The parts of the backup repository that need no restic. lifecycle_tests/repository.py has the rest. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

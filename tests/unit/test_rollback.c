@@ -1,4 +1,4 @@
-/* A master's part in a rollback. What needs a running etcd is tested by `years -k rollback`. */
+/* A master's part in a rollback. What needs a running etcd is tested by `lifecycle -k rollback`. */
 #include "tests/unit/backup_world.h"
 
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-/* pause UID MILLISECONDS: pauses a pod as a backup does, and waits to be killed. For vm_checks/freeze.py. */
+/* pause UID MILLISECONDS: pauses a pod as a backup does, and waits to be killed. For boot_tests/freeze.py. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>

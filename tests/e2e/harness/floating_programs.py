@@ -1,4 +1,4 @@
-"""The programs that checks/floating.py runs on hosts and on the client. The first argument names one."""
+"""The programs that agent_tests/floating.py runs on hosts and on the client. The first argument names one."""
 
 import contextlib
 import http.server

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from harness.lab import KEY, Host, Lab, wait_until
 from harness.operations import install
 from harness.released import WITH_REPOSITORY, released
-from years_checks import upgrade
-from years_checks.moves import VOLUMES
+from lifecycle_tests import upgrade
+from lifecycle_tests.moves import VOLUMES
 
 from .checks import bound_volumes
 from .life import ALL, CREDENTIALS, KUBELET, REPOSITORY, SECONDS, Backup, Life, application_of

@@ -8,8 +8,8 @@ import time
 from harness.lab import Host, wait_until
 from harness.workload import DATABASES, Object, has_ended, is_ready
 from harness.workload_report import second_writers
-from years_checks.moves import VOLUMES
-from years_checks.repository import frozen_pods, rows
+from lifecycle_tests.moves import VOLUMES
+from lifecycle_tests.repository import frozen_pods, rows
 
 from .life import ALL, SECONDS, Claim, Life, application_of
 

@@ -17,7 +17,7 @@ from harness.operations import KUBEADM_FILE
 from harness.run import Trial
 from harness.workload import BUILT, DATABASES, NAMESPACE, PROGRAM, RECORDS, Object, Workload, load_images
 from harness.workload_report import Request, parse_requests
-from years_checks import upgrade
+from lifecycle_tests import upgrade
 
 from . import api
 

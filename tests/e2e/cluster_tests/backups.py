@@ -6,9 +6,9 @@ from typing import Any
 from harness.lab import wait_until
 from harness.run import seldom
 from harness.workload import NAMESPACE, Workload
-from years_checks.masters import BACK_SECONDS
-from years_checks.moves import VOLUMES
-from years_checks.repository import SECONDS, acknowledged, assert_holds, back_up, form
+from lifecycle_tests.masters import BACK_SECONDS
+from lifecycle_tests.moves import VOLUMES
+from lifecycle_tests.repository import SECONDS, acknowledged, assert_holds, back_up, form
 
 
 @seldom

@@ -85,7 +85,7 @@ def plug_in_stick(host):
 
 
 def test_bare_hosts_become_a_cluster_and_bare_again(trial):
-    count = 2 if trial.options.quick else 3  # the suite `real` forms three
+    count = 2 if trial.options.quick else 3  # the suite `cluster` forms three
     lab = trial.bare(count, flaws=FLAWS, bind=f"{CACHE}/images:{IMAGES}", config=CONFIG)
     plug_in_stick(lab.hosts[1])
     before = {host.name: Tree(host.root) for host in lab.hosts}

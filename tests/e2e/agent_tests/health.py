@@ -7,7 +7,7 @@ import time
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from checks.why import stop, up
+from agent_tests.why import stop, up
 from harness.agree import all_ready, master_of, worker_of
 from harness.lab import wait_until
 from harness.run import Trial, seldom

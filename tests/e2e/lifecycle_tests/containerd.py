@@ -7,7 +7,7 @@ from harness.containerd_packages import add_beside, shape_as_docker_2
 from harness.lab import Host, Skip, kubernetes, wait_until
 from harness.run import Trial
 from harness.workload import Workload
-from ready_checks.formation import CACHE, CONFIG, IMAGES, plug_in_stick
+from install_tests.formation import CACHE, CONFIG, IMAGES, plug_in_stick
 
 from .upgrade import CONTAINERD
 

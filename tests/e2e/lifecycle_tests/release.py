@@ -2,7 +2,7 @@
 
 import signal
 
-from checks.newer import install
+from agent_tests.newer import install
 from harness.agree import all_ready, master_of
 from harness.lab import wait_until
 from harness.outside import Outside

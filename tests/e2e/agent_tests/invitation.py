@@ -6,7 +6,7 @@ from harness.agree import one_cluster
 from harness.lab import wait_until
 from harness.run import seldom
 
-from checks.keys import code_in
+from agent_tests.keys import code_in
 
 WARNING = re.compile(r"^(cause|waiting|note|failed|WARNING|\s+try):", re.M)
 

@@ -10,8 +10,8 @@ from harness.agree import all_ready, master_of, nodes_of, one_cluster, record_of
 from harness.lab import STATE, wait_until
 from harness.run import seldom
 
-from checks.habits import all_say, cause
-from checks.strangers import change_card, clone, identity_of, move, switch_on
+from agent_tests.habits import all_say, cause
+from agent_tests.strangers import change_card, clone, identity_of, move, switch_on
 
 
 def snapshot(host):

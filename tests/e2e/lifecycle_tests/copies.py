@@ -4,7 +4,7 @@ import json
 import shutil
 import subprocess
 
-from checks.snapshots import becomes_its_own
+from agent_tests.snapshots import becomes_its_own
 from harness.agree import master_of
 from harness.lab import wait_until
 

@@ -8,8 +8,8 @@ from harness.agree import all_ready, all_well, master_of, one_cluster, worker_of
 from harness.lab import KEY, wait_until
 from harness.run import seldom
 
-from checks.strangers import change_card
-from checks.why import shut
+from agent_tests.strangers import change_card
+from agent_tests.why import shut
 
 
 def wiped(lab, *hosts):

@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import tarfile
 
-from checks.secrets import TOKEN, minted, shapes
+from agent_tests.secrets import TOKEN, minted, shapes
 from harness.agree import all_ready, master_of
 from harness.lab import STATE, wait_until
 

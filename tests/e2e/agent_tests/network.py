@@ -1,4 +1,4 @@
-"""Clusters without Flannel, on light hosts. years_checks/network.py has the same with real Kubernetes."""
+"""Clusters without Flannel, on light hosts. lifecycle_tests/network.py has the same with real Kubernetes."""
 
 from harness import standin_network as network
 from harness.agree import all_ready, master_of, worker_of

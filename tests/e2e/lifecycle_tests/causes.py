@@ -4,7 +4,7 @@ import json
 import re
 import time
 
-from checks.health import well
+from agent_tests.health import well
 from harness.agree import master_of
 from harness.lab import KEY, wait_until
 

@@ -3,8 +3,8 @@
 import re
 import subprocess
 
-from checks.hosts import findings
-from checks.keys import code_in
+from agent_tests.hosts import findings
+from agent_tests.keys import code_in
 from harness.agree import one_cluster
 from harness.lab import KEY, wait_until
 from harness.run import seldom

@@ -30,7 +30,7 @@ def change_card(host):
 
 @seldom
 def test_a_workers_address_changes_while_the_group_stands(trial):
-    """It may be a copy, so its Node stays where it was. (One that is none: years_checks/masters.py.)"""
+    """It may be a copy, so its Node stays where it was. (One that is none: lifecycle_tests/masters.py.)"""
     lab = trial.lab(3)
     lab.form("--expect", "3")
     record, worker, master = record_of(lab.hosts), worker_of(lab.hosts), master_of(lab.hosts)

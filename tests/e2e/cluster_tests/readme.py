@@ -10,9 +10,9 @@ from harness.lab import Lab, kubernetes, wait_until
 from harness.package import bring
 from harness.run import Trial, seldom
 from harness.workload import Workload
-from ready_checks.formation import UP_SECONDS
-from years_checks.dns import wait_for_local_dns
-from years_checks.upgrade import NEXT, OWN, offer, upgrade_one_minor
+from install_tests.formation import UP_SECONDS
+from lifecycle_tests.dns import wait_for_local_dns
+from lifecycle_tests.upgrade import NEXT, OWN, offer, upgrade_one_minor
 
 # A person walks to the second host, and then to the third. Seconds after the first command.
 ARRIVALS = (120, 140)

@@ -7,7 +7,7 @@ from harness.agree import all_ready
 from harness.document import CODE, lines, play
 from harness.lab import wait_until
 from harness.run import Trial, seldom
-from ready_checks.formation import UP_SECONDS
+from install_tests.formation import UP_SECONDS
 
 from .readme import WARNING, install, page
 

@@ -10,7 +10,7 @@ import time
 from harness.asker import Asker
 from harness.lab import SLACK, Lab, Skip, kubernetes, wait_until
 from harness.run import Trial
-from ready_checks import images
+from install_tests import images
 
 from .masters import BACK_SECONDS, await_masters
 

@@ -4,8 +4,8 @@ from harness.agree import all_ready, master_of, nodes_of, one_cluster
 from harness.lab import KEY, wait_until
 from harness.run import seldom
 
-from checks.habits import cause
-from checks.survey import up as up_by_clock
+from agent_tests.habits import cause
+from agent_tests.survey import up as up_by_clock
 
 
 def living(hosts, away):

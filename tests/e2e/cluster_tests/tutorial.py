@@ -3,7 +3,7 @@
 from harness.agree import master_of, nodes_of
 from harness.lab import Skip, kubernetes
 from harness.run import seldom
-from ready_checks.formation import IMAGES, UP_SECONDS, assert_pods_answer
+from install_tests.formation import IMAGES, UP_SECONDS, assert_pods_answer
 
 LEGACY = "kubernetes/apt"
 

@@ -2,7 +2,7 @@
 
 import time
 
-from checks.verify import EACH_HOST, checks, left, was_removed
+from agent_tests.verify import EACH_HOST, checks, left, was_removed
 from harness.agree import master_of, worker_of
 from harness.lab import kubernetes, wait_until
 from harness.run import Trial

@@ -4,9 +4,9 @@ from harness.agree import all_ready, master_of
 from harness.lab import wait_until
 from harness.outside import Outside
 from harness.run import seldom
-from years_checks.backup import deploy, objects, restored
-from years_checks.floating import VIRTUAL_IP
-from years_checks.masters import FORM_SECONDS, await_masters, masters_of, serve, unplugged
+from lifecycle_tests.backup import deploy, objects, restored
+from lifecycle_tests.floating import VIRTUAL_IP
+from lifecycle_tests.masters import FORM_SECONDS, await_masters, masters_of, serve, unplugged
 
 
 @seldom

@@ -7,7 +7,7 @@ import stat
 import subprocess
 import tempfile
 
-from checks.verify import checks
+from agent_tests.verify import checks
 from harness.full import Registry
 from harness.lab import wait_until
 
