@@ -4,7 +4,7 @@ import json
 import time
 
 from agent_tests.health import (end_certificate, fill_disk, is_renewed, lose_name_server, mended, metric, sick,
-                               well)
+                                well)
 from harness.agree import master_of, worker_of
 from harness.hold import compiled
 from harness.lab import wait_until
