@@ -82,7 +82,7 @@ exits with 1 if an object or a volume failed. Repeat it to complete the restore,
 
 *--to* _backup_
 	Roll back to _latest_, to the newest backup whose UTC time starts with _backup_ (such as _2026-12-28T21_), or to a
-	file. A file of an older kpeer needs its code; its automatic backups cannot be used.
+	file. A file of kpeer 0.2.0 or earlier needs its code; its automatic backups cannot be used.
 
 *--namespace* _name_
 	With *--to*: restore only this namespace, without a rollback.

@@ -28,7 +28,7 @@ root.
 	A claim uses the volume.
 
 *unused*
-	The directory is empty and has no claim, such as a spare volume of an older kpeer.
+	The directory is empty and has no claim, such as a spare volume of kpeer 0.2.0.
 
 *reserved*
 	The volume holds the data of a claim that the API does not have, as after *kpeer-restore*(1). Apply the claim again to

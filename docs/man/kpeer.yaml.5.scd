@@ -280,7 +280,7 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 *network_policy*
 	Whether NetworkPolicy is enforced in a cluster with Flannel. _auto_ installs the controller,
 	kube-network-policies, in a new cluster and leaves an existing one as it is. _true_ installs it there too, once no host has
-	an older kpeer. _false_ removes it; on a worker, it turns enforcement off for that host. A host whose kernel lacks
+	kpeer 0.1.0. _false_ removes it; on a worker, it turns enforcement off for that host. A host whose kernel lacks
 	nft\_queue joins without enforcing, and *kpeer status* warns once a policy exists. Default: _auto_.
 	Scope: _cluster_. Example: _network_policy: true_.
 
@@ -358,7 +358,7 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	*ca*: a PEM file with the registry's CA, up to 256 KiB. *credentials_file*: a file with _USER:PASSWORD_, of mode 0600.
 	*insecure*: use plain HTTP. *skip_verify*: do not verify the registry's certificate.
 	A mirror is contacted as the entry of its own _HOST[:PORT]_ says. The entry "\*" gives mirrors to all other registries. At
-	most 16 entries. A change, also of a credentials file, takes effect with *kpeer up*. In the environment, write the map on
+	most 16 entries. After changing a file that it names, repeat *kpeer config set*, or *kpeer up* for a host's own entry. In the environment, write the map on
 	one line, as in the example.
 	Scope: _cluster_. Example: _registries: {docker.io: {mirrors: [https://cache.example]}, cache.example: {ca: /etc/kpeer/ca.crt}}_.
 
