@@ -8,7 +8,8 @@
 /* The field `repository` of the agent's status (report_backups); NULL if the cluster has none. */
 json_t *backup_repository_status(const struct call *call);
 
-/* One query of peer/executor/repository/query.c. Without an agent, it asks for the password. Takes `request`.
+/* One query of peer/executor/backup/restic/query.c. Without an agent, it asks for the password. Takes
+ * `request`.
  */
 int backup_repository_ask(const struct call *call, json_t *request, json_t **out, struct err *err);
 

@@ -10,7 +10,7 @@
 #include "peer/command/collect.h"
 #include "peer/command/command.h"
 #include "peer/command/daemon.h"
-#include "peer/executor/spawn.h"
+#include "peer/executor/base/spawn.h"
 #include "peer/base/file.h"
 #include "protocol/base/mem.h"
 

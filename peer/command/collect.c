@@ -16,7 +16,7 @@
 #include "peer/config/config_report.h"
 #include "peer/executor/journal/journal.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/spawn.h"
+#include "peer/executor/base/spawn.h"
 #include "peer/command/redact.h"
 #include "peer/control/last_error.h"
 #include "peer/report/report.h"

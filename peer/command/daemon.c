@@ -15,7 +15,7 @@
 #include "peer/base/text.h"
 #include "peer/config/config_load.h"
 #include "peer/control/notify.h"
-#include "peer/executor/spawn.h"
+#include "peer/executor/base/spawn.h"
 #include "protocol/base/mem.h"
 
 #define START_MS    90000 /* as long as systemd gives a service */

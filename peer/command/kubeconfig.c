@@ -3,7 +3,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "peer/executor/kube/yamltree.h"
+#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
 
 #define FETCH_MS 60000

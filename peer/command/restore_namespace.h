@@ -1,4 +1,5 @@
-/* `kpeer restore --to BACKUP --namespace NAME`, for cmd_restore.c. peer/executor/namespace does the work. */
+/* `kpeer restore --to BACKUP --namespace NAME`, for cmd_restore.c. peer/executor/backup/namespace does the
+ * work. */
 #ifndef KPEER_RESTORE_NAMESPACE_H
 #define KPEER_RESTORE_NAMESPACE_H
 

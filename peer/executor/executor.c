@@ -14,8 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/executor/answers.h"
-#include "peer/executor/context.h"
+#include "peer/executor/base/answers.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/jobs.h"
 #include "peer/executor/log_limit.h"
 #include "protocol/wire/step.h"

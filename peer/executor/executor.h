@@ -122,7 +122,7 @@ enum failover_setting { FAILOVER_AUTO = 0, FAILOVER_ON, FAILOVER_OFF };
 
 enum cni_setting { CNI_SETTING_FLANNEL = 0, CNI_SETTING_NONE };
 
-/* Of STEP_NAMESPACE_CREATE: namespace/namespace.h. */
+/* Of STEP_NAMESPACE_CREATE: backup/namespace/namespace.h. */
 enum namespace_stage {
     NAMESPACE_CHECK,   /* only predict the results */
     NAMESPACE_PREPARE, /* what comes before the data: nothing that starts a pod or gets a new volume */

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/context.h"
-#include "peer/executor/web.h"
+#include "peer/executor/base/context.h"
+#include "peer/executor/base/web.h"
 #include "peer/executor/worker.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/content.h"

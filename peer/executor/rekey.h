@@ -5,7 +5,7 @@
 #ifndef KPEER_REKEY_H
 #define KPEER_REKEY_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 /* Without a key file (the key came by another way) there is nothing to do. KPEER_EREFUSED: what is there is
  * no key, or that of another group; it is left as it is. */

@@ -1,8 +1,8 @@
 /* What `kpeer config set` needs root or Kubernetes for. The configuration already has the new values. */
 #include "peer/base/text.h"
-#include "peer/executor/host/check.h"
-#include "peer/executor/host/cluster_registries.h"
-#include "peer/executor/repository/settings.h"
+#include "peer/executor/backup/restic/settings.h"
+#include "peer/executor/preflight/check.h"
+#include "peer/executor/preflight/cluster_registries.h"
 #include "peer/executor/worker.h"
 #include "protocol/wire/settings.h"
 

@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "protocol/wire/step.h"
 
 /* The most that a step may take, in milliseconds: what the asker wants, an hour at most. Without a wish of

@@ -2,7 +2,8 @@
  * The order that a host takes another kpeer: which files may be installed, signed with the key of the
  * cluster's administrator.
  *
- * This module only packs and unpacks it. The root side signs and verifies (peer/executor/pki/admin.h). Pure.
+ * This module only packs and unpacks it. The root side signs and verifies
+ * (peer/executor/certificates/admin.h). Pure.
  */
 #ifndef KPEER_PROGRAM_ORDER_H
 #define KPEER_PROGRAM_ORDER_H

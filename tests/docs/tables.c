@@ -22,7 +22,7 @@
 
 #include "discovery/discovery.h"
 #include "peer/command/command.h"
-#include "peer/executor/host/check.h"
+#include "peer/executor/preflight/check.h"
 #include "peer/agent/fields.h"
 #include "peer/agent/filter.h"
 #include "peer/agent/metrics.h"

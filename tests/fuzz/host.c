@@ -1,9 +1,9 @@
 /* Files of the kernel and the distribution. */
 #include <stdio.h>
 
-#include "peer/executor/host/parse.h"
-#include "peer/executor/host/parse_firewall.h"
-#include "peer/executor/host/parse_net.h"
+#include "peer/executor/formats/parse.h"
+#include "peer/executor/formats/parse_net.h"
+#include "peer/executor/preflight/parse_firewall.h"
 #include "protocol/base/wanted.h"
 #include "protocol/check/check.h"
 #include "protocol/wire/field.h"

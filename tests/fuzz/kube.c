@@ -2,7 +2,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "peer/executor/pki/ca.h"
+#include "peer/executor/tls/ca.h"
 #include "peer/executor/network/flannel.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/network/rules.h"

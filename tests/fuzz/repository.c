@@ -5,7 +5,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/repository/server.h"
+#include "peer/executor/backup/restic/server.h"
 #include "tests/fuzz/fuzz.h"
 
 #define ABC "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad" /* SHA-256 of "abc" */

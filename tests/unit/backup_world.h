@@ -15,8 +15,8 @@
 #include <sys/types.h>
 #include <cmocka.h>
 
-#include "peer/executor/context.h"
-#include "peer/executor/pki/ca.h"
+#include "peer/executor/base/context.h"
+#include "peer/executor/tls/ca.h"
 #include "protocol/formation/record.h"
 #include "protocol/trust/shares.h"
 #include "tests/unit/temp_root.h"

@@ -12,7 +12,7 @@
 #ifndef KPEER_TESTS_FAKE_API_H
 #define KPEER_TESTS_FAKE_API_H
 
-#include "peer/executor/web.h"
+#include "peer/executor/base/web.h"
 
 #define FAKE_API_KUBECONFIG "clusters:\n- cluster: {server: 'http://192.0.2.1:6443'}\n"
 

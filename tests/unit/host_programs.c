@@ -10,7 +10,7 @@
 
 #include "host_world.h"
 #include "peer/base/file.h"
-#include "peer/executor/spawn.h"
+#include "peer/executor/base/spawn.h"
 #include "protocol/base/mem.h"
 
 #define PATH_BYTES 512

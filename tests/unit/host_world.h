@@ -6,8 +6,8 @@
 #ifndef KPEER_HOST_WORLD_H
 #define KPEER_HOST_WORLD_H
 
-#include "peer/executor/context.h"
-#include "peer/executor/spawn.h"
+#include "peer/executor/base/context.h"
+#include "peer/executor/base/spawn.h"
 #include "protocol/wire/step.h"
 
 struct world {

@@ -10,7 +10,7 @@
 #include <stdatomic.h>
 
 #include "peer/agent/sharing.h"
-#include "peer/executor/shared.h"
+#include "peer/executor/base/shared.h"
 #include "tests/unit/temp_root.h"
 
 #define HOSTS_MAX 4

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/host/arp.h"
+#include "peer/executor/preflight/arp.h"
 
 static const struct arp_place place[] = {
     {.index = 2, .interface = "eth0", .address = "10.0.2.15", .mac = {2, 0, 0, 0, 0, 1}},

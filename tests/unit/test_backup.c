@@ -15,11 +15,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "peer/executor/backup/backup.h"
-#include "peer/executor/controlplane/etcd.h"
-#include "peer/executor/backup/keep.h"
+#include "peer/executor/backup/etcd/backup.h"
+#include "peer/executor/etcd/etcd.h"
+#include "peer/executor/backup/archive/keep.h"
 #include "peer/executor/controlplane/mastership.h"
-#include "peer/executor/backup/parts.h"
+#include "peer/executor/backup/archive/parts.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/content.h"
 

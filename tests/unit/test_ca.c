@@ -12,7 +12,7 @@
 #include <openssl/x509v3.h>
 #include <cmocka.h>
 
-#include "peer/executor/pki/ca.h"
+#include "peer/executor/tls/ca.h"
 
 static struct ca ca;
 static time_t now;

@@ -17,8 +17,8 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/repository/capture.h"
-#include "peer/executor/repository/freeze.h"
+#include "peer/executor/backup/restic/capture.h"
+#include "peer/executor/backup/restic/freeze.h"
 #include "tests/unit/temp_root.h"
 
 #define WAIT_MS 30000

@@ -16,8 +16,8 @@
 #include <cmocka.h>
 
 #include "peer/base/kubeconfigs.h"
-#include "peer/executor/pki/follow.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/certificates/follow.h"
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "tests/unit/certificates_world.h"
 #include "tests/unit/temp_root.h"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/custom/changes.h"
+#include "peer/executor/kubeadm/config/changes.h"
 #include "protocol/base/mem.h"
 
 static void expect_changes(const char *before, const char *after, const char *wanted)

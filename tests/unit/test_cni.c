@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/host/check.h"
 #include "peer/executor/network/cni.h"
+#include "peer/executor/preflight/check.h"
 #include "tests/unit/host_world.h"
 
 #define FLANNEL_FILE "10-flannel.conflist"

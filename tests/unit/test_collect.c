@@ -18,7 +18,7 @@
 
 #include "peer/command/collect.h"
 #include "peer/config/config_load.h"
-#include "peer/executor/spawn.h"
+#include "peer/executor/base/spawn.h"
 #include "protocol/trust/keytext.h"
 #include "protocol/base/mem.h"
 

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/host/containerd.h"
-#include "peer/executor/host/parse_daemon.h"
-#include "peer/executor/host/parse_toml.h"
+#include "peer/executor/containerd/containerd.h"
+#include "peer/executor/formats/parse_toml.h"
+#include "peer/executor/preflight/parse_daemon.h"
 
 #define PAUSE "registry.k8s.io/pause:3.9"
 

@@ -10,11 +10,11 @@
 #include <cmocka.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/custom/custom.h"
-#include "peer/executor/custom/edits.h"
-#include "peer/executor/custom/encrypt.h"
-#include "peer/executor/custom/mounted.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/kubeadm/config/edits.h"
+#include "peer/executor/kubeadm/config/encrypt.h"
+#include "peer/executor/kubeadm/config/mounted.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/check.h"
 #include "tests/unit/temp_root.h"

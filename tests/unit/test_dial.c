@@ -14,8 +14,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "peer/executor/health/dial.h"
 #include "peer/executor/health/inside.h"
+#include "peer/executor/system/dial.h"
 
 #define MTU 1400
 

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/host/check.h"
-#include "peer/executor/host/host.h"
+#include "peer/executor/preflight/check.h"
+#include "peer/executor/preflight/host.h"
 #include "tests/unit/temp_root.h"
 
 #define MB (1024UL * 1024)

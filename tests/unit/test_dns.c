@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/apps/dns.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/network/dns.h"
 #include "tests/unit/objects.h"
 
 #define NODE(name, version, ready)                                                                           \

@@ -9,11 +9,11 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "peer/executor/pki/ca.h"
-#include "peer/executor/kubeadm/discovery.h"
+#include "peer/executor/tls/ca.h"
+#include "peer/executor/cluster/discovery.h"
 #include "peer/executor/kubeadm/documents.h"
 #include "peer/executor/kube/manifest.h"
-#include "peer/executor/kube/yamltree.h"
+#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
 
 #define TOKEN "abcdef.0123456789abcdef"

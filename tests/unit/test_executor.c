@@ -25,7 +25,7 @@
 #include "peer/base/file.h"
 #include "peer/executor/journal/journal.h"
 #include "peer/executor/log_limit.h"
-#include "peer/executor/spawn.h"
+#include "peer/executor/base/spawn.h"
 #include "protocol/base/mem.h"
 #include "protocol/formation/record.h"
 #include "protocol/wire/content.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/host/parse_firewall.h"
+#include "peer/executor/preflight/parse_firewall.h"
 #include "protocol/base/mem.h"
 
 #define PODS  "10.244.0.0/16"

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "host_world.h"
-#include "peer/executor/host/host.h"
+#include "peer/executor/preflight/host.h"
 
 #define CUTS_MAX 4000
 

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "peer/executor/network/flannel.h"
-#include "peer/executor/kube/yamltree.h"
+#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
 
 static struct yamltree tree;

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/floating/floating.h"
-#include "peer/executor/floating/link.h"
+#include "peer/executor/loadbalancer/floating.h"
+#include "peer/executor/loadbalancer/link.h"
 #include "protocol/base/mem.h"
 
 static void assert_set(const char *text, size_t count, const char *first, const char *last)

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/host/check.h"
-#include "peer/executor/host/host.h"
+#include "peer/executor/preflight/check.h"
+#include "peer/executor/preflight/host.h"
 #include "protocol/base/hint.h"
 #include "tests/unit/host_world.h"
 

@@ -15,8 +15,8 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/host/host.h"
-#include "peer/executor/host/parse.h"
+#include "peer/executor/formats/parse.h"
+#include "peer/executor/preflight/host.h"
 #include "protocol/base/mem.h"
 
 struct host {

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "peer/base/volumes.h"
-#include "peer/executor/host/host.h"
+#include "peer/executor/preflight/host.h"
 #include "protocol/base/clock.h"
 #include "protocol/wire/apps.h"
 #include "tests/unit/temp_root.h"

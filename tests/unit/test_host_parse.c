@@ -8,12 +8,12 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/host/hosts_file.h"
-#include "peer/executor/host/parse.h"
-#include "peer/executor/host/parse_boot.h"
-#include "peer/executor/host/parse_dns.h"
-#include "peer/executor/host/parse_firewall.h"
-#include "peer/executor/host/parse_net.h"
+#include "peer/executor/formats/parse.h"
+#include "peer/executor/formats/parse_boot.h"
+#include "peer/executor/formats/parse_net.h"
+#include "peer/executor/preflight/hosts_file.h"
+#include "peer/executor/preflight/parse_dns.h"
+#include "peer/executor/preflight/parse_firewall.h"
 
 static void test_fstab(void **state)
 {

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "host_world.h"
-#include "peer/executor/host/check.h"
+#include "peer/executor/preflight/check.h"
 
 static struct world w;
 

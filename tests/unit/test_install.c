@@ -19,10 +19,10 @@
 
 #include "host_world.h"
 #include "peer/base/file.h"
-#include "peer/executor/host/check.h"
 #include "peer/executor/packages/key.h"
 #include "peer/executor/packages/other.h"
 #include "peer/executor/packages/packages.h"
+#include "peer/executor/preflight/check.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 

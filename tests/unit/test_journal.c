@@ -15,8 +15,8 @@
 #include <sodium.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/base/spawn.h"
 #include "peer/executor/journal/journal.h"
-#include "peer/executor/spawn.h"
 #include "protocol/wire/pack.h"
 
 #define ID "0123456789abcdef0123456789abcdef"

@@ -14,7 +14,7 @@
 
 #include "peer/executor/api/api.h"
 #include "peer/executor/api/api_retry.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/fake_api.h"

@@ -17,8 +17,8 @@
 #include <openssl/x509v3.h>
 #include <sodium.h>
 
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/cluster/kube.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/wire/apps.h"
 #include "tests/unit/temp_root.h"

@@ -16,8 +16,8 @@
 #include <unistd.h>
 #include <cmocka.h>
 
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/health/health.h"
-#include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/maintenance.h"
 #include "tests/unit/temp_root.h"

@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/host/host.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/preflight/host.h"
+#include "peer/executor/kube/objects.h"
+#include "peer/executor/cluster/kube.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/fake_api.h"
 #include "tests/unit/temp_root.h"

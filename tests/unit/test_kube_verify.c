@@ -15,8 +15,8 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/cluster/kube.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/fake_api.h"

@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/host/check.h"
-#include "peer/executor/host/look.h"
-#include "peer/executor/host/unit_command.h"
+#include "peer/executor/preflight/check.h"
+#include "peer/executor/system/look.h"
+#include "peer/executor/system/unit_command.h"
 #include "tests/unit/host_world.h"
 
 #define DROP_IN "/etc/systemd/system/kubelet.service.d/"

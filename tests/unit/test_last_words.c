@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "peer/executor/node/last_words.h"
+#include "peer/executor/kube/last_words.h"
 #include "tests/unit/temp_root.h"
 
 static void says(const char *log, const char *words)

@@ -8,13 +8,13 @@
 #include <sys/statvfs.h>
 
 #include "peer/command/images_hosts.h"
+#include "peer/executor/base/patience.h"
 #include "peer/executor/bundle/bundle.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/images/loaded/blobs.h"
+#include "peer/executor/images/loaded/catalog.h"
+#include "peer/executor/images/loaded/loaded.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/loaded/blobs.h"
-#include "peer/executor/loaded/catalog.h"
-#include "peer/executor/loaded/loaded.h"
-#include "peer/executor/patience.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/fake_api.h"
 #include "tests/unit/temp_root.h"

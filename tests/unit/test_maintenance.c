@@ -9,9 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/executor/base/files.h"
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/controlplane/way.h"
-#include "peer/executor/kube/files.h"
-#include "peer/executor/kube/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/original.h"

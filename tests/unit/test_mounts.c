@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/kube/files.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/cluster/kube.h"
 #include "tests/unit/temp_root.h"
 
 #define POD_VOLUME "/var/lib/kubelet/pods/1/volumes/kubernetes.io~local-volume/by hand"

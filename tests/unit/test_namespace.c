@@ -7,9 +7,9 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/namespace/namespace.h"
-#include "peer/executor/patience.h"
+#include "peer/executor/backup/namespace/namespace.h"
+#include "peer/executor/base/patience.h"
+#include "peer/executor/formats/yamljson.h"
 #include "tests/unit/fake_api.h"
 #include "tests/unit/objects.h"
 #include "tests/unit/temp_root.h"

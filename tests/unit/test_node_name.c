@@ -12,9 +12,9 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
-#include "peer/executor/host/check.h"
-#include "peer/executor/host/host.h"
 #include "peer/executor/node/node_name.h"
+#include "peer/executor/preflight/check.h"
+#include "peer/executor/preflight/host.h"
 #include "tests/unit/host_world.h"
 
 #define CERTIFICATE "/var/lib/kubelet/pki/kubelet-client-current.pem"

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/patience.h"
+#include "peer/executor/base/patience.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/content.h"
 #include "tests/unit/temp_root.h"

@@ -13,9 +13,9 @@
 #include <cmocka.h>
 
 #include "peer/executor/health/probes.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/files.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/kube/objects.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/network/policy.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/temp_root.h"

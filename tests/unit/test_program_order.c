@@ -17,7 +17,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "peer/executor/pki/admin.h"
+#include "peer/executor/certificates/admin.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "protocol/wire/program_order.h"
 #include "tests/unit/certificates_world.h"

@@ -11,15 +11,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "peer/executor/backup/backup.h"
+#include "peer/executor/backup/etcd/backup.h"
 #include "peer/executor/controlplane/component.h"
-#include "peer/executor/controlplane/etcd.h"
-#include "peer/executor/backup/parts.h"
+#include "peer/executor/etcd/etcd.h"
+#include "peer/executor/backup/archive/parts.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/controlplane/way.h"
-#include "peer/executor/controlplane/aside.h"
-#include "peer/executor/kube/kube.h"
-#include "peer/executor/web.h"
+#include "peer/executor/etcd/aside.h"
+#include "peer/executor/cluster/kube.h"
+#include "peer/executor/base/web.h"
 #include "protocol/base/mem.h"
 #include "protocol/formation/lead.h"
 #include "protocol/formation/statement.h"

@@ -15,9 +15,9 @@
 #include "peer/config/config_report.h"
 #include "peer/config/config_value.h"
 #include "peer/config/config_yaml.h"
-#include "peer/executor/host/cluster_registries.h"
-#include "peer/executor/host/host.h"
-#include "peer/executor/apps/apps.h"
+#include "peer/executor/preflight/cluster_registries.h"
+#include "peer/executor/preflight/host.h"
+#include "peer/executor/kube/objects.h"
 #include "protocol/base/mem.h"
 
 #define CONFIG  "/etc/containerd/config.toml"

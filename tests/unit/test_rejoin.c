@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/controlplane/etcd.h"
+#include "peer/executor/base/web.h"
 #include "peer/executor/controlplane/plane.h"
-#include "peer/executor/pki/x509.h"
-#include "peer/executor/web.h"
+#include "peer/executor/etcd/etcd.h"
+#include "peer/executor/tls/x509.h"
 #include "protocol/wire/planes.h"
 
 static char calls[64 * 1024], local_list[1024];

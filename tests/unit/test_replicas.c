@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/drain/replicas.h"
+#include "peer/executor/formats/yamljson.h"
 #include "tests/unit/objects.h"
 
 #define READY         "{type: Ready, status: 'True'}"

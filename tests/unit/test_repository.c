@@ -7,12 +7,12 @@
 #include <cmocka.h>
 #include <unistd.h>
 
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/repository/catalog.h"
-#include "peer/executor/repository/inventory.h"
-#include "peer/executor/repository/repository.h"
-#include "peer/executor/repository/server.h"
-#include "peer/executor/repository/settings.h"
+#include "peer/executor/backup/restic/catalog.h"
+#include "peer/executor/backup/restic/inventory.h"
+#include "peer/executor/backup/restic/repository.h"
+#include "peer/executor/backup/restic/server.h"
+#include "peer/executor/backup/restic/settings.h"
+#include "peer/executor/formats/yamljson.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/objects.h"
 #include "tests/unit/temp_root.h"

@@ -10,7 +10,7 @@
 
 #include "peer/base/backup_name.h"
 #include "peer/base/text.h"
-#include "peer/executor/backup/keep.h"
+#include "peer/executor/backup/archive/keep.h"
 #include "protocol/base/mem.h"
 
 #define HISTORIES   1000

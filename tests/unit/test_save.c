@@ -11,10 +11,10 @@
 
 #include "peer/base/file.h"
 #include "peer/base/volumes.h"
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/repository/freeze.h"
-#include "peer/executor/repository/repository.h"
-#include "peer/executor/repository/upload.h"
+#include "peer/executor/backup/restic/freeze.h"
+#include "peer/executor/backup/restic/repository.h"
+#include "peer/executor/backup/restic/upload.h"
+#include "peer/executor/formats/yamljson.h"
 #include "protocol/base/phrases.h"
 
 #define DATA   "aaaaaaaaaaaa"

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/apps/services.h"
-#include "peer/executor/apps/services_pool.h"
+#include "peer/executor/loadbalancer/services.h"
+#include "peer/executor/loadbalancer/services_pool.h"
 
 #define POOL   "10.0.0.10-13"
 #define DEVICE "10.0.0.11"

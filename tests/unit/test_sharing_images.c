@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/base/spawn.h"
 #include "peer/executor/images/images.h"
-#include "peer/executor/spawn.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/sharing_world.h"
 

@@ -17,8 +17,8 @@
 
 #include <cmocka.h>
 
-#include "peer/executor/answers.h"
-#include "peer/executor/spawn.h"
+#include "peer/executor/base/answers.h"
+#include "peer/executor/base/spawn.h"
 #include "tests/unit/under_valgrind.h"
 
 static uint64_t now_ms(void)

@@ -20,7 +20,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/migrate/transfer.h"
+#include "peer/executor/storage/move/transfer.h"
 #include "tests/unit/certificates_world.h"
 #include "tests/unit/temp_root.h"
 

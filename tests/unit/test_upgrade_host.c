@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/kube/files.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/kubelet.h"
 #include "peer/executor/packages/other.h"

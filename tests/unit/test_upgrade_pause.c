@@ -11,9 +11,9 @@
 #include <cmocka.h>
 
 #include "host_world.h"
-#include "peer/executor/host/host.h"
 #include "peer/executor/images/images.h"
 #include "peer/executor/packages/other.h"
+#include "peer/executor/preflight/host.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "protocol/base/mem.h"
 

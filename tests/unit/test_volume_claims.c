@@ -1,5 +1,5 @@
 /* Dynamic provisioning, and the change to it from spare volumes. */
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
 #include "tests/unit/volume_world.h"
 
 #define SELECTED      "volume.kubernetes.io/selected-node"

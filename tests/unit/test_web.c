@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/web.h"
+#include "peer/executor/base/web.h"
 #include "tests/unit/certificates_world.h"
 #include "tests/unit/temp_root.h"
 

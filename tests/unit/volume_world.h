@@ -19,9 +19,9 @@
 
 #include "peer/base/text.h"
 #include "peer/base/volumes.h"
-#include "peer/executor/host/host.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/preflight/host.h"
+#include "peer/executor/kube/objects.h"
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/fake_api.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "peer/executor/repository/freeze.h"
+#include "peer/executor/backup/restic/freeze.h"
 
 enum { DECIMAL = 10 };
 

@@ -16,8 +16,8 @@
 #include <jansson.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/context.h"
-#include "peer/executor/web.h"
+#include "peer/executor/base/context.h"
+#include "peer/executor/base/web.h"
 
 #define API_CERTIFICATE "/var/lib/kubelet/pki/kubelet-client-current.pem" /* includes its key */
 #define API_CACHE       "/run/kpeer-kubectl"

@@ -7,10 +7,10 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/pki/x509.h"
-#include "peer/executor/kube/yamltree.h"
+#include "peer/executor/tls/x509.h"
+#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/address.h"
 #include "protocol/base/mem.h"
 

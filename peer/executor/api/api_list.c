@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
 
 #define PAGE_ITEMS   250U
 #define PAGE_DIVISOR 10U /* for a page that is too long; one object always fits, since etcd takes 1.5 MiB */

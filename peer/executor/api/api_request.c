@@ -4,8 +4,8 @@
 
 #include "peer/executor/api/api_http.h"
 #include "peer/executor/api/api_retry.h"
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/formats/yamljson.h"
 #include "protocol/base/mem.h"
 
 #define READ_MS  20000

@@ -2,7 +2,7 @@
 #ifndef KPEER_API_RETRY_H
 #define KPEER_API_RETRY_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 /* What a failure means. Where a program prints several errors, the one that is last in this list counts. */
 enum api_failure {

@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 #define BUNDLE_MANIFEST "kpeer-bundle.json"
 #define BUNDLE_FORMAT   1

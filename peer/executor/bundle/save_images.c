@@ -8,14 +8,14 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/spawn_child.h"
 #include "peer/executor/bundle/bundle.h"
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/host/registries.h"
+#include "peer/executor/containerd/registries.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/images/archive.h"
+#include "peer/executor/images/loaded/load.h"
 #include "peer/executor/images/need.h"
 #include "peer/executor/images/runtime.h"
-#include "peer/executor/loaded/load.h"
-#include "peer/executor/spawn_child.h"
 #include "protocol/base/mem.h"
 
 #define IMAGE_MS  600000

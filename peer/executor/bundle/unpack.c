@@ -8,7 +8,7 @@
 #include "peer/base/space.h"
 #include "peer/base/text.h"
 #include "peer/executor/bundle/bundle.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/packages/bundled.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"

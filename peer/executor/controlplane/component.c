@@ -7,10 +7,10 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/node/last_words.h"
-#include "peer/executor/kube/yamltree.h"
+#include "peer/executor/kube/last_words.h"
+#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
 
 #define AWAIT_MS       300000 /* as long as kubeadm's own upgrade waits */

@@ -6,7 +6,7 @@
 #define KPEER_COMPONENT_H
 
 #include "peer/base/text.h"
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 
 #define COMPONENT_ETCD           "etcd"

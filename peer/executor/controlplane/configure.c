@@ -3,15 +3,15 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/executor/base/files.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
-#include "peer/executor/custom/changes.h"
-#include "peer/executor/custom/custom.h"
-#include "peer/executor/custom/problems.h"
-#include "peer/executor/custom/stale.h"
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/host/host.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kubeadm/config/changes.h"
+#include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/kubeadm/config/problems.h"
+#include "peer/executor/kubeadm/config/stale.h"
+#include "peer/executor/preflight/host.h"
 #include "protocol/base/mem.h"
 
 /* ---- on the host where the command was typed ---- */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "peer/executor/pki/x509.h"
+#include "peer/executor/tls/x509.h"
 #include "protocol/base/mem.h"
 
 int mastership_sign(struct succession *s, const struct ca *ca, uint8_t **out, size_t *n, struct err *err)

@@ -5,7 +5,7 @@
 #ifndef KPEER_MASTERSHIP_H
 #define KPEER_MASTERSHIP_H
 
-#include "peer/executor/pki/ca.h"
+#include "peer/executor/tls/ca.h"
 #include "protocol/base/err.h"
 #include "protocol/formation/succession.h"
 

@@ -9,8 +9,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "peer/executor/backup/parts.h"
-#include "peer/executor/context.h"
+#include "peer/executor/backup/archive/parts.h"
+#include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 
 /* ---- the steps ---- */
@@ -107,7 +107,7 @@ int plane_await_api(struct exec_ctx *ctx, const char *address, struct err *err);
 /* ---- a changed configuration (reconfigure.c). `step` has node_name, address and record ---- */
 
 /* Regenerates this master's manifests, and its API server's certificate if the names changed, from `custom`
- * (custom/custom.h). Hand edits are kept. Waits for each component, and rolls back if one fails. */
+ * (kubeadm/config/custom.h). Hand edits are kept. Waits for each component, and rolls back if one fails. */
 struct json_t;
 int plane_reconfigure(struct exec_ctx *ctx, const struct step *step, const struct json_t *custom,
                       struct err *err);
@@ -124,7 +124,7 @@ int plane_reconfigure_proxy(struct exec_ctx *ctx, const struct step *step, const
  * gets the old one back if it fails. */
 int node_reconfigure_kubelet(struct exec_ctx *ctx, struct err *err);
 
-/* Takes away all of it but what the Node needs. etcd's data is put aside (controlplane/aside.h). */
+/* Takes away all of it but what the Node needs. etcd's data is put aside (etcd/aside.h). */
 int plane_take_away(struct exec_ctx *ctx, struct err *err);
 
 #endif

@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/backup/backup.h"
-#include "peer/executor/controlplane/etcd.h"
+#include "peer/executor/backup/etcd/backup.h"
+#include "peer/executor/etcd/etcd.h"
 #include "peer/executor/controlplane/plane.h"
-#include "peer/executor/custom/custom.h"
+#include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/kubelet.h"
 #include "peer/executor/node/maintenance.h"

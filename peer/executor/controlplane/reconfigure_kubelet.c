@@ -1,11 +1,11 @@
 /* A running kubelet gets the configuration in its ConfigMap. */
 #include <string.h>
 
+#include "peer/executor/base/files.h"
 #include "peer/executor/controlplane/plane.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/kube/last_words.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/kubelet.h"
-#include "peer/executor/node/last_words.h"
 #include "peer/executor/node/maintenance.h"
 #include "protocol/base/mem.h"
 

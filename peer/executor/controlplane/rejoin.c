@@ -9,12 +9,12 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/controlplane/component.h"
-#include "peer/executor/controlplane/etcd.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/controlplane/way.h"
-#include "peer/executor/kube/kube.h"
-#include "peer/executor/pki/ca.h"
+#include "peer/executor/etcd/etcd.h"
+#include "peer/executor/tls/ca.h"
 #include "protocol/base/address.h"
 #include "protocol/wire/planes.h"
 

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/maintenance.h"
 #include "protocol/base/mem.h"

@@ -7,7 +7,7 @@
 #ifndef KPEER_WAY_H
 #define KPEER_WAY_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 
 /* Leads `endpoint` (ADDRESS:PORT) to port 6443 of `address` within a fraction of a second; connections to the

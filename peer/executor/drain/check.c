@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/drain/plan.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kube/objects.h"
 #include "protocol/base/mem.h"
 
 #define FINDINGS_BYTES 1480

@@ -1,14 +1,14 @@
 #include "peer/executor/drain/drain.h"
 
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/api/workload.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/drain/check.h"
 #include "peer/executor/drain/evict.h"
 #include "peer/executor/drain/plan.h"
 #include "peer/executor/drain/replicas.h"
-#include "peer/executor/kube/workload.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/waiting.h"
 
 #define CONTROLLERS_S 180
 /* A leaving host waits two minutes for its Node to be deleted. */

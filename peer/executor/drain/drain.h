@@ -14,7 +14,7 @@
 
 #include <jansson.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/drain/rules.h"
 
 /* Annotations of a Node. One that its administrator has cordoned gets only the first, and stays cordoned. */

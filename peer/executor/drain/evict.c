@@ -1,12 +1,12 @@
 #include "peer/executor/drain/evict.h"
 
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/drain/drain.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/waiting.h"
 
 #define EVICTION_V1_MINOR 22
 

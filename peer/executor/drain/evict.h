@@ -2,7 +2,7 @@
 #ifndef KPEER_DRAIN_EVICT_H
 #define KPEER_DRAIN_EVICT_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/drain/rules.h"
 
 /* One attempt. If it is refused, and the pod's budget has the verdict `bypassed` or a later one, the pod is

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/kube/quantity.h"
 

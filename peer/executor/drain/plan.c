@@ -1,9 +1,9 @@
 #include "peer/executor/drain/plan.h"
 
-#include "peer/executor/apps/volume_objects.h"
-#include "peer/executor/custom/yamljson.h"
 #include "peer/executor/drain/placement.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/parse.h"
+#include "peer/executor/storage/volume_objects.h"
 #include "protocol/base/phrases.h"
 
 static bool reaches_volumes(const struct drain_view *view, const json_t *pod, const json_t *node)

@@ -5,13 +5,13 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/drain/drain.h"
 #include "peer/executor/drain/evict.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/manifest.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
-#include "peer/executor/waiting.h"
 #include "protocol/base/mem.h"
 
 /* A ConfigMap, so that it outlasts a reboot of the master and a change of the acting one. */

@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/drain/rules.h"
 
 /* Records how ready the workloads with a pod on the Node are. */

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/manifest.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/base/mem.h"
 

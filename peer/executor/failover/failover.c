@@ -9,10 +9,10 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/health/dial.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
+#include "peer/executor/system/dial.h"
 #include "protocol/base/mem.h"
 
 #define KUBELET_PORT 10250

@@ -13,7 +13,7 @@
 
 #include <jansson.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 /* NoSchedule. It is written first and removed last, so it shows where there is something to undo. */
 #define FAILOVER_TAINT "kpeer/unreachable"

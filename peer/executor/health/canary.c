@@ -9,11 +9,11 @@
 #include <time.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/health/dial.h"
+#include "peer/executor/system/dial.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/access.h"
+#include "peer/executor/kube/objects.h"
+#include "peer/executor/api/access.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/network/policy.h"
 #include "protocol/base/mem.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/hint.h"

@@ -14,7 +14,7 @@
 #include <jansson.h>
 
 #include "peer/executor/health/health.h"
-#include "peer/executor/node/last_words.h"
+#include "peer/executor/kube/last_words.h"
 
 #define CAUSE_BACKOFF_S 360 /* a little more than the longest pause between two starts of a container */
 #define CAUSE_KUBECTL   "sudo kubectl --kubeconfig /etc/kubernetes/admin.conf"

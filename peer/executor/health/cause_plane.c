@@ -5,9 +5,9 @@
 #include <sys/stat.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/formats/parse.h"
 #include "peer/executor/health/cause.h"
-#include "peer/executor/host/parse.h"
-#include "peer/executor/kube/files.h"
 #include "protocol/base/mem.h"
 
 #define TABLE_MAX ((size_t)1024 * 1024)

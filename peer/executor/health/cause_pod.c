@@ -5,7 +5,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/health/cause.h"
-#include "peer/executor/apps/apps.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/network/policy.h"

@@ -16,12 +16,12 @@
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/health/health.h"
-#include "peer/executor/health/services.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/node/services.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/maintenance.h"
-#include "peer/executor/pki/x509.h"
-#include "peer/executor/kube/yamltree.h"
+#include "peer/executor/tls/x509.h"
+#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
 
 #define BOOTSTRAP "/etc/kubernetes/bootstrap-kubelet.conf" /* where kubeadm's unit has the kubelet look */

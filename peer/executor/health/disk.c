@@ -5,7 +5,7 @@
 #include <sys/statvfs.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/host/volumes.h"
+#include "peer/executor/storage/host_volumes.h"
 
 #define PERCENT      100
 #define FREE_PERCENT 20  /* by default the kubelet evicts pods below 15 % (imagefs.available) */

@@ -9,7 +9,7 @@
 #ifndef KPEER_HEALTH_H
 #define KPEER_HEALTH_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/check/probe.h"
 #include "protocol/wire/step.h"

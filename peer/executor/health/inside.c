@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/health/dial.h"
+#include "peer/executor/system/dial.h"
 #include "protocol/base/mem.h"
 
 static ino_t namespace_of(int process, const char *path)

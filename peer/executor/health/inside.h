@@ -5,7 +5,7 @@
 #ifndef KPEER_HEALTH_INSIDE_H
 #define KPEER_HEALTH_INSIDE_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 #define INSIDE_SERVERS_MAX 3 /* the C library asks no more */
 

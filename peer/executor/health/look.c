@@ -1,15 +1,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/executor/apps/dns.h"
-#include "peer/executor/custom/custom.h"
-#include "peer/executor/floating/floating.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/health/disk.h"
-#include "peer/executor/host/host.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/images/loaded/loaded.h"
+#include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/loaded/loaded.h"
+#include "peer/executor/loadbalancer/floating.h"
+#include "peer/executor/network/dns.h"
+#include "peer/executor/preflight/host.h"
 
 static void add_hand_edits(const struct exec_ctx *ctx, struct step_result *result)
 {

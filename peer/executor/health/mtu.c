@@ -5,11 +5,11 @@
 #include <stdio.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/health/dial.h"
+#include "peer/executor/system/dial.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/kube/objects.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/network/cni.h"
 #include "protocol/base/mem.h"

@@ -2,9 +2,9 @@
 #include <fcntl.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/health/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/inside.h"
+#include "peer/executor/system/dial.h"
 
 #define WAIT_MS 1500
 

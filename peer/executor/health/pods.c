@@ -8,7 +8,7 @@
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/network/cni.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/node/sandboxes.h"

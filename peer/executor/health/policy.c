@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/health/dial.h"
+#include "peer/executor/system/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/network/cni.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/verify/trial.h"
 #include "protocol/base/hint.h"

@@ -6,9 +6,9 @@
 #include <sys/socket.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/health/dial.h"
+#include "peer/executor/system/dial.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
+#include "peer/executor/kube/objects.h"
 #include "protocol/base/mem.h"
 
 #define HEALTH_WAIT_MS  3000

@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/executor/health/dial.h"
+#include "peer/executor/system/dial.h"
 #include "peer/executor/health/health.h"
-#include "peer/executor/host/host.h"
-#include "peer/executor/host/look.h"
+#include "peer/executor/preflight/host.h"
+#include "peer/executor/system/look.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/node/last_words.h"
+#include "peer/executor/kube/last_words.h"
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/node_name.h"
 #include "peer/executor/node/node_settings.h"

@@ -1,7 +1,7 @@
 /* Mending what a look finds: a service that has ended, what an update has put back, the pod network. */
 #include "peer/executor/health/health.h"
-#include "peer/executor/health/services.h"
-#include "peer/executor/host/host.h"
+#include "peer/executor/node/services.h"
+#include "peer/executor/preflight/host.h"
 
 /* What somebody stopped, disabled or masked has neither failed nor is it about to start. */
 static int start_ended(struct exec_ctx *ctx, const char *unit, struct err *err)

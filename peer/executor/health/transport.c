@@ -3,9 +3,9 @@
 #include <sys/socket.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/health/dial.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/network/cni.h"
+#include "peer/executor/system/dial.h"
 #include "protocol/base/hint.h"
 
 #define ECHO_BYTES 84

@@ -7,13 +7,13 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/health/dial.h"
+#include "peer/executor/system/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/network/cni.h"
-#include "peer/executor/apps/services.h"
+#include "peer/executor/loadbalancer/services.h"
 #include "peer/executor/verify/trial.h"
 #include "protocol/base/mem.h"
 

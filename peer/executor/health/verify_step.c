@@ -3,9 +3,9 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/verify/trial.h"
 
 #define SERVED_MS 90000 /* for the master to provide an address and a volume */

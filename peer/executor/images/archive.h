@@ -6,7 +6,7 @@
 #define KPEER_ARCHIVE_H
 
 #include "peer/base/file.h"
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/images/parse_images.h"
 #include "protocol/base/err.h"
 

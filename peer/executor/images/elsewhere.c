@@ -9,8 +9,8 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/shared.h"
 #include "peer/executor/images/parts.h"
-#include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 
 #define WAIT_MS      120000 /* so long members may take to take in what they have */

@@ -5,10 +5,10 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/shared.h"
 #include "peer/executor/images/archive.h"
 #include "peer/executor/images/elsewhere.h"
 #include "peer/executor/images/group.h"
-#include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 
 #define DIGESTS_MAX (256 * 1024)

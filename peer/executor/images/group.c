@@ -5,9 +5,9 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/shared.h"
 #include "peer/executor/images/parts.h"
 #include "peer/executor/images/pool.h"
-#include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 
 #define LOOKS   8 /* images that registries are asked for side by side */

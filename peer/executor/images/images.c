@@ -3,13 +3,13 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "peer/executor/base/shared.h"
 #include "peer/executor/images/answer.h"
 #include "peer/executor/images/get.h"
 #include "peer/executor/images/need.h"
 #include "peer/executor/images/parse_images.h"
 #include "peer/executor/images/runtime.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 
 static int check_settings(const struct exec_ctx *ctx, struct err *err)

@@ -1,6 +1,6 @@
 /*
  * The images that Kubernetes and Flannel need on this host: which they are, having them, and comparing them
- * with a second source. The executor calls the steps, kubeadm/prepare.c images_prepare, an upgrade
+ * with a second source. The executor calls the steps, cluster/prepare.c images_prepare, an upgrade
  * images_get.
  *
  * An image gets the name that kubeadm and the manifests use only when it is whole and, where the user says
@@ -10,7 +10,7 @@
 #ifndef KPEER_IMAGES_H
 #define KPEER_IMAGES_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 #include "protocol/wire/step.h"
 

@@ -5,7 +5,7 @@
 #ifndef KPEER_NEED_H
 #define KPEER_NEED_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/base/reference.h"
 #include "protocol/base/err.h"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "peer/executor/host/parse_toml.h"
+#include "peer/executor/formats/parse_toml.h"
 #include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/typed.h"

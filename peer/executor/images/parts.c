@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "protocol/base/mem.h"
 
 #define LOOK_MS     20000

@@ -5,7 +5,7 @@
 #ifndef KPEER_IMAGE_PROGRAM_H
 #define KPEER_IMAGE_PROGRAM_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 
 #define IMAGE_PROGRAM_FOLDERS 2

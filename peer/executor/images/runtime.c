@@ -6,7 +6,7 @@
 
 #include "peer/base/file.h"
 #include "peer/executor/images/archive.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/kubernetes.h"

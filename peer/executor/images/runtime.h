@@ -8,7 +8,7 @@
 #ifndef KPEER_RUNTIME_H
 #define KPEER_RUNTIME_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/images/parse_images.h"
 #include "protocol/base/err.h"
 

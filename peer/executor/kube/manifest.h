@@ -8,7 +8,7 @@
 
 #include <stddef.h>
 
-#include "peer/executor/kube/yamltree.h"
+#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/err.h"
 #include "protocol/wire/step.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/network/policy.h"
 #include "protocol/wire/field.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kubeadm/shutdown.h"
 #include "protocol/base/mem.h"

@@ -4,8 +4,8 @@
 
 #include "peer/base/file.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/custom/custom.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kubeadm/config/custom.h"
 #include "protocol/base/mem.h"
 
 static json_t *load_documents(const struct exec_ctx *ctx)

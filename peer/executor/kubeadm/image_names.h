@@ -2,7 +2,7 @@
 #ifndef KPEER_KUBEADM_IMAGE_NAMES_H
 #define KPEER_KUBEADM_IMAGE_NAMES_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/kube/parse.h"
 
 /* Renames these two among `images`, as kubeadm does. The configuration is the cluster's, or before there is

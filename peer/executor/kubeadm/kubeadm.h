@@ -5,9 +5,9 @@
 #ifndef KPEER_KUBEADM_H
 #define KPEER_KUBEADM_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/kubeadm/documents.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/base/err.h"
 

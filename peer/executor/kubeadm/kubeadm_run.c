@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include "peer/executor/api/api_retry.h"
+#include "peer/executor/base/patience.h"
+#include "peer/executor/kube/last_words.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/node/last_words.h"
-#include "peer/executor/patience.h"
 #include "protocol/base/mem.h"
 
 #define QUERY_MS    15000

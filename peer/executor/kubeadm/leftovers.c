@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "protocol/base/mem.h"
 
 #define SAVED_MANIFESTS "/etc/kubernetes/manifests.kpeer-saved"

@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 #define LEFTOVERS_MANIFESTS "/etc/kubernetes/manifests"
 #define LEFTOVERS_ETCD      "/var/lib/etcd"

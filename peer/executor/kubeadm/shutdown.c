@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 
 /* The kubelet raises logind's limit in 99-kubelet.conf, and gives up if a file with a later name lowers it.
  */

@@ -2,7 +2,7 @@
 #ifndef KPEER_KUBE_SHUTDOWN_H
 #define KPEER_KUBE_SHUTDOWN_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 /* The kubelet delays a shutdown only as long as pods need. Critical pods get the last part. */
 #define SHUTDOWN_GRACE    "120s"

@@ -9,9 +9,9 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kube/manifest.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/node/sandboxes.h"
 #include "protocol/base/mem.h"
 

@@ -9,7 +9,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/kube/parse.h"
 
 #define CNI_FOLDER     "/etc/cni/net.d" /* the container runtime takes the first file, by name */

@@ -6,8 +6,8 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/kube/objects.h"
 #include "protocol/base/address.h"
 #include "protocol/base/mem.h"
 

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/network/cni.h"
-#include "peer/executor/apps/created.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/api/created.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kube/manifest.h"
 #include "protocol/base/mem.h"

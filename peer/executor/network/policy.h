@@ -8,7 +8,7 @@
 #include <jansson.h>
 
 #include "peer/base/reference.h"
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 #define POLICY_NAME      "kpeer-network-policy"
 #define POLICY_DAEMONSET "/apis/apps/v1/namespaces/kube-system/daemonsets/" POLICY_NAME

@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/network/policy.h"
 
 #define NAME          "kpeer-check"

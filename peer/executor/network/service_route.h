@@ -6,7 +6,7 @@
 #ifndef KPEER_SERVICE_ROUTE_H
 #define KPEER_SERVICE_ROUTE_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 
 #define SERVICE_ROUTE_UNIT "/etc/systemd/system/kubelet.service.d/20-kpeer-services.conf"

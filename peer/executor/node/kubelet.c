@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/kube/yamltree.h"
-#include "peer/executor/web.h"
+#include "peer/executor/formats/yamltree.h"
+#include "peer/executor/base/web.h"
 
 #define CLUSTER      "clusters/0/cluster"
 #define SERVER       CLUSTER "/server"

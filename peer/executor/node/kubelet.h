@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 
 /* Writes the endpoint into kubelet.conf, as admin.conf has it. *changed: the kubelet has to start again. No

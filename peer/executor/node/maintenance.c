@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/health/services.h"
+#include "peer/executor/node/services.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/node/node_name.h"
 #include "protocol/base/mem.h"
 

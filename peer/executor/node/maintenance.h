@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 /* KPEER_ESTATE, with the command that ends the maintenance, if a step of this kind would start the kubelet or
  * the container runtime against an administrator's will. */

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/node/kubelet.h"
-#include "peer/executor/pki/x509.h"
+#include "peer/executor/tls/x509.h"
 #include "protocol/base/mem.h"
 
 #define PREFIX "system:node:"

@@ -5,7 +5,7 @@
 #ifndef KPEER_NODE_NAME_H
 #define KPEER_NODE_NAME_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 /* "" where this host is no Node, or the certificate cannot be read. */
 void node_name_read(const struct exec_ctx *ctx, char out[static STEP_NAME_BYTES]);

@@ -11,7 +11,7 @@
 
 #include <jansson.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 /* The annotation with the request: {"labels": {KEY: VALUE}, "taints": {"KEY:EFFECT": VALUE}, "pods": BOOL},
  * each part optional. Also the label that marks such Nodes, and their records. */

@@ -5,8 +5,8 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/node/node_settings.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/probe.h"

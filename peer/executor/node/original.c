@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "protocol/base/mem.h"
 
 #define DROP_INS     "/etc/systemd/system/kubelet.service.d"

@@ -6,7 +6,7 @@
 #ifndef KPEER_KUBE_ORIGINAL_H
 #define KPEER_KUBE_ORIGINAL_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 #define ORIGINAL_UNIT "/etc/systemd/system/kubelet.service.d/20-kpeer-host.conf"
 

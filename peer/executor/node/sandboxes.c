@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 
 #define CALL_MS 20000

@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 typedef void sandbox_act(struct exec_ctx *ctx, const char *id);
 

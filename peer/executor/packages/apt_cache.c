@@ -3,8 +3,8 @@
 
 #include <string.h>
 
+#include "peer/executor/base/shared.h"
 #include "peer/executor/packages/indexes.h"
-#include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 
 #define REFRESH_MS 600000

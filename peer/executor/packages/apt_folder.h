@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/packages/apt_parse.h"
 
 #define APT_FOLDER   "/var/cache/kpeer-packages"

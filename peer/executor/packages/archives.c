@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/shared.h"
+#include "peer/executor/base/shared.h"
 #include "protocol/base/mem.h"
 
 #define APT_PARTIAL "/var/cache/apt/archives/partial"

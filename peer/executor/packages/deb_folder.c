@@ -10,11 +10,11 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/shared.h"
 #include "peer/executor/packages/bundled.h"
 #include "peer/executor/packages/installed.h"
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/packages/sources.h"
-#include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 
 #define DEBS_MAX     1024

@@ -20,7 +20,7 @@
 #include "peer/executor/packages/sources.h"
 #include "peer/executor/packages/transaction.h"
 #include "peer/executor/packages/apt_folder.h"
-#include "peer/executor/turn.h"
+#include "peer/executor/base/turn.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/kubernetes.h"
 

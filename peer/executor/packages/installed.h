@@ -8,7 +8,7 @@
 
 #include <stddef.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/packages/apt_parse.h"
 
 #define INSTALLED_MAX APT_CHANGES_MAX

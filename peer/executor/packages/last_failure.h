@@ -7,7 +7,7 @@
 
 #include <stddef.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 /* Keeps the text and hint of an error; one without a code forgets what was kept. */
 void last_failure_keep(const struct exec_ctx *ctx, const struct err *e);

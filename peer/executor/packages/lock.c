@@ -3,7 +3,7 @@
 #include <fcntl.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/waiting.h"
+#include "peer/executor/base/waiting.h"
 #include "protocol/base/mem.h"
 
 #define WAIT_MIN 15

@@ -2,7 +2,7 @@
 #ifndef KPEER_PACKAGES_LOCK_H
 #define KPEER_PACKAGES_LOCK_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 
 /* Reports the holder of dpkg's lock as progress until the lock is free. KPEER_ETIMEOUT after 15 minutes. */
 int lock_await(struct exec_ctx *ctx, struct err *err);

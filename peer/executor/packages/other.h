@@ -8,7 +8,7 @@
 
 #include <limits.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 
 #define OTHER_DIR "/var/cache/kpeer-upgrade"

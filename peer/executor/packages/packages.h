@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/journal/journal.h"
 #include "protocol/base/err.h"
 #include "protocol/wire/step.h"

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/packages/apt_parse.h"
 
 enum kube_package { PKG_KUBEADM, PKG_KUBELET, PKG_KUBECTL, PKG_CRI_TOOLS, PKG_CNI, KUBE_PACKAGES };

@@ -4,7 +4,7 @@
 #ifndef KPEER_PACKAGES_REPAIR_H
 #define KPEER_PACKAGES_REPAIR_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 
 /* Finishes what dpkg was interrupted in, and waits, bounded, while somebody else's dpkg is at work. Nothing

@@ -5,11 +5,11 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "peer/executor/base/shared.h"
 #include "peer/executor/packages/archives.h"
 #include "peer/executor/packages/installed.h"
 #include "peer/executor/packages/runtime_source.h"
 #include "peer/executor/packages/sources.h"
-#include "peer/executor/shared.h"
 #include "protocol/base/mem.h"
 
 #define SPARE_BYTES (64u * 1024 * 1024) /* what shall still be free afterwards */

@@ -11,12 +11,12 @@
 
 #include "peer/base/file.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/base/waiting.h"
+#include "peer/executor/base/web.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/node_name.h"
 #include "peer/executor/power/power.h"
-#include "peer/executor/waiting.h"
-#include "peer/executor/web.h"
 #include "protocol/base/mem.h"
 
 #define GRACE_NOTE    "io.kubernetes.pod.terminationGracePeriod"

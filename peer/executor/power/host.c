@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/floating/floating.h"
-#include "peer/executor/host/look.h"
+#include "peer/executor/loadbalancer/floating.h"
+#include "peer/executor/system/look.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/power/power.h"

@@ -2,9 +2,9 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/base/waiting.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/power/power.h"
-#include "peer/executor/waiting.h"
 
 #define POWEROFF_NOTE "kpeer/poweroff" /* on a Node: its boot ID; on a pod: its tolerations are extended */
 #define LABELED       "/api/v1/nodes?limit=32&labelSelector=kpeer%2Fpower"

@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/power/power.h"
 #include "protocol/base/mem.h"

@@ -9,8 +9,8 @@
 #ifndef KPEER_POWER_H
 #define KPEER_POWER_H
 
-#include "peer/executor/apps/apps.h"
 #include "peer/executor/drain/drain.h"
+#include "peer/executor/kube/objects.h"
 
 step_function power_step;
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"

@@ -1,10 +1,10 @@
 /* All that a host needs for another version, before any host is touched. */
 #include <string.h>
 
-#include "peer/executor/host/host.h"
 #include "peer/executor/images/images.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/packages/other.h"
+#include "peer/executor/preflight/host.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "protocol/base/kubernetes.h"
 

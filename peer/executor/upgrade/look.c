@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/custom/custom.h"
+#include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/node_name.h"
 #include "peer/executor/packages/other.h"

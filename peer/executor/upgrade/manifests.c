@@ -5,9 +5,9 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
-#include "peer/executor/kube/files.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "protocol/base/mem.h"
 

@@ -6,10 +6,10 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/custom/yamljson.h"
-#include "peer/executor/host/host.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/preflight/host.h"
 #include "peer/executor/images/images.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/upgrade/upgrade.h"

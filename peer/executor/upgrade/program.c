@@ -12,10 +12,10 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/kube/files.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/base/shared.h"
+#include "peer/executor/certificates/admin.h"
 #include "peer/executor/packages/lock.h"
-#include "peer/executor/pki/admin.h"
-#include "peer/executor/shared.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"

@@ -1,12 +1,12 @@
 /*
  * The steps that bring a cluster to another version of Kubernetes. The executor calls them, nobody else; as
- * in kube/kube.h each carries out one step which step_check has passed. Each may be repeated after any
+ * in cluster/kube.h each carries out one step which step_check has passed. Each may be repeated after any
  * ending: what is done already is found done.
  */
 #ifndef KPEER_EXECUTOR_UPGRADE_H
 #define KPEER_EXECUTOR_UPGRADE_H
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/drain/drain.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/base/err.h"

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "peer/executor/context.h"
+#include "peer/executor/base/context.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/check/probe.h"

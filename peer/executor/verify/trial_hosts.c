@@ -3,7 +3,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
+#include "peer/executor/kube/objects.h"
 #include "peer/executor/verify/trial.h"
 #include "protocol/base/mem.h"
 

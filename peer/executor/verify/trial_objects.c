@@ -2,13 +2,13 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/apps/apps.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/kube/objects.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/network/policy.h"
 #include "peer/executor/verify/trial.h"
-#include "peer/executor/apps/volume_class.h"
-#include "peer/executor/apps/volume_objects.h"
+#include "peer/executor/storage/volume_class.h"
+#include "peer/executor/storage/volume_objects.h"
 #include "protocol/base/mem.h"
 
 #define DELETE_MS  5000  /* a canceled step gets no more */

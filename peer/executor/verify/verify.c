@@ -3,9 +3,9 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/custom/yamljson.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/network/cni.h"
-#include "peer/executor/kube/kube.h"
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/verify/trial.h"
 #include "protocol/base/mem.h"

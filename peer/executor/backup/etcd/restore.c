@@ -1,0 +1,245 @@
+/* A worker becomes the control plane of its own cluster: the lost master's authorities and data come out of a
+ * backup, kubeadm makes the rest. Its pods and those of the other workers go on meanwhile. */
+#include <string.h>
+
+#include "peer/base/file.h"
+#include "peer/base/text.h"
+#include "peer/executor/backup/etcd/backup.h"
+#include "peer/executor/etcd/etcd.h"
+#include "peer/executor/controlplane/mastership.h"
+#include "peer/executor/backup/archive/parts.h"
+#include "peer/executor/controlplane/plane.h"
+#include "peer/executor/controlplane/way.h"
+#include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/api/workload.h"
+#include "peer/executor/network/cni.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/storage/volumes.h"
+#include "protocol/base/kubernetes.h"
+#include "protocol/base/mem.h"
+#include "protocol/formation/record.h"
+
+struct restore {
+    struct exec_ctx *ctx;
+    const struct step *step;
+    struct record record;
+    struct succession next;
+    struct parts_folder parts;
+    char *document;
+    bool bumped; /* nobody's view of the data is newer than what is restored */
+};
+
+/* How far a restore has come, for one that a power cut ended: what is half done is taken back, and what was
+ * done is answered once more. It says which one: a later restore is another matter. */
+static const char begun[] = "begun", done[] = "done";
+
+#define MARK                   "restore"
+#define MARK_BYTES             64
+#define MARK_TEXT(word, which) TEXTF("%s %.32s %u\n", word, (which)->cluster_id, (which)->number)
+
+static int set_mark(const struct restore *r, const char *word, struct err *err)
+{
+    const char *text = MARK_TEXT(word, &r->next);
+    return file_put(FILES_STATE(r->ctx, MARK), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
+}
+
+static bool is_done(const struct restore *r)
+{
+    cleanup_free char *mark = file_text(FILES_STATE(r->ctx, MARK), MARK_BYTES);
+    return mark && strcmp(mark, MARK_TEXT(done, &r->next)) == 0 && plane_is_whole(r->ctx);
+}
+
+/* ---- what is changed, and taken back where it fails ---- */
+
+void restore_forget(const struct exec_ctx *ctx)
+{
+    if (!ctx->dry_run)
+        (void)file_remove(FILES_STATE(ctx, MARK), NULL);
+}
+
+static void take_back(struct exec_ctx *ctx)
+{
+    spawn_uncancel(); /* a user's ^C, or the end of its time, ends here */
+    (void)plane_take_away(ctx, NULL);
+    way_clear(ctx);
+    restore_forget(ctx);
+    exec_say(ctx, "restore", -1, "removing the incomplete control plane from this host");
+}
+
+void restore_take_back_unfinished(struct exec_ctx *ctx)
+{
+    cleanup_free char *mark = file_text(FILES_STATE(ctx, MARK), MARK_BYTES);
+    struct parts_folder open = {0};
+    /* What an older kpeer left names no restore: since then this host may have become a master. */
+    if (ctx->dry_run || !mark || !text_after(mark, "begun "))
+        return;
+    take_back(ctx);
+    if (parts_make(ctx, &open, NULL) == 0)
+        parts_close(&open);
+}
+
+static int open_backup(struct restore *r, struct err *err)
+{
+    restore_take_back_unfinished(r->ctx);
+    if (strcmp(r->next.cluster_id, r->record.cluster_id) != 0 ||
+        strcmp(r->next.address, r->step->address) != 0)
+        return err_set(err, KPEER_EINVAL, "this restore was prepared for another cluster or host address");
+    return plane_open_backup(r->ctx, r->step, &r->record, &r->parts, &r->document, err);
+}
+
+/* What the API server needs comes first: it starts while the rest is made. */
+static const struct plane_phase first_phases[] = {
+    {"certs", "all", NULL}, {"etcd", "local", NULL}, {"control-plane", "apiserver", NULL}};
+static const struct plane_phase other_phases[] = {{"kubeconfig", "admin", NULL},
+                                                  {"kubeconfig", "controller-manager", NULL},
+                                                  {"kubeconfig", "scheduler", NULL},
+                                                  {"control-plane", "controller-manager", NULL}};
+/* The scheduler binds claims, so it starts only when the backup's unused volumes are withdrawn. */
+static const struct plane_phase scheduler_phase = {"control-plane", "scheduler", NULL};
+
+static int run_phases(struct restore *r, const struct plane_phase *phases, size_t count, struct err *err)
+{
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        rc = plane_phase(r->ctx, &phases[i], "restore", r->document, err);
+    return rc;
+}
+
+/* Who may do what, where the backup is older than the kubeadm at hand. From 1.29 on administrators have their
+ * right by a binding, which kubeadm makes with super-admin.conf as it uploads its configuration; from 1.36 on
+ * the API server's right to the kubelets is one, too (else `kubectl logs` is forbidden). */
+static int renew_rights(struct restore *r, struct err *err)
+{
+    static const struct plane_phase super = {"kubeconfig", "super-admin", NULL},
+                                    upload = {"upload-config", "kubeadm", NULL};
+    json_auto_t *binding =
+        json_pack("{s:s,s:s,s:{s:s},s:{s:s,s:s,s:s},s:[{s:s,s:s,s:s}]}", "apiVersion", API_RBAC "/v1", "kind",
+                  "ClusterRoleBinding", "metadata", "name", "kubeadm:apiserver-kubelet-client", "roleRef",
+                  "apiGroup", API_RBAC, "kind", "ClusterRole", "name", "system:kubelet-api-admin", "subjects",
+                  "apiGroup", API_RBAC, "kind", "User", "name", "kube-apiserver-kubelet-client");
+    struct kubeadm k;
+    int rc = kubeadm_at_hand(r->ctx, &k, err);
+    const struct kubernetes *rules = rc ? NULL : kubernetes_of(k.version);
+    if (rules && rules->bound_admins)
+        rc = run_phases(r, &super, 1, err);
+    if (rc == 0)
+        rc = run_phases(r, &upload, 1, err);
+    if (rc == 0) /* fails where it is there */
+        (void)api_create(r->ctx, API_RETRY, "/apis/" API_RBAC "/v1/clusterrolebindings", binding, NULL);
+    return rc;
+}
+
+/* What only the cluster itself can be told once it answers. The Node of the lost master goes before this one
+ * is marked, as the only one with the label. */
+static int settle_in(struct restore *r, struct err *err)
+{
+    static const char *const labels[] = {"node-role.kubernetes.io/control-plane",
+                                         "node-role.kubernetes.io/master"};
+    static const struct plane_phase last = {"mark-control-plane", NULL, NULL};
+    int rc = renew_rights(r, err);
+    if (rc)
+        return rc;
+    for (size_t i = 0; i < COUNT_OF(labels); i++)
+        (void)api_delete_each(r->ctx, API_RETRY, TEXTF(API_NODES "?labelSelector=%s", labels[i]), "", NULL);
+    return run_phases(r, &last, 1, err);
+}
+
+/* Where revisions begin anew, whoever watches waits for ones that come much later: these are started anew. */
+void restore_restart_watchers(struct exec_ctx *ctx)
+{
+    static const char *const paths[] = {API_SYSTEM_APPS "/daemonsets", API_SYSTEM_APPS "/deployments"};
+    for (size_t k = 0; k < COUNT_OF(paths); k++) {
+        json_auto_t *items = json_array();
+        (void)api_list(ctx, API_RETRY, paths[k], items, NULL);
+        for (size_t i = 0; i < json_array_size(items); i++) {
+            const char *name = yamljson_text(json_array_get(items, i), "metadata.name");
+            (void)workload_restart(ctx, TEXTF("%s/%s", paths[k], name), NULL);
+        }
+    }
+}
+
+static int restore_plane(struct restore *r, struct err *err)
+{
+    int rc = set_mark(r, begun, err);
+    if (rc == 0)
+        rc = plane_customize(r->ctx, &r->parts, r->document, err);
+    if (rc == 0)
+        rc = etcd_restore(r->ctx, r->parts.path, r->step->node_name, r->step->address, &r->bumped, err);
+    if (rc == 0)
+        rc = run_phases(r, first_phases, COUNT_OF(first_phases), err);
+    if (rc == 0)
+        rc = way_lead(r->ctx, r->record.endpoint, r->step->address, true, err);
+    if (rc == 0)
+        rc = run_phases(r, other_phases, COUNT_OF(other_phases), err);
+    if (rc == 0)
+        rc = plane_await_api(r->ctx, NULL, err);
+    if (rc == 0)
+        rc = settle_in(r, err);
+    if (rc == 0)
+        rc = volumes_withdraw(r->ctx, err);
+    if (rc == 0)
+        rc = run_phases(r, &scheduler_phase, 1, err);
+    custom_end(r->ctx, rc == 0);
+    return rc ? rc : exec_sync(r->ctx, err);
+}
+
+static int sign_succession(struct restore *r, struct step_result *result, struct err *err)
+{
+    cleanup_ca struct ca ca = {0};
+    int rc = ca_read(exec_at(r->ctx, KUBE_PKI), &ca, err);
+    return rc ? rc : mastership_sign(&r->next, &ca, &result->blob, &result->blob_bytes, err);
+}
+
+int backup_step_restore(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                        struct err *err)
+{
+    struct restore r = {.ctx = ctx, .step = step};
+    if (ctx->dry_run)
+        return err_set(err, KPEER_ESTATE, "a dry run has no cluster to restore");
+    int rc = record_verify(step->record, step->record_bytes, &r.record, err);
+    if (rc == 0)
+        rc = succession_decode(step->blob, step->blob_bytes, &r.next, err);
+    if (rc == 0 && is_done(&r))
+        return sign_succession(&r, result, err);
+    if (rc == 0)
+        rc = open_backup(&r, err);
+    if (rc == 0) {
+        rc = restore_plane(&r, err);
+        if (rc == 0)
+            rc = sign_succession(&r, result, err);
+        if (rc == 0)
+            rc = set_mark(&r, done, err);
+        if (rc) {
+            take_back(ctx);
+        } else {
+            if (!r.bumped)
+                restore_restart_watchers(ctx);
+            cni_restart_everywhere(ctx);
+        }
+    }
+    files_wipe(&r.document);
+    parts_close(&r.parts);
+    return rc;
+}
+
+/* A former master that comes back learns of it, and is led nowhere: its own control plane is still there. */
+int backup_step_lead_to_successor(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                                  struct err *err)
+{
+    struct record record;
+    struct succession s;
+    (void)result;
+    int rc = record_verify(step->record, step->record_bytes, &record, err);
+    if (rc == 0)
+        rc = succession_decode(step->blob, step->blob_bytes, &s, err);
+    if (rc == 0 && strcmp(s.cluster_id, record.cluster_id) != 0)
+        rc = err_set(err, KPEER_EINVAL, "it is from another cluster");
+    if (rc == 0)
+        rc = mastership_verify(&s, record.ca_hash, err);
+    if (rc || ctx->dry_run || plane_exists(ctx))
+        return rc;
+    return way_lead(ctx, record.endpoint, s.address, true, err);
+}

@@ -1,0 +1,207 @@
+#include "peer/executor/backup/restic/catalog.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/backup_name.h"
+#include "peer/base/file.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/tls/ca.h"
+#include "peer/executor/tls/x509.h"
+#include "protocol/base/mem.h"
+
+#define VERSION         1
+#define CATALOG_FILE    "catalog.json"
+#define SIGNATURE_BYTES 1024
+#define CANONICAL       (JSON_COMPACT | JSON_SORT_KEYS)
+
+#define CACHED(ctx, snapshot) TEXTF("%s/%.8s", CATALOG_CACHE(ctx), snapshot)
+
+static const char *const policy_names[KEEP_PERIODS] = {"keep", "keep_daily", "keep_weekly", "keep_monthly"};
+
+/* ---- fields ---- */
+
+json_t *catalog_data(const json_t *catalog, const char *field, const char *value)
+{
+    json_t *claim = yamljson_find(json_object_get(catalog, "claims"), field, value);
+
+    return json_object_get(claim, "snapshot") ? claim : NULL;
+}
+
+const char *catalog_origin(const json_t *claim)
+{
+    const char *origin = yamljson_text(claim, "manifest.metadata.annotations." CATALOG_ORIGIN);
+
+    return origin[0] ? origin : yamljson_text(claim, "uid");
+}
+
+json_t *catalog_describe(const json_t *catalog, const json_t *claim)
+{
+    bool has_data = json_object_get(claim, "snapshot");
+
+    return json_pack("{s:O,s:O,s:O,s:O,s:O,s:O?,s:O?,s:s?,s:O?,s:O?,s:s}", "backup",
+                     json_object_get(catalog, "made"), "cluster", json_object_get(catalog, "cluster"), "own",
+                     json_object_get(catalog, "own"), "past", json_object_get(catalog, "past"), "signed",
+                     json_object_get(catalog, "signed"), "claim", json_object_get(claim, "claim"), "uid",
+                     json_object_get(claim, "uid"), "made",
+                     has_data ? BACKUP_NAME(yamljson_number(claim, "made_s")) : NULL, "bytes",
+                     has_data ? json_object_get(claim, "bytes") : NULL, "warning",
+                     json_object_get(claim, "warning"), "origin", catalog_origin(claim));
+}
+
+size_t catalog_count(const json_t *claims, const char *field)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        count += json_object_get(json_array_get(claims, i), field) != NULL;
+    return count;
+}
+
+struct retention_time catalog_time(const json_t *catalog)
+{
+    int64_t made_s = backup_name_time(yamljson_text(catalog, "made")),
+            steady_s = yamljson_number(catalog, "steady_s");
+
+    return (struct retention_time){made_s, yamljson_number(catalog, "order"),
+                                   steady_s > 0 ? steady_s : made_s};
+}
+
+bool catalog_policy(const json_t *catalog, struct retention_policy *out)
+{
+    const json_t *policy = json_object_get(catalog, "policy");
+
+    for (size_t i = 0; policy && i < KEEP_PERIODS; i++)
+        out->keep[i] = (uint32_t)yamljson_number(policy, policy_names[i]);
+    return policy != NULL;
+}
+
+json_t *catalog_encode_policy(const struct retention_policy *policy)
+{
+    json_t *object = json_object();
+
+    for (size_t i = 0; i < KEEP_PERIODS; i++)
+        json_object_set_new(object, policy_names[i], json_integer(policy->keep[i]));
+    return object;
+}
+
+/* ---- the signature ---- */
+
+static int add_signature(const struct exec_ctx *ctx, json_t *catalog, struct err *err)
+{
+    cleanup_free char *text = json_dumps(catalog, CANONICAL);
+    cleanup_ca struct ca ca = {0};
+    uint8_t signature[SIGNATURE_BYTES];
+    char hex[2 * SIGNATURE_BYTES + 1];
+    size_t size = sizeof signature;
+
+    if (ca_read(exec_at(ctx, KUBE_PKI), &ca, err))
+        return err->code;
+    cleanup_key EVP_PKEY *key = x509_read_key(ca.key, ca.key_bytes);
+    if (!text || !x509_sign_text(key, (const uint8_t *)text, strlen(text), signature, &size))
+        return err_set(err, KPEER_EIO, "cannot sign the backup with " KUBE_PKI "/ca.key");
+    mem_hex(hex, signature, size);
+    json_object_set_new(catalog, "signature", json_string(hex));
+    return 0;
+}
+
+/* The snapshot's tags must agree, or an old catalog could pose as a new one. */
+static bool is_signed(const struct exec_ctx *ctx, json_t *catalog, const json_t *backup)
+{
+    const char *hex = yamljson_text(catalog, "signature");
+    cleanup_x509 X509 *ca = x509_load(exec_at(ctx, KUBE_PKI "/ca.crt"));
+    uint8_t signature[SIGNATURE_BYTES];
+    size_t size = 0;
+
+    (void)sodium_hex2bin(signature, sizeof signature, hex, strlen(hex), NULL, &size, NULL);
+    json_object_del(catalog, "signature");
+    cleanup_free char *text = size ? json_dumps(catalog, CANONICAL) : NULL;
+    return text && x509_verify_text(ca, (const uint8_t *)text, strlen(text), signature, size) &&
+           yamljson_is(backup, "cluster", yamljson_text(catalog, "cluster")) &&
+           yamljson_is(backup, "made", yamljson_text(catalog, "made")) &&
+           yamljson_number(backup, "order") == yamljson_number(catalog, "order");
+}
+
+/* ---- storage ---- */
+
+/* A torn copy is invalid JSON, and is fetched again. */
+static void store_cached(const struct exec_ctx *ctx, const char *snapshot, const json_t *catalog)
+{
+    if (file_make_dirs(CATALOG_CACHE(ctx), S_IRWXU, NULL) == 0)
+        (void)json_dump_file(catalog, CACHED(ctx, snapshot), JSON_COMPACT);
+}
+
+json_t *catalog_load_cached(const struct exec_ctx *ctx, const char *snapshot)
+{
+    return json_load_file(CACHED(ctx, snapshot), 0, NULL);
+}
+
+int catalog_store(struct exec_ctx *ctx, const json_t *settings, const char *directory, json_t *catalog,
+                  struct err *err)
+{
+    const json_t *claims = json_object_get(catalog, "claims");
+    json_auto_t *summary = NULL;
+    unsigned long long bytes = 0;
+
+    json_object_set_new(catalog, "version", json_integer(VERSION));
+    if (add_signature(ctx, catalog, err))
+        return err->code;
+    if (json_dump_file(catalog, TEXTF("%s/" CATALOG_FILE, directory), JSON_COMPACT))
+        return err_errno(err, errno, "cannot write to %s", directory);
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        bytes += (unsigned long long)yamljson_number(json_array_get(claims, i), "bytes");
+    const char *tags =
+        TEXTF(RESTIC_CLUSTER_TAG ",made=%s,order=%lld,bytes=%llu,claims=%zu,failed=%zu,inconsistent=%zu%s",
+              yamljson_text(catalog, "made"), yamljson_number(catalog, "order"), bytes,
+              json_array_size(claims), catalog_count(claims, "error"), catalog_count(claims, "warning"),
+              access(TEXTF("%s/" CATALOG_CLUSTER_FILE, directory), F_OK) ? "," CATALOG_NO_OBJECTS_TAG : "");
+    const struct restic_call call = {RESTIC_ARGS("backup", "--json", "--force", "--host",
+                                                 yamljson_text(catalog, "cluster"), "--tag", tags, directory),
+                                     .doing = "the cluster's backup"};
+    if (restic_read(ctx, settings, &call, &summary, err))
+        return err->code;
+    store_cached(ctx, yamljson_text(summary, "snapshot_id"), catalog);
+    json_object_set(catalog, "snapshot", json_object_get(summary, "snapshot_id"));
+    return 0;
+}
+
+static int fetch_catalog(struct exec_ctx *ctx, const json_t *settings, const json_t *backup, json_t **out,
+                         struct err *err)
+{
+    const char *snapshot = yamljson_text(backup, "snapshot");
+    const struct restic_call call = {
+        .args = RESTIC_ARGS("dump", "--no-lock", "--", snapshot,
+                            TEXTF("%s/" CATALOG_FILE, yamljson_text(backup, "path")))};
+    cleanup_result struct spawn_result res = {0};
+
+    exec_say(ctx, NULL, -1, "reading backup %s", yamljson_text(backup, "made"));
+    if (restic_run(ctx, settings, &call, &res, err) &&
+        !(res.errout && strstr(res.errout, "not found in snapshot"))) {
+        err->code = err->code == KPEER_ENOTFOUND ? KPEER_EIO : err->code;
+        return err_wrap(err, "cannot read backup %s (snapshot %.8s)", yamljson_text(backup, "made"),
+                        snapshot);
+    }
+    *out = json_object();
+    json_object_update_new(*out, json_loads(res.out, 0, NULL));
+    store_cached(ctx, snapshot, *out);
+    return 0;
+}
+
+int catalog_load(struct exec_ctx *ctx, const json_t *settings, json_t *backup, json_t **out, struct err *err)
+{
+    static const char *const fields[] = {"cluster", "snapshot", "path", "made", "order", "own", "past"};
+
+    *out = catalog_load_cached(ctx, yamljson_text(backup, "snapshot"));
+    if (!*out && fetch_catalog(ctx, settings, backup, out, err))
+        return err->code;
+    if (yamljson_number(*out, "version") > VERSION)
+        return err_set(err, KPEER_EVERSION, "backup %s (snapshot %.8s) is from a newer kpeer",
+                       yamljson_text(backup, "made"), yamljson_text(backup, "snapshot"));
+    json_object_set_new(*out, "signed", json_boolean(is_signed(ctx, *out, backup)));
+    for (size_t i = 0; i < COUNT_OF(fields); i++)
+        json_object_set(*out, fields[i], json_object_get(backup, fields[i]));
+    return 0;
+}

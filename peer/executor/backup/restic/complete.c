@@ -1,0 +1,258 @@
+/* The master names a backup, and completes it with the hosts' results. */
+#include <sodium.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "peer/base/backup_lock.h"
+#include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/backup/archive/keep.h"
+#include "peer/executor/backup/restic/catalog.h"
+#include "peer/executor/backup/restic/history.h"
+#include "peer/executor/backup/restic/ledger.h"
+#include "peer/executor/backup/restic/repository.h"
+#include "peer/executor/backup/restic/settings.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kube/manifest.h"
+#include "peer/executor/node/node_name.h"
+#include "protocol/base/mem.h"
+
+#define FRESH_S 900 /* an older backup of the cluster does not name the volumes' */
+
+/* That of the cluster's backup, unless that has failed. */
+static int64_t choose_time(const struct exec_ctx *ctx, const json_t *ledger)
+{
+    json_auto_t *local = keep_list(ctx);
+    const char *made = yamljson_text(json_array_get(local, 0), "made");
+    int64_t made_s = backup_name_time(made), now_s = time(NULL);
+
+    return llabs(now_s - made_s) < FRESH_S && !yamljson_is(ledger, "source", made) ? made_s : now_s;
+}
+
+int catalog_begin(struct exec_ctx *ctx, json_t *settings, struct err *err)
+{
+    json_auto_t *ledger = NULL;
+
+    if (ledger_read(ctx, &ledger, err))
+        return err->code;
+    json_object_set(settings, "cluster", json_object_get(ledger, "cluster"));
+    return ledger_update(ctx, json_pack("{s:s}", "began", BACKUP_NAME(choose_time(ctx, ledger))), err);
+}
+
+/* ---- claims ---- */
+
+static void copy_data_fields(json_t *claim, const json_t *from)
+{
+    static const char *const names[] = {"made_s", "snapshot", "bytes",  "disk_bytes",
+                                        "group",  "pause_ms", "warning"};
+
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        json_object_set(claim, names[i], json_object_get(from, names[i]));
+}
+
+size_t catalog_add_results(json_t *claims, const char *results, uint64_t made_s)
+{
+    size_t lacking = 0;
+    json_t *claim;
+
+    for (size_t i = 0; (claim = json_array_get(claims, i)) != NULL; i++) {
+        const char *host = yamljson_text(claim, "host"),
+                   *line = "it is not a member, or there are too many claims";
+        for (const char *at = results; (at = strstr(at, TEXTF("\n%s ", host))) != NULL; at++)
+            line = at + strlen(host) + 2; /* a task may be repeated */
+        json_auto_t *all = json_loadb(line, strcspn(line, "\n"), 0, NULL);
+        const json_t *own = json_object_get(all, yamljson_text(claim, "id"));
+        const char *snapshot = yamljson_text(own, "snapshot");
+        if (snapshot[0] && !snapshot[strspn(snapshot, "0123456789abcdef")]) {
+            if (json_object_get(claim, "error")) /* its dump may be incomplete */
+                json_object_set_new(claim, "warning", json_string("its backup command failed"));
+            copy_data_fields(claim, own);
+            json_object_set_new(claim, "made_s", json_integer((json_int_t)made_s));
+            continue;
+        }
+        line = !all                             ? line
+               : yamljson_text(own, "error")[0] ? yamljson_text(own, "error")
+                                                : "it reported no snapshot";
+        json_t *error = json_sprintf("%s: %.*s", host, (int)strcspn(line, "\n"), line);
+        json_object_set_new(claim, "error", error ? error : json_string(host));
+        json_object_set(claim, "uploading", json_object_get(own, "uploading"));
+        lacking++;
+    }
+    return lacking;
+}
+
+/* So each catalog is complete, and a claim's last snapshot is kept however long its host is off. */
+static void add_earlier_data(const struct history *h, json_t *claims)
+{
+    json_t *backup, *claim;
+
+    for (size_t i = 0; catalog_count(claims, "snapshot") < json_array_size(claims) &&
+                       (backup = json_array_get(h->backups, i));
+         i++) {
+        json_auto_t *catalog = NULL;
+        if (!yamljson_flag(backup, "past") || history_read(h, backup, &catalog, &(struct err){0}))
+            continue;
+        for (size_t k = 0; (claim = json_array_get(claims, k)) != NULL; k++) {
+            const json_t *earlier =
+                yamljson_find(json_object_get(catalog, "claims"), "uid", yamljson_text(claim, "uid"));
+            if (json_object_get(claim, "snapshot"))
+                continue;
+            json_object_set(claim, "uploading", json_object_get(earlier, "uploading"));
+            if (json_object_get(earlier, "snapshot"))
+                copy_data_fields(claim, earlier);
+        }
+    }
+}
+
+/* ---- what a backup inherits from the previous one ---- */
+
+/* The newest signed catalog of this cluster, or of an ancestor. A damaged one does not prevent a backup. */
+static json_t *find_signed(const struct history *h, const char *relation)
+{
+    json_t *backup;
+
+    for (size_t i = 0; (backup = json_array_get(h->backups, i)) != NULL; i++) {
+        json_auto_t *catalog = NULL;
+        if (yamljson_flag(backup, relation) && json_object_get(backup, "bytes") &&
+            history_read(h, backup, &catalog, &(struct err){0}) == 0 && yamljson_flag(catalog, "signed"))
+            return json_incref(catalog);
+    }
+    return NULL;
+}
+
+static int choose_policy(struct exec_ctx *ctx, const json_t *settings, const json_t *ledger,
+                         const json_t *previous, struct retention_policy *out, struct err *err)
+{
+    json_auto_t *marker = NULL,
+                *noted = json_pack("{s:o}", "policy", json_loads(yamljson_text(ledger, "policy"), 0, NULL));
+
+    if (!catalog_policy(previous, out) && !catalog_policy(noted, out)) {
+        if (api_get(ctx, API_OPTIONAL, API_SYSTEM "/configmaps/" MONTHLY_MARKER, &marker, err))
+            return err->code;
+        *out = (struct retention_policy){{5, 7, marker ? 4 : 0, marker ? 6 : 0}};
+        (void)sscanf(yamljson_text(settings, "pruned"), "%*d --keep-last=%u --keep-daily=%u",
+                     &out->keep[KEEP_LAST], &out->keep[KEEP_DAILY]); /* of kpeer 0.3 */
+    }
+    keep_apply_settings(ctx->cfg, out);
+    return 0;
+}
+
+/* The repository is not listed if this master has written the previous backup, and all claims have data. */
+static int inherit_fields(struct exec_ctx *ctx, const json_t *settings, const json_t *ledger,
+                          const char *host, json_t *catalog, struct err *err)
+{
+    const char *last = text_after(yamljson_text(ledger, "last"), TEXTF("%s ", host));
+    json_auto_t *previous = last ? catalog_load_cached(ctx, last) : NULL;
+    json_t *claims = json_object_get(catalog, "claims");
+    cleanup_history struct history h = {0};
+    struct retention_policy policy = {0};
+
+    if ((!previous || catalog_count(claims, "error")) && history_open(&h, ctx, settings, err))
+        return err->code;
+    add_earlier_data(&h, claims);
+    previous = previous ? previous : find_signed(&h, "own");
+    previous = previous ? previous : find_signed(&h, "ancestor");
+    if (choose_policy(ctx, settings, ledger, previous, &policy, err))
+        return err->code;
+    const struct retention_time time =
+        retention_next_time(catalog_time(previous), catalog_time(catalog).made_s, ctx->cfg->backup_ms / 1000);
+    return json_object_update_new(catalog, json_pack("{s:I,s:I,s:o}", "order", (json_int_t)time.order,
+                                                     "steady_s", (json_int_t)time.steady_s, "policy",
+                                                     catalog_encode_policy(&policy)))
+               ? err_set(err, KPEER_ENOMEM, "out of memory")
+               : 0;
+}
+
+/* ---- the task ---- */
+
+/* Writes an item of keep_list as `kpeer backup FILE` does. */
+static int export_cluster(struct exec_ctx *ctx, const json_t *settings, const char *directory,
+                          const json_t *item, struct err *err)
+{
+    uint8_t key[STEP_BACKUP_KEY_BYTES], lock[BACKUP_LOCK_BYTES];
+    const struct space_guard space = {directory, space_reserve(directory)};
+    struct step_backup b = keep_backup_of(item);
+    char path[PATH_MAX];
+    bool failed = keep_find(ctx, &b, path, err) || space_check(&space, b.bytes, err) ||
+                  keep_read_key(ctx, &b, key, err) ||
+                  backup_lock_close_quickly(yamljson_text(settings, "password"), key, lock, err) ||
+                  backup_lock_export(path, TEXTF("%s/" CATALOG_CLUSTER_FILE, directory), lock, err);
+
+    sodium_memzero(key, sizeof key);
+    return failed ? err->code : 0;
+}
+
+static int store_backup(struct exec_ctx *ctx, const json_t *settings, const json_t *ledger, json_t *catalog,
+                        struct err *err)
+{
+    const char *directory = RESTIC_STATE(ctx, "cluster");
+    json_auto_t *local = keep_list(ctx);
+    const json_t *source = yamljson_find(local, "made", yamljson_text(catalog, "made"));
+    char host[STEP_NAME_BYTES];
+
+    node_name_read(ctx, host);
+    source = source ? source : json_array_get(local, 0);
+    bool failed = inherit_fields(ctx, settings, ledger, host, catalog, err) ||
+                  file_remove_tree(directory, true, err) || file_make_dirs(directory, S_IRWXU, err) ||
+                  (source && export_cluster(ctx, settings, directory, source, err)) ||
+                  catalog_store(ctx, settings, directory, catalog, err);
+    (void)file_remove_tree(directory, true, NULL);
+    if (failed)
+        return err->code;
+    return ledger_update(ctx,
+                         json_pack("{s:s,s:s,s:s,s:n}", "last",
+                                   TEXTF("%s %s", host, yamljson_text(catalog, "snapshot")), "source",
+                                   yamljson_text(source, "made"), "policy",
+                                   YAMLJSON_SHOW(json_object_get(catalog, "policy")), "began"),
+                         err);
+}
+
+/* For every member's status: peer/report/backups.c. If it is too long, the last claims are left out. */
+static int report_claims(const json_t *settings, const json_t *claims, uint64_t made_s, uint32_t interval_ms,
+                         struct step_result *result, struct err *err)
+{
+    json_t *rows = json_array();
+    json_auto_t *report =
+        json_pack("{s:s*,s:s,s:I,s:I,s:b,s:o}", "warning", settings_warning(settings), "location",
+                  yamljson_text(settings, "location"), "made_s", (json_int_t)made_s, "interval_s",
+                  (json_int_t)interval_ms / 1000, "password_shown",
+                  json_is_true(json_object_get(settings, "shown")), "claims", rows);
+    const json_t *c;
+
+    for (size_t i = 0; report && (c = json_array_get(claims, i)) != NULL; i++) {
+        json_array_append_new(rows, json_pack("[s,O?,O?,O?,O?,O?]", yamljson_text(c, "claim"),
+                                              json_object_get(c, "made_s"), json_object_get(c, "bytes"),
+                                              json_object_get(c, "pause_ms"), json_object_get(c, "warning"),
+                                              json_object_get(c, "error")));
+        if (json_object_get(c, "error") && !result->text[0])
+            mem_clip_text(result->text, sizeof result->text,
+                          TEXTF("the backup failed for %zu of %zu claims; %s: %s",
+                                catalog_count(claims, "error"), json_array_size(claims),
+                                yamljson_text(c, "claim"), yamljson_text(c, "error")));
+    }
+    while (json_dumpb(report, NULL, 0, JSON_COMPACT) >= REPOSITORY_ANSWER_BYTES)
+        json_array_remove(rows, json_array_size(rows) - 1);
+    return repository_answer(report, result, err);
+}
+
+int repository_end(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+{
+    cleanup_free char *results = strndup((const char *)step->blob, step->blob_bytes);
+    json_auto_t *settings = NULL, *order = NULL, *ledger = NULL, *nodes = json_array();
+
+    if (settings_load(ctx, &settings, err) || settings_check(settings, err) ||
+        settings_read_order(ctx, &order, err) || ledger_read(ctx, &ledger, err) ||
+        api_list(ctx, API_BRIEF, API_NODES, nodes, err))
+        return err->code;
+    int64_t began_s = backup_name_time(yamljson_text(ledger, "began"));
+    uint64_t made_s = (uint64_t)(began_s ? began_s : choose_time(ctx, ledger));
+    json_t *claims = json_object_get(order, "claims");
+    json_auto_t *catalog =
+        json_pack("{s:s,s:s,s:i,s:O}", "made", BACKUP_NAME(made_s), "cluster", restic_host(ctx, ledger),
+                  "hosts", (int)json_array_size(nodes), "claims", claims);
+    catalog_add_results(claims, results ? results : "", made_s);
+    if (store_backup(ctx, settings, ledger, catalog, err))
+        return err->code;
+    return report_claims(settings, claims, made_s, ctx->cfg->backup_keep ? ctx->cfg->backup_ms : 0, result,
+                         err);
+}

@@ -1,0 +1,187 @@
+#include "peer/executor/backup/restic/inventory.h"
+
+#include "peer/executor/api/api.h"
+#include "peer/executor/backup/restic/catalog.h"
+#include "peer/executor/backup/restic/hooks.h"
+#include "peer/executor/backup/restic/repository.h"
+#include "peer/executor/backup/restic/settings.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/storage/move/selection.h"
+#include "peer/executor/storage/volume_objects.h"
+
+#define EXCLUDE     "kpeer/backup" /* "false", on a claim */
+#define COMMANDS_MS 900000
+#define REST_MAX_MS 300000
+#define MARGIN_MS   500
+
+/* What creates the claim again: without what Kubernetes has added, but with Helm's labels and annotations. */
+static json_t *manifest_of(const json_t *claim)
+{
+    json_t *annotations = json_deep_copy(yamljson_at(claim, "metadata.annotations")), *value;
+    const char *key;
+    void *next;
+
+    json_object_foreach_safe(annotations, next, key, value)
+    {
+        if (strstr(key, ".kubernetes.io/"))
+            json_object_del(annotations, key);
+    }
+    return json_pack("{s:{s:s,s:O*,s:o*},s:{s:O*,s:O*,s:O*}}", "metadata", "name", apps_name(claim), "labels",
+                     yamljson_at(claim, "metadata.labels"), "annotations", annotations, "spec", "accessModes",
+                     yamljson_at(claim, "spec.accessModes"), "resources",
+                     yamljson_at(claim, "spec.resources"), "storageClassName",
+                     yamljson_at(claim, "spec.storageClassName"));
+}
+
+int inventory_list(struct exec_ctx *ctx, json_t *claims, struct err *err)
+{
+    json_auto_t *volumes = json_array(), *objects = json_array();
+    const json_t *object;
+
+    if (api_list(ctx, API_BRIEF, APPS_CLAIMS_PATH, objects, err) ||
+        api_list(ctx, API_BRIEF, APPS_VOLUMES_PATH, volumes, err))
+        return err->code;
+    for (size_t i = 0; (object = json_array_get(objects, i)) != NULL; i++) {
+        const json_t *volume =
+            yamljson_find(volumes, "metadata.name", yamljson_text(object, "spec.volumeName"));
+        struct volume v;
+        if (!volume_read(volume, &v) || !yamljson_is(object, "metadata.uid", v.uid) ||
+            strcmp(apps_annotation(object, EXCLUDE), "false") == 0 ||
+            yamljson_find(yamljson_at(object, "metadata.ownerReferences"), "kind", "Pod"))
+            continue;
+        if (json_array_append_new(claims,
+                                  json_pack("{s:s,s:s,s:s,s:s,s:b,s:o,s:I}", "claim", v.claim, "id", v.id,
+                                            "uid", v.uid, "host", volume_host_of(volume), "retain",
+                                            (v.flags & VOLUME_RETAIN) != 0, "manifest", manifest_of(object),
+                                            "limit_ms", (json_int_t)ctx->cfg->backup_pause_ms)))
+            return err_set(err, KPEER_ENOMEM, "out of memory");
+    }
+    return 0;
+}
+
+/* Merges the claim's application with that of the previous claim that had this key in its namespace. */
+static void join_application(json_t *claims, json_t *seen, json_t *claim, const char *key)
+{
+    const char *name = yamljson_text(claim, "claim"),
+               *scoped = TEXTF("%.*s %s", (int)strcspn(name, "/"), name, key);
+    json_t *other = json_object_get(json_object_get(seen, scoped), "application"), *each;
+    json_int_t own = yamljson_number(claim, "application");
+
+    for (size_t i = 0; other && (each = json_array_get(claims, i)) != NULL; i++)
+        if (yamljson_number(each, "application") == own)
+            json_object_set(each, "application", other);
+    if (key[0])
+        json_object_set(seen, scoped, claim);
+}
+
+static const char *instance_of(const json_t *metadata)
+{
+    return apps_text(metadata, "labels", "app.kubernetes.io/instance", NULL);
+}
+
+void inventory_find_applications(json_t *claims, const json_t *pods)
+{
+    json_auto_t *seen = json_object();
+    json_t *claim, *pod;
+    const char *name;
+
+    for (size_t i = 0; (claim = json_array_get(claims, i)) != NULL; i++) {
+        char *stem = TEXTF("%s", yamljson_text(claim, "claim")), *dash = strrchr(stem, '-');
+        if (dash && !dash[strspn(dash, "-0123456789")])
+            *dash = '\0';
+        json_object_set_new(claim, "application", json_integer((json_int_t)i + 1));
+        join_application(claims, seen, claim, stem);
+        join_application(claims, seen, claim, yamljson_text(claim, "group"));
+        join_application(claims, seen, claim, instance_of(yamljson_at(claim, "manifest.metadata")));
+    }
+    for (size_t i = 0; (pod = json_array_get(pods, i)) != NULL; i++) {
+        const json_t *metadata = json_object_get(pod, "metadata");
+        const json_t *owner = json_array_get(json_object_get(metadata, "ownerReferences"), 0);
+        for (size_t k = 0; (name = selection_claim_at(pod, k)) != NULL; k++) {
+            claim =
+                yamljson_find(claims, "claim", TEXTF("%s/%s", yamljson_text(metadata, "namespace"), name));
+            join_application(claims, seen, claim, yamljson_text(owner ? owner : metadata, "uid"));
+            join_application(claims, seen, claim, instance_of(metadata));
+        }
+    }
+}
+
+/* A request waits for the end of the pause, but runc refuses to run a command in a frozen container. */
+static void respect_probe(json_t *claim, const json_t *probe)
+{
+    json_int_t period, timeout, failures;
+
+    if (json_unpack((json_t *)(uintptr_t)probe, "{s:I,s:I,s:I}", "periodSeconds", &period, "timeoutSeconds",
+                    &timeout, "failureThreshold", &failures))
+        return;
+    json_int_t seconds = (failures - 1) * period + (json_object_get(probe, "exec") ? 0 : timeout);
+    if (seconds < UINT32_MAX &&
+        seconds * 1000 - MARGIN_MS < json_integer_value(json_object_get(claim, "limit_ms")))
+        json_object_set_new(claim, "limit_ms", json_integer(seconds ? seconds * 1000 - MARGIN_MS : 0));
+    json_int_t rest_ms = period * 1000 < REST_MAX_MS ? period * 1000 + MARGIN_MS : REST_MAX_MS;
+    if (rest_ms > json_integer_value(json_object_get(claim, "rest_ms")))
+        json_object_set_new(claim, "rest_ms", json_integer(rest_ms));
+}
+
+void inventory_limit_pause(json_t *claim, const json_t *pod)
+{
+    static const char *const lists[] = {"spec.containers", "spec.initContainers"};
+    const json_t *container;
+
+    for (size_t k = 0; k < COUNT_OF(lists); k++)
+        for (size_t i = 0; (container = json_array_get(yamljson_at(pod, lists[k]), i)) != NULL; i++)
+            respect_probe(claim, json_object_get(container, "livenessProbe"));
+}
+
+static int prepare_pods(struct exec_ctx *ctx, json_t *claims, struct err *err)
+{
+    json_auto_t *pods = json_array();
+    const json_t *pod;
+
+    if (api_list(ctx, API_BRIEF, "/api/v1/" SELECTION_UNFINISHED, pods, err))
+        return err->code;
+    for (size_t i = json_array_size(pods); i-- > 0;)
+        if (!selection_is_used_by(claims, json_array_get(pods, i)))
+            json_array_remove(pods, i);
+    int code = hooks_run(ctx, pods, COMMANDS_MS, err);
+    for (size_t i = 0; (pod = json_array_get(pods, i)) != NULL; i++) {
+        const char *name;
+        for (size_t k = 0; (name = selection_claim_at(pod, k)) != NULL; k++) {
+            json_t *claim = yamljson_find(claims, "claim",
+                                          TEXTF("%s/%s", yamljson_text(pod, "metadata.namespace"), name));
+            inventory_limit_pause(claim, pod);
+            json_object_set(claim, "error", json_object_get(pod, "error"));
+        }
+    }
+    return code;
+}
+
+/* The step names the members: " NAME NAME ". */
+static bool is_member(const struct step *step, const char *host)
+{
+    const char *word = TEXTF(" %s ", host);
+
+    return step->blob && memmem(step->blob, step->blob_bytes, word, strlen(word));
+}
+
+/* Answers the names of the hosts that have work, or an empty report if backups are off. */
+int repository_begin(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                     struct err *err)
+{
+    json_auto_t *settings = NULL, *claims = json_array(), *hosts = json_object();
+
+    if (settings_load(ctx, &settings, err))
+        return err->code;
+    bool on = yamljson_text(settings, "location")[0];
+    if (on ? settings_open(ctx, settings, step->force, err) || catalog_begin(ctx, settings, err) ||
+                 inventory_list(ctx, claims, err) || prepare_pods(ctx, claims, err)
+           : json_object_size(settings) && settings_store(ctx, settings, err))
+        return err->code;
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        if (is_member(step, yamljson_text(json_array_get(claims, i), "host")))
+            json_object_set_new(hosts, yamljson_text(json_array_get(claims, i), "host"), json_true());
+    json_auto_t *list = json_pack("[O]", hosts);
+    return settings_write_order(ctx, settings, hosts, claims, err)
+               ? err->code
+               : repository_answer(on ? list : hosts, result, err);
+}

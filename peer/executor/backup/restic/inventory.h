@@ -1,0 +1,20 @@
+/* Which volumes are backed up, and how long their pods may be paused. */
+#ifndef KPEER_INVENTORY_H
+#define KPEER_INVENTORY_H
+
+#include <jansson.h>
+
+#include "peer/executor/base/context.h"
+
+/* Appends an entry (catalog.h) for each claim that is bound to one of kpeer's volumes and not excluded. */
+int inventory_list(struct exec_ctx *ctx, json_t *claims, struct err *err);
+
+/* Gives each entry an `application`, which is equal for the claims of one pod, controller or Helm release,
+ * and for those whose names differ only in a final number. Pure. */
+void inventory_find_applications(json_t *claims, const json_t *pods);
+
+/* Lowers the entry's limit_ms so that no probe restarts a container of the pod, and raises its rest_ms so
+ * that a probe succeeds between two pauses. Pure. */
+void inventory_limit_pause(json_t *claim, const json_t *pod);
+
+#endif

@@ -1,0 +1,116 @@
+#include "peer/executor/backup/restic/keys.h"
+
+#include <sodium.h>
+
+#include "peer/executor/formats/yamljson.h"
+#include "protocol/base/mem.h"
+
+static int try_password(struct exec_ctx *ctx, json_t *settings, const char *password, struct err *err)
+{
+    const struct restic_call call = {.args = RESTIC_ARGS("cat", "config", "--no-lock")};
+    json_auto_t *access = json_copy(settings);
+
+    if (json_object_set_new(access, "password", json_string(password)))
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    return restic_run(ctx, access, &call, NULL, err);
+}
+
+void keys_remember(json_t *settings, const json_t *other)
+{
+    if (json_object_get(other, "password"))
+        json_object_set_new(yamljson_object(settings, "known"), yamljson_text(other, "password"),
+                            json_boolean(json_is_true(json_object_get(other, "shown"))));
+}
+
+/* {PASSWORD: whether the user has it}, in the order in which they are tried. */
+static json_t *list_candidates(const json_t *settings)
+{
+    const json_t *offered = json_object_get(settings, "offered");
+    json_t *candidates = json_object();
+
+    for (size_t i = 0; i < json_array_size(offered); i++)
+        json_object_set_new(candidates, json_string_value(json_array_get(offered, i)), json_true());
+    if (json_object_get(settings, "password"))
+        json_object_update_missing_new(candidates,
+                                       json_pack("{s:b}", yamljson_text(settings, "password"),
+                                                 json_is_true(json_object_get(settings, "shown"))));
+    json_object_update_missing(candidates, json_object_get(settings, "known"));
+    return candidates;
+}
+
+bool keys_have_choice(const json_t *settings)
+{
+    json_auto_t *candidates = list_candidates(settings);
+
+    json_object_del(candidates, yamljson_text(settings, "password"));
+    return json_object_size(candidates) > 0;
+}
+
+int keys_choose_password(struct exec_ctx *ctx, json_t *settings, struct err *err)
+{
+    json_auto_t *candidates = list_candidates(settings);
+    int code = err_set(err, KPEER_EAUTH, "the repository's password is unknown");
+    const char *password;
+    json_t *shown = NULL;
+
+    json_object_foreach(candidates, password, shown)
+    {
+        code = try_password(ctx, settings, password, err);
+        if (code != KPEER_EAUTH)
+            break;
+    }
+    if (code || yamljson_is(settings, "password", password))
+        return code;
+    keys_remember(settings, settings);
+    json_object_del(settings, "opened");
+    json_object_update_new(settings, json_pack("{s:s,s:O}", "password", password, "shown", shown));
+    return 0;
+}
+
+/* Derived, so that drives that take turns, and a restored cluster, have the same one. */
+int keys_admit_hosts(struct exec_ctx *ctx, json_t *settings, struct err *err)
+{
+    static const uint8_t salt[crypto_pwhash_SALTBYTES] = "kpeer hosts key";
+    const char *password = yamljson_text(settings, "password");
+    cleanup_private struct files_private file = {0};
+    uint8_t derived[16];
+    char text[2 * sizeof derived + 1];
+
+    if (crypto_pwhash(derived, sizeof derived, password, strlen(password), salt,
+                      crypto_pwhash_OPSLIMIT_INTERACTIVE, crypto_pwhash_MEMLIMIT_INTERACTIVE,
+                      crypto_pwhash_ALG_ARGON2ID13))
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    mem_hex(text, derived, sizeof derived);
+    json_object_set_new(yamljson_object(settings, "hosts"), "password", json_string(text));
+    int code = try_password(ctx, settings, text, err);
+    if (code != KPEER_EAUTH)
+        return code;
+    const struct restic_call add = {.args = RESTIC_ARGS("key", "add", "--new-password-file", file.path)};
+    code = files_private_write(ctx, "password", text, strlen(text), &file, err);
+    return code ? code : restic_run(ctx, settings, &add, NULL, err);
+}
+
+/* Without its key's ID, restic tries each key, for half a second. */
+static int find_key(struct exec_ctx *ctx, json_t *access, struct err *err)
+{
+    json_auto_t *keys = NULL;
+    int code = restic_read(ctx, access,
+                           &(struct restic_call){.args = RESTIC_ARGS("key", "list", "--json", "--no-lock")},
+                           &keys, err);
+
+    for (size_t i = 0; i < json_array_size(keys); i++)
+        if (json_is_true(json_object_get(json_array_get(keys, i), "current")))
+            json_object_set(access, "key_id", json_object_get(json_array_get(keys, i), "id"));
+    return code;
+}
+
+int keys_find_ids(struct exec_ctx *ctx, json_t *settings, struct err *err)
+{
+    json_t *hosts = json_object_get(settings, "hosts");
+    json_auto_t *access = json_copy(settings);
+
+    json_object_update(access, hosts);
+    int code = find_key(ctx, access, err);
+    json_object_set(hosts, "key_id", json_object_get(access, "key_id"));
+    return code ? code : find_key(ctx, settings, err);
+}

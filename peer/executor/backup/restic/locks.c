@@ -1,0 +1,92 @@
+#include "peer/executor/backup/restic/locks.h"
+
+#include <sys/utsname.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/formats/yamljson.h"
+#include "protocol/base/mem.h"
+
+#define STALE_S 1800
+
+/* Adds their IDs as keys. */
+static int list_locks(struct exec_ctx *ctx, const json_t *settings, json_t *ids, struct err *err)
+{
+    const char *location = yamljson_text(settings, "location");
+    const struct restic_call list = {.args = RESTIC_ARGS("list", "locks", "--no-lock")};
+    cleanup_result struct spawn_result res = {0};
+
+    if (location[0] == '/') {
+        cleanup_list struct file_list files = file_list(TEXTF("%s/locks", location), "*");
+        if (!files.count)
+            return 0;
+    }
+    int code = restic_run(ctx, settings, &list, &res, err);
+    for (struct text_lines l = {.rest = res.out}; !code && text_next_line(&l);)
+        json_object_set_new(ids, l.line, json_true());
+    return code;
+}
+
+static bool is_on_network(const char *location)
+{
+    /* NFS, CIFS, SMB2, Ceph, 9P and FUSE. An older linux/magic.h lacks most of them. */
+    static const uint32_t types[] = {0x6969, 0xFF534D42, 0xFE534D42, 0x00C36400, 0x01021997, 0x65735546};
+    struct statfs fs;
+    bool remote = location[0] != '/' || statfs(location, &fs) != 0;
+
+    for (size_t i = 0; !remote && i < COUNT_OF(types); i++)
+        remote = (uint32_t)fs.f_type == types[i];
+    return remote;
+}
+
+static bool has_expired(const json_t *lock)
+{
+    struct tm made = {0}, zone = {0};
+    const char *rest = strptime(yamljson_text(lock, "time"), "%FT%T", &made);
+
+    return rest && strptime(rest + strspn(rest, ".0123456789"), "%z", &zone) &&
+           time(NULL) - (timegm(&made) - zone.tm_gmtoff) > STALE_S;
+}
+
+static bool should_unlock(struct exec_ctx *ctx, const json_t *settings, json_t *ids)
+{
+    json_auto_t *again = json_object();
+    struct utsname host = {0};
+    struct err ignored = {0};
+    bool any_stale = false;
+
+    (void)uname(&host);
+    for (void *at = json_object_iter(ids); at; at = json_object_iter_next(ids, at)) {
+        const struct restic_call cat = {
+            .args = RESTIC_ARGS("cat", "--no-lock", "lock", json_object_iter_key(at))};
+        cleanup_result struct spawn_result res = {0};
+        json_auto_t *lock =
+            restic_run(ctx, settings, &cat, &res, &ignored) ? NULL : json_loads(res.out, 0, NULL);
+        bool same_name = yamljson_is(lock, "hostname", host.nodename);
+        bool ran_here = access(RESTIC_PID(ctx, json_integer_value(json_object_get(lock, "pid"))), F_OK) == 0;
+        if (same_name && !ran_here && !has_expired(lock))
+            return false;
+        any_stale |= same_name || has_expired(lock);
+    }
+    return any_stale && !list_locks(ctx, settings, again, &ignored) && json_equal(ids, again);
+}
+
+int locks_remove_stale(struct exec_ctx *ctx, const json_t *settings, struct err *err)
+{
+    json_auto_t *before = json_object(), *after = json_object();
+
+    if (list_locks(ctx, settings, before, err))
+        return err->code;
+    if (!json_object_size(before))
+        return file_remove_tree(RESTIC_STATE(ctx, "pids"), false, err);
+    if (is_on_network(yamljson_text(settings, "location")) && !should_unlock(ctx, settings, before))
+        return 0;
+    if (restic_run(ctx, settings, &(struct restic_call){.args = RESTIC_ARGS("unlock")}, NULL, err) ||
+        list_locks(ctx, settings, after, err))
+        return err->code;
+    if (json_object_size(after) < json_object_size(before))
+        exec_say(ctx, NULL, -1, "removed stale locks from the repository: %zu",
+                 json_object_size(before) - json_object_size(after));
+    return 0;
+}

@@ -1,0 +1,257 @@
+/* What commands ask about the repository, with the admin kubeconfig or, outside a cluster, the password. */
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/backup/archive/keep.h"
+#include "peer/executor/backup/restic/catalog.h"
+#include "peer/executor/backup/restic/history.h"
+#include "peer/executor/backup/restic/inventory.h"
+#include "peer/executor/backup/restic/keys.h"
+#include "peer/executor/backup/restic/ledger.h"
+#include "peer/executor/backup/restic/repository.h"
+#include "peer/executor/backup/restic/settings.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/packages/packages.h"
+#include "peer/executor/storage/volume_objects.h"
+#include "protocol/base/mem.h"
+
+struct query {
+    struct exec_ctx *ctx;
+    json_t *request, *settings, *answer;
+    struct history history;
+};
+
+static int load_settings(struct exec_ctx *ctx, json_t **out, struct err *err)
+{
+    if (!ctx->cfg->staging || ctx->kubeconfig)
+        return ctx->kubeconfig || files_exists(ctx, KUBE_ADMIN) ? settings_load(ctx, out, err)
+                                                                : settings_read_order(ctx, out, err);
+    *out = json_object();
+    return settings_configure(ctx, *out, err);
+}
+
+int repository_install_restic(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                              struct err *err)
+{
+    json_auto_t *settings = NULL;
+    int code = load_settings(ctx, &settings, err);
+    const char *location = yamljson_text(settings, "location");
+
+    (void)step, (void)result;
+    if (!code && location[0] && !exec_has_program("restic"))
+        code = packages_install_program(ctx, "restic", err);
+    if (!code && text_after(location, "sftp:") && !exec_has_program("ssh"))
+        code = packages_install_program(ctx, "openssh-client", err);
+    if (!code && text_after(location, "rclone:") && !exec_has_program("rclone"))
+        code = packages_install_program(ctx, "rclone", err);
+    return code;
+}
+
+/* Answers the password until the command reports that it has shown it. */
+static int query_password(struct query *q, struct err *err)
+{
+    if (json_is_true(json_object_get(q->request, "shown"))) {
+        json_object_set_new(q->settings, "shown", json_true());
+        return settings_store(q->ctx, q->settings, err);
+    }
+    if (!json_is_true(json_object_get(q->settings, "shown")))
+        json_object_set(q->answer, "password", json_object_get(q->settings, "password"));
+    return 0;
+}
+
+static int query_hold(struct query *q, struct err *err)
+{
+    const char *key =
+        TEXTF(LEDGER_HOLD "%lld", (long long)backup_name_time(yamljson_text(q->request, "made")));
+
+    return ledger_update(
+        q->ctx, json_pack("{s:s?}", key, yamljson_flag(q->request, "held") ? LEDGER_HOLD_DAYS : NULL), err);
+}
+
+/* Refuses if an ancestor has taken a backup lately, and since the recovery. */
+static int query_adopt(struct query *q, struct err *err)
+{
+    const char *recovered = yamljson_text(q->history.ledger, "recovered");
+    const json_t *backup;
+    int count = 0;
+
+    for (size_t i = 0; (backup = json_array_get(q->history.backups, i)) != NULL; i++) {
+        const char *made = yamljson_text(backup, "made");
+        if (!yamljson_flag(backup, "ancestor") || yamljson_flag(backup, "own"))
+            continue;
+        count++;
+        if (strcmp(made, recovered) > 0 && llabs(time(NULL) - backup_name_time(made)) < RETENTION_DAY_S) {
+            err_set(err, KPEER_EREFUSED, "the original cluster still runs: it took backup %s", made);
+            return err_hint(err, "if you shut it down permanently, repeat this command a day later");
+        }
+    }
+    json_object_set_new(q->answer, "adopted", json_integer(count));
+    return ledger_update(q->ctx, json_pack("{s:s,s:n}", "adopted", BACKUP_NAME(time(NULL)), "pruned"), err);
+}
+
+static int query_backups(struct query *q, struct err *err)
+{
+    return json_object_set(q->answer, "backups", q->history.backups)
+               ? err_set(err, KPEER_ENOMEM, "out of memory")
+               : 0;
+}
+
+static int query_contents(struct query *q, struct err *err)
+{
+    json_t *rows = yamljson_array(q->answer, "claims"), *claim;
+    json_auto_t *catalog = NULL;
+    int code = history_find(&q->history, &(struct history_query){.made = yamljson_text(q->request, "made")},
+                            &catalog, err);
+
+    for (size_t i = 0; (claim = json_array_get(json_object_get(catalog, "claims"), i)) != NULL; i++)
+        json_array_append_new(rows, catalog_describe(catalog, claim));
+    return code;
+}
+
+static int query_versions(struct query *q, struct err *err)
+{
+    json_auto_t *versions = history_versions(&q->history);
+    const char *claim = yamljson_text(q->request, "claim");
+
+    return json_object_set(q->answer, "claims", json_object_get(versions, claim))
+               ? err_set(err, KPEER_ENOTFOUND, "the repository has no backup of claim %s", claim)
+               : 0;
+}
+
+/* Appends the catalog's claims that have no volume now, and notes the names of all that have one. */
+static int add_deleted(struct exec_ctx *ctx, const json_t *catalog, json_t *claims, json_t *bound,
+                       struct err *err)
+{
+    json_auto_t *objects = json_array();
+    int code = api_list(ctx, API_BRIEF, APPS_CLAIMS_PATH, objects, err);
+    json_t *each;
+
+    for (size_t i = 0; (each = json_array_get(objects, i)) != NULL; i++) {
+        const char *name = TEXTF("%s/%s", yamljson_text(each, "metadata.namespace"), apps_name(each));
+        if (!yamljson_is(each, "status.phase", "Pending") || yamljson_find(claims, "claim", name))
+            json_object_set_new(bound, name, json_true());
+    }
+    for (size_t i = 0; (each = json_array_get(json_object_get(catalog, "claims"), i)) != NULL; i++)
+        if (!json_object_get(bound, yamljson_text(each, "claim")) && json_array_append(claims, each) == 0)
+            json_object_set_new(each, "deleted", json_true());
+    return code;
+}
+
+/* `claims`: those of the cluster and of the backup. If no backup is named, they may have a `doubt`, and
+ * `older` has the last backup of each claim that was deleted before the newest one. */
+static int query_claims(struct query *q, struct err *err)
+{
+    const struct history_query query = {yamljson_text(q->request, "made"),
+                                        .or_earlier = yamljson_flag(q->request, "or_earlier")};
+    json_auto_t *catalog = NULL, *bound = json_object(), *pods = json_array(),
+                *versions = query.made[0] ? NULL : history_versions(&q->history);
+    json_t *claims = yamljson_array(q->answer, "claims"), *each;
+    int code = history_find(&q->history, &query, &catalog, err);
+    const char *name;
+
+    if ((code && !(code == KPEER_ENOTFOUND && query.or_earlier)) || inventory_list(q->ctx, claims, err) ||
+        add_deleted(q->ctx, catalog, claims, bound, err) ||
+        api_list(q->ctx, API_BRIEF, "/api/v1/pods", pods, err))
+        return err->code;
+    for (size_t i = 0; (each = json_array_get(claims, i)) != NULL; i++) {
+        const json_t *saved = catalog_data(catalog, "claim", name = yamljson_text(each, "claim"));
+        struct err doubt = {0};
+        if (saved && versions)
+            (void)history_check_choice(versions, catalog, name, &doubt);
+        json_object_update_new(each,
+                               json_pack("{s:b,s:b,s:s,s:s}", "saved", saved != NULL, "recreated",
+                                         saved && !yamljson_is(saved, "uid", yamljson_text(each, "uid")) &&
+                                             strcmp(catalog_origin(saved), catalog_origin(each)) != 0,
+                                         "doubt", doubt.text, "hint", doubt.hint));
+        json_object_set(each, "group", json_object_get(saved, "group"));
+    }
+    inventory_find_applications(claims, pods);
+    json_object_foreach(versions, name, each)
+    {
+        if (!json_object_get(bound, name) && !yamljson_find(claims, "claim", name))
+            json_array_append(yamljson_array(q->answer, "older"), json_array_get(each, 0));
+    }
+    json_object_set(q->answer, "made", json_object_get(catalog, "made"));
+    json_object_set(q->answer, "hosts", json_object_get(catalog, "hosts"));
+    return 0;
+}
+
+/* Fetches the cluster's backup file. That backup may be older than the Secret, so a new host keeps the
+ * password. */
+static int query_cluster(struct query *q, struct err *err)
+{
+    const char *path = RESTIC_STATE(q->ctx, CATALOG_CLUSTER_FILE);
+    json_auto_t *catalog = NULL;
+
+    if (history_find(&q->history,
+                     &(struct history_query){yamljson_text(q->request, "made"), .needs_objects = true},
+                     &catalog, err))
+        return err->code;
+    cleanup_fd int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    const struct restic_call dump = {
+        RESTIC_ARGS("dump", "--no-lock", yamljson_text(catalog, "snapshot"),
+                    TEXTF("%s/" CATALOG_CLUSTER_FILE, yamljson_text(catalog, "path"))),
+        .out_fd = fd};
+    int code = fd < 0 ? err_errno(err, errno, "cannot create %s", path)
+                      : restic_run(q->ctx, q->settings, &dump, NULL, err);
+    json_object_update_new(q->answer, json_pack("{s:s,s:s,s:s}", "file", path, "password",
+                                                yamljson_text(q->settings, "password"), "made",
+                                                yamljson_text(catalog, "made")));
+    return code || q->ctx->kubeconfig || q->ctx->cfg->staging->dry_run
+               ? code
+               : settings_store_copy(q->ctx, q->settings, err);
+}
+
+static int answer_query(struct query *q, struct err *err)
+{
+    static const struct {
+        const char *name;
+        int (*answer)(struct query *q, struct err *err);
+        bool reads_repository;
+    } queries[] = {{"password", query_password, false}, {"hold", query_hold, false},
+                   {"adopt", query_adopt, true},        {"backups", query_backups, true},
+                   {"contents", query_contents, true},  {"versions", query_versions, true},
+                   {"claims", query_claims, true},      {"cluster", query_cluster, true}};
+
+    if (yamljson_is(q->request, "query", "local"))
+        return json_object_set_new(q->answer, "backups", keep_list(q->ctx))
+                   ? err_set(err, KPEER_ENOMEM, "out of memory")
+                   : 0;
+    if (load_settings(q->ctx, &q->settings, err))
+        return err->code;
+    json_object_set_new(q->settings, "offered", json_pack("[O]", json_object_get(q->request, "password")));
+    if (!json_object_get(q->settings, "password") &&
+        (settings_check(q->settings, err) || keys_choose_password(q->ctx, q->settings, err)))
+        return err->code;
+    for (size_t i = 0; i < COUNT_OF(queries); i++)
+        if (yamljson_is(q->request, "query", queries[i].name))
+            return queries[i].reads_repository && history_open(&q->history, q->ctx, q->settings, err)
+                       ? err->code
+                       : queries[i].answer(q, err);
+    return err_set(err, KPEER_EINVAL, "invalid query");
+}
+
+int repository_query(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                     struct err *err)
+{
+    if (!ctx->cfg->staging)
+        return err_set(err, KPEER_EREFUSED, "only a command can query the repository");
+    json_auto_t *request = json_loadb((const char *)step->blob, step->blob_bytes, 0, NULL),
+                *answer = json_object();
+    struct query q = {ctx, request, .answer = answer};
+    cleanup_fd int terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
+
+    (void)ioctl(terminal, TIOCNOTTY); /* restic would hand it to ssh, and never back to the command */
+    int code = answer_query(&q, err);
+    json_decref(q.settings);
+    history_close(&q.history);
+    (void)result;
+    if (!code && json_dump_file(answer, ctx->cfg->staging->file, JSON_COMPACT))
+        return err_errno(err, errno, "cannot write the answer");
+    return code;
+}

@@ -1,0 +1,60 @@
+/*
+ * How hosts reach the repository. Two Secrets in kpeer's namespace each hold one JSON object.
+ *
+ * The settings are for masters, which also keep a copy, because a restore rolls the Secret back:
+ *
+ *   location                 backup.repository of the master `from`, with the fields of credentials.h
+ *   password, key_id         the user's key of the repository; the password also locks the cluster's backup
+ *   offered                  [PASSWORD]: from the credentials file or a prompt, and not verified
+ *   known                    {PASSWORD: shown}: earlier passwords, for their locations and backups
+ *   hosts                    {password, key_id}: a second key, for the other hosts
+ *   opened                   the location that has both keys
+ *   shown                    the user has the password
+ *   pruned                   when and by which policy old backups were last deleted
+ *
+ * The kubelets of `readers` may read the order: the location, its credentials, the second key, `server` (the
+ * master), its `address` and `port`, and `claims` (catalog.h).
+ */
+#ifndef KPEER_BACKUP_RESTIC_SETTINGS_H
+#define KPEER_BACKUP_RESTIC_SETTINGS_H
+
+#include "peer/executor/backup/restic/restic.h"
+
+/* Adds this host's own settings, if it has any. */
+int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err *err);
+
+/* For `kpeer config set`: stores the credentials file in a third Secret, under `name`, which the settings
+ * then have as `credentials`. An empty name deletes it. */
+int settings_share_credentials(struct exec_ctx *ctx, const char *name, struct err *err);
+
+/* With the admin kubeconfig. The location is empty if backups to a repository are off. The caller releases
+ * *out, also after a failure. */
+int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err);
+
+/* Fails if backups are off, or if the location is a directory that holds no repository. */
+int settings_check(const json_t *settings, struct err *err);
+
+int settings_store(struct exec_ctx *ctx, const json_t *settings, struct err *err);
+int settings_store_copy(const struct exec_ctx *ctx, const json_t *settings, struct err *err);
+
+/* Creates the repository at a new location, or with `create` at any, and removes stale locks. */
+int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err);
+
+/* For a restore: the repository may be read-only or locked. */
+int settings_open_to_read(struct exec_ctx *ctx, json_t *settings, struct err *err);
+
+/* What the user should correct although the repository has opened; NULL: nothing. */
+const char *settings_warning(const json_t *settings);
+
+/* On the master. If backups are off, it deletes the order. Only `hosts`, {NAME: true}, may read it.
+ * `claims` may be NULL. */
+int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *hosts, json_t *claims,
+                         struct err *err);
+
+/* On any host. *out as above. */
+int settings_read_order(struct exec_ctx *ctx, json_t **out, struct err *err);
+
+/* The same for restic_run. For a directory on another host, it waits for the server, and names that. */
+int settings_connect(struct exec_ctx *ctx, json_t **out, struct err *err);
+
+#endif

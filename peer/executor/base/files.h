@@ -1,0 +1,66 @@
+/*
+ * Files that this folder reads and writes outside the journal: bounded reads, and documents that hold a
+ * token.
+ *
+ * A private document lives in a folder of its own on the run folder (memory, on a usual host), mode 0600 in
+ * 0700, for as long as one child needs it, and is overwritten before it is removed. Used by this folder
+ * alone.
+ */
+#ifndef KPEER_BASE_FILES_H
+#define KPEER_BASE_FILES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "peer/base/text.h"
+#include "peer/executor/base/context.h"
+#include "peer/executor/formats/yamltree.h"
+#include "protocol/base/err.h"
+
+#define FILES_PATH_BYTES  512
+#define FILES_PRIVATE_DIR "/run/kpeer-private"
+
+/* Reads a whole regular file of at most `max` bytes, absolute and below the context's root. *out is NUL-ended
+ * and the caller's to free. KPEER_ENOTFOUND: no such file; KPEER_ELIMIT: larger than max. */
+int files_read(const struct exec_ctx *ctx, const char *path, size_t max, char **out, size_t *n,
+               struct err *err);
+
+/* The same where the reason for a failure does not matter: then NULL. */
+char *files_text(const struct exec_ctx *ctx, const char *path, size_t max);
+
+/* Writes a text atomically below the context's root, and creates the directories above it. */
+int files_put(const struct exec_ctx *ctx, const char *path, const char *text, mode_t mode, struct err *err);
+
+/* The path of `name` in the executor's state directory; it lives as long as a TEXTF. */
+#define FILES_STATE(ctx, name) TEXTF("%s/executor/%s", (ctx)->cfg->state_dir, name)
+
+/* `cleanup_text char *text = NULL;` wipes a text that may hold a secret, and frees it, at the end of the
+ * scope. */
+#define cleanup_text __attribute__((cleanup(files_wipe)))
+void files_wipe(char **text);
+
+/* Reads such a file as YAML. */
+int files_load(const struct exec_ctx *ctx, const char *path, struct yamltree *tree, struct err *err);
+
+/* Whether something is at `path` below the context's root. */
+bool files_exists(const struct exec_ctx *ctx, const char *path);
+
+/* `cleanup_private struct files_private doc = {0};` removes the document on leaving the scope. */
+struct files_private {
+    char path[FILES_PATH_BYTES];
+    size_t bytes;
+};
+#define cleanup_private __attribute__((cleanup(files_private_remove)))
+
+/* Writes a document; doc->path is then good for an argument vector. */
+int files_private_write(const struct exec_ctx *ctx, const char *name, const char *bytes, size_t n,
+                        struct files_private *doc, struct err *err);
+void files_private_remove(struct files_private *doc);
+
+/* Removes what a crash may have left in the private folder. */
+void files_private_sweep(const struct exec_ctx *ctx);
+
+/* Whether a folder has an entry of such a name. */
+bool files_has_entry(const struct exec_ctx *ctx, const char *folder, bool (*is_wanted)(const char *name));
+
+#endif

@@ -1,0 +1,35 @@
+#include "peer/executor/base/waiting.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define PAUSE_MIN_MS 200
+#define PAUSE_MAX_MS 2000
+
+struct waiting waiting_begin(unsigned seconds)
+{
+    return (struct waiting){.began_ms = clock_ms(), .until_ms = clock_ms() + seconds * UINT64_C(1000)};
+}
+
+int waiting_pause(struct exec_ctx *ctx, struct waiting *wait, struct err *err, const char *reason, ...)
+{
+    char text[ERR_TEXT_BYTES - 64], line[ERR_TEXT_BYTES] = "";
+    uint64_t now_ms = clock_ms(), pause_ms = PAUSE_MIN_MS + (now_ms - wait->began_ms) / 8;
+    int rc = KPEER_ETIMEOUT;
+    va_list ap;
+
+    va_start(ap, reason);
+    vsnprintf(text, sizeof text, reason, ap);
+    va_end(ap);
+    if (now_ms < wait->until_ms) {
+        snprintf(line, sizeof line, "waiting up to %d min: %s",
+                 (int)((wait->until_ms - now_ms + 59999) / 60000), text);
+        if (strcmp(line, wait->reported) != 0)
+            exec_say(ctx, NULL, -1, "%s", line);
+        memcpy(wait->reported, line, sizeof line);
+        rc = exec_pause(ctx, pause_ms < PAUSE_MAX_MS ? (uint32_t)pause_ms : PAUSE_MAX_MS, err);
+    }
+    if (rc == KPEER_ETIMEOUT)
+        err_set(err, rc, "timed out after %d s: %s", (int)((now_ms - wait->began_ms) / 1000), text);
+    return rc;
+}

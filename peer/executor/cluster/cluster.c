@@ -1,0 +1,88 @@
+/* The steps that a control plane does through the API server: network and probe, delete; and its
+ * kubeconfig. */
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/executor/loadbalancer/floating.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/network/dns.h"
+#include "peer/executor/network/cni.h"
+#include "peer/executor/cluster/kube.h"
+#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/kube/manifest.h"
+#include "peer/executor/network/policy.h"
+#include "peer/executor/storage/volumes.h"
+#include "protocol/base/mem.h"
+
+#define MARKER_YAML(name)                                                                                    \
+    "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: " name ", namespace: kube-system}\n"
+
+int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+{
+    cleanup_text char *network = NULL, *policy = NULL, *probe = NULL, *all = NULL;
+    char image[PARSE_IMAGE_BYTES];
+    size_t n = 0;
+    int rc = kube_need_admin(ctx, err);
+    result->network = cni_of(ctx)->network;
+    cni_remember(ctx, cni_of(ctx)->managed);
+    if (rc == 0)
+        rc = cni_manifest(ctx, step, &network, err);
+    json_auto_t *old_probe = NULL;
+    if (rc == 0)
+        rc = api_get(ctx, API_OPTIONAL, PROBE_DAEMONSET, &old_probe, err);
+    if (rc == 0 && !old_probe)
+        rc = policy_initial_manifest(ctx, &policy, err);
+    if (rc != 0)
+        return rc;
+    /* By default a pod that does nothing: pause, which is on every Node already, since every pod needs it. */
+    mem_clip_text(image, sizeof image, ctx->cfg->probe_image);
+    if (!image[0])
+        (void)kubeadm_image(ctx, "pause", image, NULL);
+    rc = manifest_probe(image[0] ? image : PROBE_IMAGE, &probe, &n, err);
+    if (rc != 0)
+        return rc;
+    /* Each begins with "---". The probe comes last, because it marks a cluster as no longer new. */
+    if (asprintf(&all, "%s\n%s\n%s%s", network ? network : "", policy ? policy : "",
+                 old_probe ? ""
+                           : MARKER_YAML(FAILOVER_MARKER) MARKER_YAML(DAILY_MARKER)
+                                 MARKER_YAML(MONTHLY_MARKER) DNS_SWITCH_YAML,
+                 probe) < 0) {
+        all = NULL;
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    }
+    if (ctx->dry_run)
+        exec_say_document(ctx, "network and probe", all);
+    rc = api_apply_manifest(ctx, all, ctx->cfg->flannel_manifest[0], err);
+    return rc == 0 ? 0 : err_wrap(err, "cannot set up the pod network");
+}
+
+int kube_delete_node(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                     struct err *err)
+{
+    (void)result;
+    int rc = kube_need_admin(ctx, err);
+    if (rc == 0)
+        rc = api_delete(ctx, API_RETRY, API_NODE(step->node_name), err);
+    if (rc == 0)
+        volumes_forget(ctx, step->node_name);
+    return rc;
+}
+
+int kube_kubeconfig(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                    struct err *err)
+{
+    (void)step;
+    char *bytes = NULL;
+    size_t n = 0;
+    if (ctx->dry_run)
+        return err_set(err, KPEER_ESTATE, "a dry run has no cluster, so there is no kubeconfig");
+    int rc = kube_need_admin(ctx, err);
+    if (rc == 0)
+        rc = files_read(ctx, KUBE_ADMIN, STEP_BLOB_MAX, &bytes, &n, err);
+    if (rc == 0) {
+        floating_adapt_kubeconfig(ctx, &bytes, &n);
+        result->blob = (uint8_t *)bytes;
+        result->blob_bytes = n;
+    }
+    return rc;
+}

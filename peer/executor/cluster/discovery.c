@@ -1,0 +1,77 @@
+#include "peer/executor/cluster/discovery.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/text.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/tls/ca.h"
+#include "peer/executor/tls/x509.h"
+#include "peer/executor/formats/yamltree.h"
+#include "protocol/base/mem.h"
+
+#define LOOK_MS 250
+#define LOOKS   80 /* the controller manager of 1.20 signs nothing in its first 10 s */
+
+static int check_authority(const char *base64, const char *expected, struct err *err)
+{
+    char hash[STEP_HASH_BYTES] = "";
+    size_t n = 0;
+    cleanup_free char *pem = base64 ? x509_decode(base64, &n) : NULL;
+    if (!pem)
+        return err_set(err, KPEER_EINVAL, "it does not report its CA");
+    int rc = ca_hash(pem, n, hash, err);
+    if (rc == 0 && strcmp(hash, expected) != 0)
+        rc = err_set(err, KPEER_EAUTH, "another cluster answers there: its CA is %s", hash);
+    return rc;
+}
+
+int discovery_text(const char *answer, size_t n, const char *endpoint, const char *expected, char **out,
+                   struct err *err)
+{
+    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *root = json_loadb(answer, n, 0, NULL);
+    const char *info = yamljson_text(root, "data.kubeconfig");
+    int rc = yamltree_load(info, strlen(info), &tree, err);
+    const char *base64 = yamltree_find(&tree, "clusters/0/cluster/certificate-authority-data");
+    if (rc == 0)
+        rc = check_authority(base64, expected, err);
+    if (rc == 0 && asprintf(out,
+                            "apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n"
+                            "    server: https://%s\n    certificate-authority-data: %s\n",
+                            endpoint, base64) < 0)
+        rc = err_set(err, KPEER_ENOMEM, "out of memory");
+    return rc;
+}
+
+bool discovery_is_signed(const char *answer, size_t n, const char *token)
+{
+    json_auto_t *root = json_loadb(answer, n, 0, NULL);
+    return json_is_string(yamljson_at(root, TEXTF("data.jws-kubeconfig-%.6s", token)));
+}
+
+int discovery_write(struct exec_ctx *ctx, const char *endpoint, const char *expected, const char *token,
+                    bool waits, struct files_private *out, struct err *err)
+{
+    struct web_answer answer = {0};
+    cleanup_free char *text = NULL;
+    int rc = 0;
+    bool is_signed = false;
+    for (unsigned left = waits ? LOOKS : 1; rc == 0 && left > 0 && !is_signed; left--) {
+        free(answer.body);
+        answer = (struct web_answer){0};
+        rc = api_get_cluster_info(endpoint, &answer, err);
+        is_signed = rc == 0 && discovery_is_signed(answer.body, answer.n, token);
+        if (rc == 0 && !is_signed && left > 1)
+            rc = exec_pause(ctx, LOOK_MS, err);
+    }
+    if (rc == 0 && !is_signed)
+        rc = discovery_text(answer.body, answer.n, endpoint, expected, &text, err);
+    free(answer.body);
+    if (rc != 0)
+        return err_wrap(err, "the API server at %s", endpoint);
+    return text ? files_private_write(ctx, "discovery", text, strlen(text), out, err) : 0;
+}

@@ -1,0 +1,87 @@
+/*
+ * The steps that make and unmake a Kubernetes cluster on this host. The executor calls them, nobody
+ * else.
+ *
+ * Each carries out one step of protocol/wire/step.h which step_check has passed: 0, or a code with text and
+ * hint in `err`; what a step answers is set in `result`, on success only. Progress goes through exec_say. In
+ * a rehearsal (ctx->dry_run) each tells the commands and documents it would use, tokens masked, changes
+ * nothing and answers what stands in for the outcome.
+ */
+#ifndef KPEER_KUBE_H
+#define KPEER_KUBE_H
+
+#include "peer/executor/base/context.h"
+#include "protocol/base/err.h"
+#include "protocol/wire/step.h"
+
+/* What needs no cluster: left-overs of a broken init or join undone, the runtime started, images looked for.
+ */
+step_function kube_prepare;
+
+/* Makes the cluster CA, or finds the one that is there; answers ca_hash. A certificate without its key is
+ * KPEER_ESTATE. */
+step_function kube_ca;
+
+/* kubeadm init. KPEER_ESTATE: the CA on this host is not the one of step->ca_hash. */
+step_function kube_init;
+/* What it tells kubeadm; files_wipe frees it. */
+int kube_init_document(struct exec_ctx *ctx, const struct step *step, char **out, struct err *err);
+
+/* The probe, and the pod network if kpeer manages it. step->address is the control plane's,
+ * that is, this host's. */
+step_function kube_apply;
+
+/* Makes a bootstrap token of its own random bytes; answers token. */
+step_function kube_token_mint;
+
+/* Deletes a token; one that is gone already is success. */
+step_function kube_token_revoke;
+
+/* kubeadm join as a worker, on the committed record alone: KPEER_EAUTH where a majority has not signed it. */
+step_function kube_join;
+
+/* On a control plane: tries a test pod, has the other hosts call it, and takes all of it away again in any
+ * ending, within the step's time. Answers findings: FINDING_WARN is what could not be tried. KPEER_EIO with
+ * findings where one is red; any other failure has none. */
+step_function kube_verify;
+
+/* On a control plane. A Node that is not there is success. */
+step_function kube_delete_node;
+
+/* Gives this host's Node the address that the host has by now. Its pods go on. */
+step_function kube_move;
+
+/* Its first part: the kubelet's files. The kubelet reads them at its next start. */
+int kube_move_kubelet(struct exec_ctx *ctx, const char *address, bool *changed, struct err *err);
+
+/* Takes Kubernetes off this host, and checks that it is off: what is left is named. Nothing there is success.
+ */
+step_function kube_reset;
+
+/* Answers the admin kubeconfig in blob. KPEER_ESTATE: this host is no control plane. */
+step_function kube_kubeconfig;
+
+/* Until when the certificates of this host last, and when they are to be renewed: those of a control plane,
+ * and of installed kubeconfigs. Answers until_s and renew_s. */
+step_function kube_certificates;
+
+/* On a control plane: renews what is due, restarts what reads it at its start alone, and has the installed
+ * kubeconfigs of this host follow. Answers as kube_certificates. */
+step_function kube_renew;
+
+/* Elsewhere: has them follow the master's kubeconfig, step->blob. KPEER_EAUTH: it is another cluster's. */
+step_function kube_follow;
+
+/* On a control plane: gives Services their addresses (services.c), by the hosts in step->blob. Answers in
+ * blob what hosts have to say or do before the rest can be given (protocol/wire/apps.h); none: nothing is
+ * missing. */
+step_function kube_apps;
+
+/* Tells as progress whenever kube_apps may have something to do, and ends within the hour. */
+step_function kube_apps_watch;
+
+/* kube_init with this customization (kubeadm/config/custom.h) instead of the user's files. */
+struct json_t;
+int kube_init_with(struct exec_ctx *ctx, const struct step *step, struct json_t *custom, struct err *err);
+
+#endif

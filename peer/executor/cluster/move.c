@@ -1,0 +1,112 @@
+/* A Node whose host has another address by now: the kubelet says so, and the pod network's pod here
+ * restarts, since it told the others the old one. The pods of this host go on. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/network/cni.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/cluster/kube.h"
+#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/node/kubelet.h"
+#include "peer/executor/node/maintenance.h"
+#include "peer/executor/node/original.h"
+#include "peer/executor/node/sandboxes.h"
+#include "protocol/base/mem.h"
+
+#define FLAGS     "/var/lib/kubelet/kubeadm-flags.env"
+#define FLAG      "--node-ip="
+#define FLAGS_MAX 16384
+#define API_MS    120000
+#define LOOK_MS   2000
+#define POLL_MS   500
+
+/* 1: changed, 0: it is so already. */
+static int write_flags(const struct exec_ctx *ctx, const char *address, struct err *err)
+{
+    char fresh[FLAGS_MAX + STEP_ADDRESS_BYTES];
+    cleanup_free char *text = NULL;
+    size_t n = 0;
+    int rc = files_read(ctx, FLAGS, FLAGS_MAX, &text, &n, err);
+    if (rc)
+        return rc;
+    char *at = strstr(text, FLAG);
+    if (!at)
+        return err_set(err, KPEER_ESTATE, FLAGS " has no " FLAG ": this host was not joined by kpeer");
+    at += strlen(FLAG);
+    size_t old = strcspn(at, " \"\t\r\n");
+    if (old == strlen(address) && strncmp(at, address, old) == 0)
+        return 0;
+    int length = snprintf(fresh, sizeof fresh, "%.*s%s%s", (int)(at - text), text, address, at + old);
+    rc = file_put(exec_at(ctx, FLAGS), fresh, (size_t)length, 0644, (uid_t)-1, (gid_t)-1, err);
+    return rc ? rc : 1;
+}
+
+/* The API may be a moment away, as this host has just moved. `anew`: the kubelet has just started. */
+static int move_network(struct exec_ctx *ctx, const char *name, const char *address, bool anew,
+                        struct err *err)
+{
+    struct node_gone gone = {.since_ms = !anew}; /* 1: for long enough */
+    struct err last = {0};
+    for (uint32_t waited = 0; waited < API_MS; waited += LOOK_MS) {
+        if (cni_of(ctx)->move_node(ctx, name, address, &last) == 0)
+            return 0;
+        if (last.code == KPEER_ENOTFOUND) /* it went back to a backup meanwhile */
+            node_gone(ctx, name, &gone);
+        int rc = exec_pause(ctx, LOOK_MS, err);
+        if (rc)
+            return rc;
+    }
+    return err_set(err, KPEER_ETIMEOUT, "%s still has this host's old address: %.200s",
+                   cni_of(ctx)->managed ? cni_of(ctx)->name : "the Node", last.text);
+}
+
+int kube_move_kubelet(struct exec_ctx *ctx, const char *address, bool *changed, struct err *err)
+{
+    bool led = false;
+    int rc = kubelet_use_endpoint(ctx, &led, err);
+    if (rc == 0)
+        rc = write_flags(ctx, address, err);
+    if (rc > 0)
+        exec_say(ctx, "move", -1, "this host's Node is at %s from now on", address);
+    /* kube-proxy would notice only after 45 s that its connection is dead, and the pod network needs it to
+     * find the API. */
+    if (rc > 0)
+        sandboxes_each(ctx, "^kube-proxy-", sandbox_end);
+    *changed = rc > 0 || (rc == 0 && led);
+    return rc < 0 ? rc : 0;
+}
+
+/* A kubelet or kube-proxy that restarts without an API server does nothing for the pods until there is one.
+ */
+static int await_api(struct exec_ctx *ctx, const char *name, struct err *err)
+{
+    struct err last = {0};
+    for (uint64_t until_ms = clock_ms() + API_MS; clock_ms() < until_ms;) {
+        int rc = api_get(ctx, API_QUICK | API_KUBELET, API_NODE(name), NULL, &last);
+        if (ctx->api_status || rc == KPEER_EAUTH)
+            return 0;
+        rc = exec_pause(ctx, POLL_MS, err);
+        if (rc)
+            return rc;
+    }
+    err_set(err, KPEER_ETIMEOUT, "the Node still has this host's old address: %.200s", last.text);
+    return err_hint(err, "kpeer retries; check the master: `sudo kpeer members`");
+}
+
+int kube_move(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+{
+    (void)result;
+    if (ctx->dry_run)
+        return 0;
+    bool anew = false;
+    original_release_kubelet(ctx);
+    int rc = files_exists(ctx, KUBE_ADMIN) ? 0 : await_api(ctx, step->node_name, err);
+    if (rc == 0)
+        rc = kube_move_kubelet(ctx, step->address, &anew, err);
+    if (anew)
+        rc = exec_systemctl(ctx, "restart", "kubelet", err);
+    return rc ? rc : move_network(ctx, step->node_name, step->address, anew, err);
+}

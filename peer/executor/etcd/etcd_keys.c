@@ -1,0 +1,79 @@
+/* Keys of this host's etcd, through its JSON gateway: a container for each call of etcdctl would be slow. */
+#include <sodium.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/base/waiting.h"
+#include "peer/executor/base/web.h"
+#include "peer/executor/etcd/etcd.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/tls/x509.h"
+#include "protocol/base/mem.h"
+
+#define CLIENT_PORT 2379
+#define REQUEST_MS  15000
+#define QUORUM_S    120
+
+json_t *etcd_encode(const char *text)
+{
+    size_t room = sodium_base64_encoded_len(strlen(text), sodium_base64_VARIANT_ORIGINAL);
+    cleanup_text char *out = malloc(room);
+    return out ? json_string(sodium_bin2base64(out, room, (const uint8_t *)text, strlen(text),
+                                               sodium_base64_VARIANT_ORIGINAL))
+               : NULL;
+}
+
+json_t *etcd_range(const char *key)
+{
+    int last = (int)strlen(key) - 1;
+    return key[last] == '/' ? json_pack("{s:o,s:o}", "key", etcd_encode(key), "range_end",
+                                        etcd_encode(TEXTF("%.*s%c", last, key, '/' + 1)))
+                            : json_pack("{s:o}", "key", etcd_encode(key));
+}
+
+static int post_once(const struct exec_ctx *ctx, const char *verb, const char *body, json_t **out,
+                     struct err *err)
+{
+    const struct web_client client = etcd_client(ctx);
+    const struct web_request request = {.address = "127.0.0.1",
+                                        .path = TEXTF("/v3/kv/%s", verb),
+                                        .client = &client,
+                                        .method = "POST",
+                                        .body = body,
+                                        .media_type = "application/json",
+                                        .timeout_ms = REQUEST_MS};
+    struct web_answer answer = {0};
+    cleanup_fd int fd = web_connect(request.address, CLIENT_PORT);
+    int rc = fd < 0 ? err_errno(err, -fd, "cannot connect") : web_ask(fd, &request, &answer, err);
+    cleanup_text char *text = answer.body;
+
+    if (rc == 0 && answer.status != WEB_OK)
+        rc = err_set(err, KPEER_EIO, "HTTP status %d: %.200s", answer.status, text);
+    if (rc || !out)
+        return rc;
+    *out = json_loads(text, 0, NULL);
+    return *out ? 0 : err_set(err, KPEER_EINVAL, "invalid JSON");
+}
+
+int etcd_call(struct exec_ctx *ctx, const char *verb, json_t *request, json_t **out, struct err *err)
+{
+    cleanup_text char *body = json_dumps(request, JSON_COMPACT);
+    struct waiting wait = waiting_begin(QUORUM_S);
+    struct err why = {0};
+    int rc = body ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
+
+    json_decref(request);
+    while (rc == 0 && post_once(ctx, verb, body, out, &why) != 0)
+        rc = waiting_pause(ctx, &wait, err, "etcd is not available: %s", why.text);
+    return rc;
+}
+
+int etcd_get(struct exec_ctx *ctx, const char *key, char **value, size_t *n, struct err *err)
+{
+    json_auto_t *found = NULL;
+    int rc = etcd_call(ctx, "range", etcd_range(key), &found, err);
+    if (rc)
+        return rc;
+    *value = x509_decode(yamljson_text(json_array_get(json_object_get(found, "kvs"), 0), "value"), n);
+    return *value ? 0 : err_set(err, KPEER_EINVAL, "cannot decode etcd's key %s", key);
+}

@@ -1,0 +1,63 @@
+/* What every check uses: the state of a run, and its findings. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/executor/preflight/check.h"
+#include "peer/executor/system/look.h"
+
+bool check_ignored(const struct executor_config *cfg, const struct check *check)
+{
+    return exec_ignores(cfg, check->name, check->kubeadm);
+}
+
+/* A check with many findings leaves room for one finding of each later check. */
+static bool has_room(const struct check_run *s)
+{
+    return s->count == 0 || strcmp(s->findings[s->count - 1].check, s->check->name) != 0 ||
+           s->count + s->later < STEP_FINDINGS_MAX;
+}
+
+void check_tell(struct check_run *s, enum finding_level level, const char *next, const char *fmt, ...)
+{
+    struct finding *f;
+    char detail[sizeof(f->detail)];
+    va_list ap;
+
+    if (s->count == STEP_FINDINGS_MAX || !has_room(s))
+        return;
+    f = &s->findings[s->count++];
+    memset(f, 0, sizeof(*f));
+    va_start(ap, fmt);
+    vsnprintf(detail, sizeof(detail), fmt, ap);
+    va_end(ap);
+    if (level == FINDING_RED &&
+        (check_ignored(s->ctx->cfg, s->check) || (s->ctx->dry_run && !s->check->in_rehearsal)))
+        level = FINDING_WARN;
+    f->level = level;
+    snprintf(f->check, sizeof(f->check), "%s", s->check->name);
+    /* What was seen is told whole; why it matters, where there is room. */
+    if (level == FINDING_GREEN ||
+        (size_t)snprintf(f->detail, sizeof(f->detail), "%s: %s", detail, s->check->why) >= sizeof(f->detail))
+        snprintf(f->detail, sizeof(f->detail), "%s", detail);
+    if (level == FINDING_RED && s->no_packages && s->check->by_packages)
+        next = s->no_packages;
+    snprintf(f->next, sizeof(f->next), "%s", next);
+}
+
+struct check_run check_begin(struct exec_ctx *ctx, enum step_role role, struct facts *facts,
+                             struct finding *findings)
+{
+    const struct journal_state *j = journal_state(ctx->journal);
+    bool done = (j->init_begun && j->init_done) || (j->join_begun && j->join_done);
+
+    if (ctx->dry_run) /* its journal is empty, though it may rehearse beside the host's own agent */
+        done = look_exists(ctx, "/etc/kubernetes/kubelet.conf");
+
+    return (struct check_run){.ctx = ctx,
+                              .role = role,
+                              .facts = facts,
+                              .findings = findings,
+                              .member = done,
+                              .own_half = !done && (j->init_begun || j->join_begun)};
+}

@@ -1,0 +1,44 @@
+/*
+ * Firewalls as ufw, iptables-save and `nft list ruleset` show them. Pure: text in, values out. Used by this
+ * folder and its tests.
+ */
+#ifndef KPEER_PREFLIGHT_PARSE_FIREWALL_H
+#define KPEER_PREFLIGHT_PARSE_FIREWALL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Whether `ufw status` says that it is active; whether `ufw show added` lists "ufw <rule>". */
+bool parse_ufw_active(const char *text);
+bool parse_ufw_has(const char *text, const char *rule);
+
+/* A chain that drops every packet which none of its rules takes. */
+struct parse_chain {
+    const char *program; /* the iptables that changes it, set by the caller; NULL: the default one */
+    bool is_nft;
+    bool forwards;                        /* packets to and from pods; false: packets for this host */
+    char family[8], table[32], chain[32]; /* iptables: ip, filter, INPUT or FORWARD */
+    const char *why;                      /* "policy drop", "drops the rest" */
+    const char *rules, *end;              /* its rules in the listing, up to the one that drops the rest */
+    const char *behind;                   /* what follows after that one, up to here, is never asked */
+};
+
+/* Finds these chains in a listing of iptables-save, or of `nft list ruleset`; returns how many. iptables'
+ * FORWARD with the policy DROP is none of them: Flannel adds its own rules there. What nft shows of iptables'
+ * own chains, and of IPv6, is left out. */
+size_t parse_iptables_shut(const char *text, struct parse_chain *out, size_t max);
+size_t parse_nft_shut(const char *text, struct parse_chain *out, size_t max);
+
+/* The same for the iptables backend that Flannel does not use, where a FORWARD policy of DROP counts too. */
+size_t parse_other_iptables_shut(const char *text, struct parse_chain *out, size_t max);
+
+/* Whether a rule accepts these ports, by number or with all else that comes from a network or interface of
+ * the hosts. A guess to the good: what else the rule asks is not looked at. */
+bool parse_accepts(const char *text, const struct parse_chain *c, const char *pods, const char *protocol,
+                   uint16_t from, uint16_t to);
+
+/* Whether the chain itself accepts what comes from pods, or goes to them; `pods` is their network. */
+bool parse_accepts_pods(const struct parse_chain *c, const char *pods, bool to_them);
+
+#endif

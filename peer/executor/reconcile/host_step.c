@@ -1,0 +1,43 @@
+/* What the acting master wants to know of a host for the sake of applications: which ports the host uses, and
+ * that it has volumes ready. */
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/executor/base/context.h"
+#include "peer/executor/preflight/host.h"
+#include "peer/executor/storage/host_volumes.h"
+#include "peer/executor/system/look.h"
+#include "protocol/base/mem.h"
+#include "protocol/wire/apps.h"
+
+static int encode_report(const struct apps_report *report, const struct volume_note *found,
+                         struct step_result *result, struct err *err)
+{
+    cleanup_free uint8_t *note = NULL;
+    cleanup_free uint8_t *volumes = NULL;
+    struct apps_parts parts = {.note = NULL};
+    int rc = apps_report_encode(report, &note, &parts.note_bytes, err);
+    if (rc == 0)
+        rc = volume_note_encode(found, &volumes, &parts.volumes_bytes, err);
+    parts.note = note;
+    parts.volumes = volumes;
+    return rc ? rc : apps_join(&parts, &result->blob, &result->blob_bytes, err);
+}
+
+int host_apps(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+{
+    struct apps_order order;
+    struct apps_report report = {.asked.count = 0};
+    cleanup_volume_note struct volume_note from_api = {.node = ""};
+    cleanup_volume_note struct volume_note found = {.node = ""};
+    const struct apps_parts parts = apps_split(step->blob, step->blob_bytes);
+    int rc = apps_order_decode(parts.note, parts.note_bytes, &order, err);
+    if (rc == 0 && parts.volumes)
+        rc = volume_note_decode(parts.volumes, parts.volumes_bytes, &from_api, err);
+    if (rc != 0)
+        return rc;
+    host_report_ports(ctx, &order.ports, &report);
+    host_volumes_sync(ctx, &order, parts.volumes ? &from_api : NULL, &report, &found);
+    return parts.volumes ? encode_report(&report, &found, result, err)
+                         : apps_report_encode(&report, &result->blob, &result->blob_bytes, err);
+}

@@ -1,0 +1,23 @@
+/* A host's part in volumes: it creates and deletes their directories, and records whose data they hold. */
+#ifndef KPEER_STORAGE_HOST_VOLUMES_H
+#define KPEER_STORAGE_HOST_VOLUMES_H
+
+#include "peer/base/volumes.h"
+#include "peer/executor/base/context.h"
+
+/* Carries out an order. `from_api` is NULL if the master runs an older kpeer, which sends only `order` and
+ * reads only `report`. A failure is reported in found->problem. */
+void host_volumes_sync(struct exec_ctx *ctx, const struct apps_order *order,
+                       const struct volume_note *from_api, struct apps_report *report,
+                       struct volume_note *found);
+
+/* Lists all of this host's volumes, without their sizes. found->node must be set. */
+void host_volumes_find(struct exec_ctx *ctx, struct volume_note *found);
+
+/* As volumes_open, but creates the directory, and fails while its disk is not mounted. */
+int host_volumes_open(const struct exec_ctx *ctx, struct volume_store *store, struct err *err);
+
+/* Sets `used_bytes` of each volume with VOLUME_DATA, and VOLUME_PARTIAL where `limit_ms` is too short. */
+void host_volumes_measure(const struct exec_ctx *ctx, const struct volume_list *list, uint32_t limit_ms);
+
+#endif

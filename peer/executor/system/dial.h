@@ -1,0 +1,45 @@
+/*
+ * Network requests that are repeated until one is answered, from this host or from a pod's network namespace.
+ * Used by the probes in this directory.
+ *
+ * Each attempt has a socket of its own, and earlier ones stay open. So a new attempt gets another backend of
+ * a Service and rules that were written a moment ago, and a slow answer still counts.
+ */
+#ifndef KPEER_SYSTEM_DIAL_H
+#define KPEER_SYSTEM_DIAL_H
+
+#include <stdint.h>
+
+#include "protocol/base/address.h"
+
+#define DIAL_HOST (-1) /* in place of a pod's network namespace */
+
+struct dial {
+    int netns;      /* a descriptor, or DIAL_HOST */
+    const char *to; /* an address */
+    uint32_t wait_ms;
+    uint32_t every_ms; /* between two attempts; 0: 200 */
+};
+
+/* All functions return a negative errno on failure: that of the last attempt that failed, or -ETIMEDOUT. */
+
+/* A connected, blocking TCP socket, which the caller closes. */
+int dial_tcp(const struct dial *d, uint16_t port);
+
+/* 0 if the name server resolves `name` to `expected`; -ENOENT if it answers otherwise. `name` NULL: 0 if it
+ * can tell who serves the root zone, or that it will not. -EREMOTEIO: it reports a server failure. */
+int dial_name(const struct dial *d, const char *name, const char *expected);
+
+/* 0 if an echo request of `bytes`, IP header included, is answered. It is not fragmented. */
+int dial_echo(const struct dial *d, unsigned bytes);
+
+/* 0 if a port on which nothing listens refuses a packet. `type` is SOCK_STREAM or SOCK_DGRAM. */
+int dial_closed_port(const struct dial *d, int type);
+
+/* The MTU of the route to d->to. Sends nothing. */
+int dial_mtu(const struct dial *d);
+
+/* Whether sockets can be opened in that namespace. */
+bool dial_can_enter(int netns);
+
+#endif
