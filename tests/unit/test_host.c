@@ -15,6 +15,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/executor.h"
 #include "peer/executor/formats/parse.h"
 #include "peer/executor/preflight/host.h"
 #include "protocol/base/mem.h"

@@ -5,7 +5,6 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "peer/executor/executor.h"
 #include "protocol/base/clock.h"
 
 #define KEY_BYTES 32
@@ -28,11 +27,6 @@ void answers_open(void)
         return;
     p = mmap(NULL, ANSWERS_MAX * sizeof *answers, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     answers = p == MAP_FAILED ? NULL : p;
-}
-
-void executor_share_answers(void)
-{
-    answers_open();
 }
 
 static void add_bytes(crypto_generichash_state *st, const void *p, size_t n)

@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "peer/executor/base/config.h"
 #include "peer/executor/base/spawn.h"
-#include "peer/executor/executor.h"
 #include "peer/executor/journal/journal.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/err.h"

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "peer/executor/preflight/check.h"
+#include "peer/executor/preflight/check_names.h"
 #include "peer/executor/preflight/host.h"
 #include "protocol/base/mem.h"
 
