@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
+#include "protocol/wire/pack.h"
 
 char *text_print(char out[static PATH_MAX + 1], const char *fmt, ...)
 {
@@ -100,4 +101,32 @@ const char *text_odd_blank(const char *bytes, size_t n, size_t line)
         is_indent &= bytes[at] == ' ' || bytes[at] == '-';
     }
     return NULL;
+}
+
+void text_escape(char *dst, size_t dst_bytes, const char *src, size_t n)
+{
+    const uint8_t *s = (const uint8_t *)src;
+    size_t used = 0;
+
+    for (size_t i = 0; i < n;) {
+        size_t unit = pack_text_unit(s + i, n - i);
+        char escaped[5];
+        const char *from = src + i;
+        size_t bytes = unit ? unit : 4;
+
+        if (!unit && s[i] == '\t') {
+            from = " ";
+            bytes = 1;
+        } else if (!unit) {
+            snprintf(escaped, sizeof(escaped), "\\x%02x", s[i]);
+            from = escaped;
+        }
+        if (used + bytes + 1 > dst_bytes)
+            break;
+        memcpy(dst + used, from, bytes);
+        used += bytes;
+        i += unit ? unit : 1;
+    }
+    if (dst_bytes)
+        dst[used] = 0;
 }

@@ -48,4 +48,8 @@ bool text_next_word(const char **at, const char *separators, char *word, size_t 
  * NULL if there is no separator. */
 char *text_split(char *line, char separator);
 
+/* Copies `n` bytes as printable text: control characters and what is not UTF-8 become \xNN, a tab a space;
+ * cut to fit. Always NUL-ended. */
+void text_escape(char *dst, size_t dst_bytes, const char *src, size_t n);
+
 #endif

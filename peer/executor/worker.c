@@ -344,7 +344,7 @@ static void plain_text(char *text, size_t n)
 {
     char copy[ERR_TEXT_BYTES];
 
-    spawn_escape(copy, n < sizeof(copy) ? n : sizeof(copy), text, strnlen(text, n));
+    text_escape(copy, n < sizeof(copy) ? n : sizeof(copy), text, strnlen(text, n));
     memcpy(text, copy, strlen(copy) + 1);
 }
 

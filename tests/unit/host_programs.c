@@ -10,6 +10,7 @@
 
 #include "host_world.h"
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/base/spawn.h"
 #include "protocol/base/mem.h"
 
@@ -362,7 +363,7 @@ static void tell_lines(const struct spawn_request *req, const char *text)
 
     for (; req->on_line && !req->secret_output && *text; text += n + (text[n] != 0)) {
         n = strcspn(text, "\n");
-        spawn_escape(line, sizeof(line), text, n);
+        text_escape(line, sizeof(line), text, n);
         req->on_line(req->ctx, false, line);
     }
 }

@@ -17,6 +17,7 @@
 
 #include <cmocka.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/base/answers.h"
 #include "peer/executor/base/spawn.h"
 #include "tests/unit/under_valgrind.h"
@@ -105,9 +106,9 @@ static void test_lines_are_escaped_and_cut(void **state)
     assert_non_null(strstr(l.text, "O:\\xff\n"));
     assert_int_equal(strlen(strstr(l.text, "O:yyy")), 2 + SPAWN_LINE_BYTES - 1 + 1);
     spawn_result_fini(&res);
-    spawn_escape(text, 4, "€€", 6); /* a character that does not fit is left out whole */
+    text_escape(text, 4, "€€", 6); /* a character that does not fit is left out whole */
     assert_string_equal(text, "€");
-    spawn_escape(text, sizeof(text), "a\0b", 3);
+    text_escape(text, sizeof(text), "a\0b", 3);
     assert_string_equal(text, "a\\x00b");
 }
 

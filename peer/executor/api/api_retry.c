@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/base/mem.h"
@@ -125,7 +126,7 @@ static void copy_cause(const char *line, char cause[static ERR_TEXT_BYTES])
     char *text =
         reorder ? TEXTF(CALLING "%s%s (%s)", name, reason + 1, url) : TEXTF("%s", start ? start : line);
     parse_mask(text);
-    spawn_escape(cause, ERR_TEXT_BYTES, text, strlen(text));
+    text_escape(cause, ERR_TEXT_BYTES, text, strlen(text));
 }
 
 enum api_failure api_classify(const char *text, char *cause)

@@ -91,8 +91,8 @@ static void tell_line(struct exec_ctx *ctx, const char *phase, int32_t percent, 
     if (!ctx->progress)
         return;
     if (phase)
-        spawn_escape(p.phase, sizeof(p.phase), phase, strlen(phase));
-    spawn_escape(p.line, sizeof(p.line), line, n);
+        text_escape(p.phase, sizeof(p.phase), phase, strlen(phase));
+    text_escape(p.line, sizeof(p.line), line, n);
     patience_news(ctx, p.line);
     ctx->progress(ctx->progress_arg, &p);
 }

@@ -19,11 +19,11 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/base/answers.h"
 #include "peer/executor/base/spawn_child.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
-#include "protocol/wire/pack.h"
 
 #define LINE_RAW_BYTES 1024 /* what is kept of a line before it is escaped and cut */
 #define READ_BYTES     16384
@@ -122,34 +122,6 @@ int spawn_pause(uint32_t ms, struct err *err)
     return err_set(err, KPEER_ECANCELED, "stopped on request");
 }
 
-void spawn_escape(char *dst, size_t dst_bytes, const char *src, size_t n)
-{
-    const uint8_t *s = (const uint8_t *)src;
-    size_t used = 0;
-
-    for (size_t i = 0; i < n;) {
-        size_t unit = pack_text_unit(s + i, n - i);
-        char escaped[5];
-        const char *from = src + i;
-        size_t bytes = unit ? unit : 4;
-
-        if (!unit && s[i] == '\t') {
-            from = " ";
-            bytes = 1;
-        } else if (!unit) {
-            snprintf(escaped, sizeof(escaped), "\\x%02x", s[i]);
-            from = escaped;
-        }
-        if (used + bytes + 1 > dst_bytes)
-            break;
-        memcpy(dst + used, from, bytes);
-        used += bytes;
-        i += unit ? unit : 1;
-    }
-    if (dst_bytes)
-        dst[used] = 0;
-}
-
 static bool is_program(const char *path)
 {
     struct stat st;
@@ -186,7 +158,7 @@ static void tell_line(struct run *run, struct stream *s)
     if (s->line_used && s->line[s->line_used - 1] == '\r')
         s->line_used--;
     if (run->req->on_line && !run->req->secret_output) {
-        spawn_escape(line, sizeof(line), s->line, s->line_used);
+        text_escape(line, sizeof(line), s->line, s->line_used);
         run->req->on_line(run->req->ctx, s->is_stderr, line);
     }
     s->line_used = 0;
@@ -513,7 +485,7 @@ static void last_line(const char *text, size_t n, char *line, size_t line_bytes)
         n--;
     for (start_at = n; start_at && text[start_at - 1] != '\n'; start_at--) {
     }
-    spawn_escape(line, line_bytes, text + start_at, n - start_at);
+    text_escape(line, line_bytes, text + start_at, n - start_at);
 }
 
 int spawn_check(const struct spawn_request *req, struct spawn_result *res, struct err *err)

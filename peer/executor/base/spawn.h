@@ -91,10 +91,6 @@ void spawn_result_fini(struct spawn_result *res);
 /* As spawn_check, where nobody needs the output. */
 int spawn_do(const struct spawn_request *req, struct err *err);
 
-/* Copies `n` bytes as printable text: control characters and what is not UTF-8 become \xNN, a tab a space;
- * cut to fit. Always NUL-ended. */
-void spawn_escape(char *dst, size_t dst_bytes, const char *src, size_t n);
-
 /* Where `program` is: itself if it is an absolute path of an executable file, else the first match on
  * SPAWN_PATH. KPEER_ENOTFOUND names the program. */
 int spawn_find(const char *program, char *path, size_t path_bytes, struct err *err);

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/base/spawn.h"
 #include "protocol/base/wanted.h"
 
 uint32_t parse_memory_mb(const char *text, const char *field)
@@ -39,7 +38,7 @@ void parse_os_release(const char *text, char *out, size_t out_bytes)
             at++;
             n -= 2;
         }
-        spawn_escape(out, out_bytes, at, n);
+        text_escape(out, out_bytes, at, n);
         return;
     }
 }
@@ -51,7 +50,7 @@ size_t parse_swaps(const char *text, char *first, size_t first_bytes)
     first[0] = 0;
     for (struct text_lines l = {.rest = strchr(text, '\n')}; text_next_line(&l);)
         if (l.line[0] && count++ == 0)
-            spawn_escape(first, first_bytes, l.line, strcspn(l.line, TEXT_BLANKS));
+            text_escape(first, first_bytes, l.line, strcspn(l.line, TEXT_BLANKS));
     return count;
 }
 

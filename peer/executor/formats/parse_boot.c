@@ -5,7 +5,6 @@
 #include <strings.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/base/spawn.h"
 #include "peer/executor/formats/parse.h"
 
 #define WORD_BYTES 256
@@ -23,7 +22,7 @@ size_t parse_fstab_swaps(const char *text, char *first, size_t first_bytes)
             strcmp(type, "swap") != 0 || strstr(TEXTF(",%s,", options), ",noauto,"))
             continue;
         if (count++ == 0)
-            spawn_escape(first, first_bytes, l.line, strcspn(l.line, TEXT_BLANKS));
+            text_escape(first, first_bytes, l.line, strcspn(l.line, TEXT_BLANKS));
     }
     return count;
 }
@@ -48,7 +47,7 @@ bool parse_sysctl_value(const char *text, const char *key, char *out, size_t out
 
         if (!value || !is_same(name, key, '/', '.')) /* sysctl takes net/ipv4/x for net.ipv4.x */
             continue;
-        spawn_escape(out, out_bytes, value, strlen(value));
+        text_escape(out, out_bytes, value, strlen(value));
         found = true;
     }
     return found;
@@ -100,7 +99,7 @@ bool parse_hosts_localhost(const char *text)
 
 static void set_field(char *field, size_t bytes, const char *value)
 {
-    spawn_escape(field, bytes, value, strlen(value) < bytes ? strlen(value) : 0);
+    text_escape(field, bytes, value, strlen(value) < bytes ? strlen(value) : 0);
 }
 
 const char *parse_unit_next(const char *at, struct parse_unit *unit, bool *found)

@@ -6,7 +6,6 @@
 #include <strings.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/base/spawn.h"
 #include "protocol/base/address.h"
 
 static uint32_t mask_of(unsigned bits)
@@ -58,7 +57,7 @@ bool parse_next_clash(const char **text, const struct parse_net *net, const char
         if (r.mask < mask_of(8) || is_one_of(name, own) || !parse_nets_overlap(&r, net))
             continue;
         *out = (struct parse_route){.net = r, .has_gateway = gateway != 0};
-        spawn_escape(out->interface, sizeof(out->interface), name, strlen(name));
+        text_escape(out->interface, sizeof(out->interface), name, strlen(name));
         return true;
     }
     return false;
@@ -94,7 +93,7 @@ bool parse_variable(const char *text, const char *name, char *out, size_t out_by
         if (!starts || strncasecmp(at, name, want) != 0 || at[want] != '=')
             continue;
         n = skip_quote(at + want + 1, &from);
-        spawn_escape(out, out_bytes, from, n);
+        text_escape(out, out_bytes, from, n);
         return n > 0;
     }
     return false;

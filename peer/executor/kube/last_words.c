@@ -132,7 +132,7 @@ static void put_words(char words[static LINE_BYTES], char out[static LAST_WORDS_
     take_mount_error(words);
     take_sandbox_error(words);
     parse_mask(words); /* before it is cut: half a token would not be known for one */
-    spawn_escape(out, LAST_WORDS_BYTES, words, strlen(words));
+    text_escape(out, LAST_WORDS_BYTES, words, strlen(words));
 }
 
 /* With a `name`, only errors that have it count. */

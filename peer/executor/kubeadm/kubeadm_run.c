@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/api/api_retry.h"
 #include "peer/executor/base/patience.h"
 #include "peer/executor/kube/last_words.h"
@@ -101,7 +102,7 @@ static int explain_failure(const struct phases *p, const struct spawn_result *re
     char words[LAST_WORDS_BYTES];
     ask_why(p, words);
     parse_cause(res->errout, res->out, raw, sizeof raw);
-    spawn_escape(cause, sizeof cause - strlen(words), raw, strlen(raw));
+    text_escape(cause, sizeof cause - strlen(words), raw, strlen(raw));
     if (words[0]) {
         err_set(err, KPEER_EIO, "%s; kubeadm: %s", words, cause);
         return err_hint(err, LAST_WORDS_HINT);

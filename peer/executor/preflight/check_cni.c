@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/preflight/check.h"
 
@@ -28,7 +29,7 @@ static void look_other_network(struct check_run *s)
     char first[CNI_NAME_BYTES], name[48];
 
     cni_first_file(s->ctx, first);
-    spawn_escape(name, sizeof(name), first, strlen(first));
+    text_escape(name, sizeof(name), first, strlen(first));
     check_tell(s, FINDING_GREEN, "", "kpeer does not manage the pod network%s%s",
                first[0] ? "; pods use " CNI_FOLDER "/" : "", name);
 }
@@ -46,7 +47,7 @@ static void look_cni(struct check_run *s)
     }
     for (size_t i = 0; i < found.count; i++) {
         if (is_in_the_way(s, &found.of[i]) && count++ == 0)
-            spawn_escape(first, sizeof(first), found.of[i].name, strlen(found.of[i].name));
+            text_escape(first, sizeof(first), found.of[i].name, strlen(found.of[i].name));
     }
     if (count == 0)
         check_tell(s, FINDING_GREEN, "", "no other pod network comes before %s", cni->name);

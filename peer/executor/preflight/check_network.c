@@ -59,7 +59,7 @@ static pid_t find_holder(const struct exec_ctx *ctx, uint64_t inode, char *out, 
         seen++;
         if (has_socket(exec_at(ctx, TEXTF("/proc/%s/fd", entry->d_name)), wanted) &&
             look_line(ctx, TEXTF("/proc/%s/comm", entry->d_name), comm, sizeof(comm))) {
-            spawn_escape(out, out_bytes, comm, strlen(comm));
+            text_escape(out, out_bytes, comm, strlen(comm));
             return (pid_t)strtol(entry->d_name, NULL, 10);
         }
     }

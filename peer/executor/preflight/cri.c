@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/preflight/runtime.h"
 #include "peer/executor/system/look.h"
 #include "peer/executor/system/mend.h"
@@ -24,7 +25,7 @@ static void copy_cause(const char *message, char *out, size_t out_bytes)
         if (!colon || colon > end)
             break;
     }
-    spawn_escape(out, out_bytes, message, (size_t)(end - message));
+    text_escape(out, out_bytes, message, (size_t)(end - message));
 }
 
 /* containerd keeps running when a plugin fails to load, and lists the plugin with its error. */

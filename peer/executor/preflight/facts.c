@@ -40,7 +40,7 @@ static void read_hostname(const struct exec_ctx *ctx, char out[static STEP_NAME_
         look_line(ctx, "/etc/hostname", name, sizeof(name));
     else if (uname(&u) == 0)
         mem_copy_text(name, sizeof(name), u.nodename);
-    spawn_escape(out, STEP_NAME_BYTES, name, strlen(name));
+    text_escape(out, STEP_NAME_BYTES, name, strlen(name));
     for (char *c = out; *c; c++)
         *c = (char)tolower((unsigned char)*c);
 }
@@ -68,7 +68,7 @@ static void version_word(const char *text, char *out, size_t out_bytes)
         const char *version = word + (word[0] == 'v');
 
         if (isdigit((unsigned char)version[0]))
-            spawn_escape(out, out_bytes, version, strlen(version));
+            text_escape(out, out_bytes, version, strlen(version));
     }
 }
 

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
 #define PROGRAM_MS 10000
@@ -93,6 +94,6 @@ bool probe_program(const char *const *argv, const char *input, struct probe_resu
     if (res.exit_status == 0)
         return true;
     out->outcome = PROBE_FAILS;
-    spawn_escape(out->reason, sizeof(out->reason), res.errout, strcspn(res.errout, "\n"));
+    text_escape(out->reason, sizeof(out->reason), res.errout, strcspn(res.errout, "\n"));
     return false;
 }

@@ -117,7 +117,7 @@ bool look_entry(const struct exec_ctx *ctx, const char *dir, bool (*is_wanted)(c
     while (d && !found && (entry = readdir(d)) != NULL) {
         if (!is_wanted(entry->d_name))
             continue;
-        spawn_escape(out, out_bytes, entry->d_name, strlen(entry->d_name));
+        text_escape(out, out_bytes, entry->d_name, strlen(entry->d_name));
         found = true;
     }
     return found;

@@ -7,6 +7,7 @@
  */
 #include <time.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/ledger.h"
 #include "peer/executor/backup/restic/prune.h"
@@ -51,7 +52,7 @@ static int check_data(struct exec_ctx *ctx, const json_t *settings, long long sh
     if (res.exit_status <= 0 || spawn_canceled() ||
         !(strstr(res.errout, "contains errors") || strstr(res.errout, "LoadIndex returned errors")))
         return err_wrap(err, "cannot verify the repository");
-    spawn_escape(cause, sizeof cause, res.errout, strcspn(res.errout, "\n"));
+    text_escape(cause, sizeof cause, res.errout, strcspn(res.errout, "\n"));
     if (read_identity(ctx, settings, &config, err)) /* restic reports a lost connection as damage too */
         return err->code;
     return ledger_update(ctx,

@@ -1,5 +1,6 @@
 #include "peer/executor/images/loaded/catalog.h"
 
+#include "peer/base/text.h"
 #include "peer/executor/api/access.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/formats/yamljson.h"
@@ -99,6 +100,6 @@ json_t *catalog_describe_failure(const char *subject, const struct err *why)
     const char *raw = TEXTF("%s: %s", subject, why->text);
     char text[ERR_TEXT_BYTES];
 
-    spawn_escape(text, sizeof text, raw, strlen(raw));
+    text_escape(text, sizeof text, raw, strlen(raw));
     return json_pack("{s:s, s:o*}", "error", text, "hint", json_string(why->hint));
 }

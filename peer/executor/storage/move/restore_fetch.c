@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/executor/backup/restic/settings.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/storage/host_volumes.h"
@@ -54,7 +55,7 @@ static int keep_salvaged(struct exec_ctx *ctx, const char *partial, const char *
     char name[64];
 
     first = file ? file : first;
-    spawn_escape(name, sizeof name, first, strcspn(first, ":\n"));
+    text_escape(name, sizeof name, first, strcspn(first, ":\n"));
     mem_clip_text(record.claim, sizeof record.claim, claim);
     if (take_restored(partial, claim, exec_at(ctx, VOLUMES_DIR "/" SALVAGED), &why) ||
         host_volumes_open(ctx, &store, &why) || volumes_move(&store, SALVAGED, &record, &why))

@@ -187,7 +187,7 @@ static int run_pass(struct fetch *f, const char *id, bool by_content, struct err
     if (res.exit_status == 0 ||
         (!f->t->final && (res.exit_status == RSYNC_PARTIAL || res.exit_status == RSYNC_VANISHED)))
         return 0;
-    spawn_escape(cause, sizeof cause, res.errout, strcspn(res.errout, "\n"));
+    text_escape(cause, sizeof cause, res.errout, strcspn(res.errout, "\n"));
     return err_set(err, KPEER_EIO, "cannot copy from %s: %s", f->t->route.peer_name, cause);
 }
 
