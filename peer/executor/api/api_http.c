@@ -8,7 +8,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/files.h"
-#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/kube/paths.h"
 #include "peer/executor/tls/x509.h"
 #include "peer/executor/formats/yamltree.h"
 #include "protocol/base/address.h"

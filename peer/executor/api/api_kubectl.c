@@ -5,7 +5,7 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/api/api_retry.h"
 #include "peer/executor/kube/manifest.h"
-#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/kube/paths.h"
 
 #define APPLY_MS 60000
 

@@ -7,11 +7,11 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/base/context.h"
+#include "peer/executor/kube/paths.h"
 #include "protocol/base/err.h"
 
-#define COMPONENT_ETCD           "etcd"
-#define COMPONENT_API            "kube-apiserver"
-#define COMPONENT_MANIFEST(name) TEXTF("/etc/kubernetes/manifests/%s.yaml", name)
+#define COMPONENT_ETCD "etcd"
+#define COMPONENT_API  "kube-apiserver"
 
 /* `name` as its manifest is called: "kube-apiserver". Starts the kubelet, and anew where no API server
  * answers. KPEER_ETIMEOUT: it does not run by it. */

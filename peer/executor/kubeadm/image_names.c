@@ -4,8 +4,9 @@
 
 #include "peer/base/file.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/formats/yamljson.h"
-#include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/kube/paths.h"
 #include "protocol/base/mem.h"
 
 static json_t *load_documents(const struct exec_ctx *ctx)

@@ -6,7 +6,6 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/kubeadm/image_names.h"
-#include "peer/executor/preflight/host.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"

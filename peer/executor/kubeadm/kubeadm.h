@@ -6,20 +6,12 @@
 #define KPEER_KUBEADM_H
 
 #include "peer/executor/base/context.h"
+#include "peer/executor/kube/paths.h"
 #include "peer/executor/kubeadm/documents.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/base/err.h"
 
-#define KUBE_PKI     "/etc/kubernetes/pki"
-#define KUBE_CA_CERT KUBE_PKI "/ca.crt"
-#define KUBE_CA_KEY  KUBE_PKI "/ca.key"
-#define KUBE_ADMIN   "/etc/kubernetes/admin.conf"
-#define KUBE_KUBELET "/etc/kubernetes/kubelet.conf"
-/* This host's way to the cluster's endpoint (controlplane/way.h): packet filter rules, and what sets them
- * before the kubelet starts. */
-#define KUBE_WAY_RULES  "/etc/kpeer/endpoint.rules"
-#define KUBE_WAY_UNIT   "/etc/systemd/system/kubelet.service.d/20-kpeer-endpoint.conf"
 #define KUBEADM_ARG_MAX 4096
 
 struct kubeadm {

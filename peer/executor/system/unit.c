@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/kube/paths.h"
 #include "peer/executor/system/look.h"
 #include "peer/executor/system/mend.h"
 #include "protocol/base/mem.h"

@@ -6,7 +6,8 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/controlplane/component.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/kube/paths.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/kubeadm/config/edits.h"
 #include "peer/executor/kubeadm/config/mounted.h"

@@ -33,7 +33,6 @@
 
 #define CUSTOM_PATCHES     "/etc/kpeer/patches"
 #define CUSTOM_APPLIED     "applied"
-#define CUSTOM_TEXT_MAX    (128 * 1024) /* of CUSTOM_FILE, and of all patches together */
 #define CUSTOM_FILES_MAX   (512 * 1024) /* of all mounted files together */
 #define CUSTOM_ENCODED_MAX (4 * 1024 * 1024)
 
@@ -97,7 +96,6 @@ int custom_withdraw(struct exec_ctx *ctx, struct err *err);
 
 /* Each master keeps kubeadm's ClusterConfiguration too, for when the API is down. custom_cluster_refresh
  * takes it from the ConfigMap; *text (may be NULL) is the caller's to free. */
-#define CUSTOM_CLUSTER_NAME "cluster.yaml" /* in the executor's state directory */
 int custom_cluster_keep(const struct exec_ctx *ctx, const char *text, size_t n, struct err *err);
 int custom_cluster_refresh(struct exec_ctx *ctx, char **text, struct err *err);
 

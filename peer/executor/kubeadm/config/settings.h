@@ -4,9 +4,9 @@
 #define KPEER_KUBEADM_CONFIG_SETTINGS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
-#define CUSTOM_FILE "/etc/kpeer/kubeadm.yaml"
+#include "peer/executor/kube/paths.h"
+#include <stdbool.h>
 
 /* {SETTING: value} from such a file, without kubeadm's defaults. Empty if the file is missing or invalid. */
 json_t *settings_from_file(const char *path);
