@@ -16,6 +16,7 @@
 #include <cmocka.h>
 
 #include "peer/base/kubeconfigs.h"
+#include "peer/executor/certificates/certificates.h"
 #include "peer/executor/certificates/follow.h"
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"

@@ -12,6 +12,8 @@
 
 #include "peer/base/volumes.h"
 #include "peer/executor/preflight/host.h"
+#include "peer/executor/reconcile/reconcile.h"
+#include "peer/executor/storage/host_volumes.h"
 #include "protocol/base/clock.h"
 #include "protocol/wire/apps.h"
 #include "tests/unit/temp_root.h"

@@ -18,6 +18,7 @@
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/verify/verify.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/fake_api.h"
 #include "tests/unit/temp_root.h"

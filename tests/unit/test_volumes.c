@@ -1,4 +1,6 @@
 /* Data in volumes survives an API that is rolled back, hosts that leave and disks that are missing. */
+#include "peer/executor/reconcile/reconcile.h"
+#include "peer/executor/storage/host_volumes.h"
 #include "peer/executor/storage/volumes.h"
 #include "peer/report/volumes.h"
 #include "tests/unit/volume_world.h"

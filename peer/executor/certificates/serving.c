@@ -14,6 +14,7 @@
 #include <strings.h>
 
 #include "peer/executor/api/api.h"
+#include "peer/executor/certificates/certificates.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/tls/x509.h"
 #include "protocol/base/mem.h"

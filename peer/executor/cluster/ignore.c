@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/preflight/host.h"
 

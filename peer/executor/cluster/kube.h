@@ -11,6 +11,7 @@
 #define KPEER_KUBE_H
 
 #include "peer/executor/base/context.h"
+#include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/err.h"
 #include "protocol/wire/step.h"
 
@@ -40,11 +41,6 @@ step_function kube_token_revoke;
 /* kubeadm join as a worker, on the committed record alone: KPEER_EAUTH where a majority has not signed it. */
 step_function kube_join;
 
-/* On a control plane: tries a test pod, has the other hosts call it, and takes all of it away again in any
- * ending, within the step's time. Answers findings: FINDING_WARN is what could not be tried. KPEER_EIO with
- * findings where one is red; any other failure has none. */
-step_function kube_verify;
-
 /* On a control plane. A Node that is not there is success. */
 step_function kube_delete_node;
 
@@ -61,27 +57,13 @@ step_function kube_reset;
 /* Answers the admin kubeconfig in blob. KPEER_ESTATE: this host is no control plane. */
 step_function kube_kubeconfig;
 
-/* Until when the certificates of this host last, and when they are to be renewed: those of a control plane,
- * and of installed kubeconfigs. Answers until_s and renew_s. */
-step_function kube_certificates;
-
-/* On a control plane: renews what is due, restarts what reads it at its start alone, and has the installed
- * kubeconfigs of this host follow. Answers as kube_certificates. */
-step_function kube_renew;
-
-/* Elsewhere: has them follow the master's kubeconfig, step->blob. KPEER_EAUTH: it is another cluster's. */
-step_function kube_follow;
-
-/* On a control plane: gives Services their addresses (services.c), by the hosts in step->blob. Answers in
- * blob what hosts have to say or do before the rest can be given (protocol/wire/apps.h); none: nothing is
- * missing. */
-step_function kube_apps;
-
-/* Tells as progress whenever kube_apps may have something to do, and ends within the hour. */
-step_function kube_apps_watch;
-
 /* kube_init with this customization (kubeadm/config/custom.h) instead of the user's files. */
 struct json_t;
 int kube_init_with(struct exec_ctx *ctx, const struct step *step, struct json_t *custom, struct err *err);
+
+/* "--ignore-preflight-errors=A,B": the checks in `also` ("" or "A,B") and those that the configuration
+ * ignores. Use it only where there are any. */
+int kubeadm_ignore(const struct exec_ctx *ctx, const char *also, char out[static KUBEADM_ARG_MAX],
+                   struct err *err);
 
 #endif

@@ -29,6 +29,7 @@
 #include "peer/executor/network/service_route.h"
 #include "peer/executor/network/rules.h"
 #include "peer/executor/node/sandboxes.h"
+#include "peer/executor/storage/host_volumes.h"
 #include "protocol/base/mem.h"
 
 #define RESET_MS   90000

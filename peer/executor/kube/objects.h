@@ -74,8 +74,4 @@ json_t *apps_event(const char *kind, const char *space, const char *name, const 
 #define APPS_CLAIMS_PATH   "/api/v1/persistentvolumeclaims"
 #define APPS_CLASSES_PATH  "/apis/storage.k8s.io/v1/storageclasses"
 
-/* Each does its part of the look, which is what it says in its file. */
-int volumes_keep(struct apps_look *l, struct err *err);
-int serving_approve(struct apps_look *l, struct err *err);
-
 #endif

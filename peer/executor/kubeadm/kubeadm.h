@@ -50,11 +50,6 @@ int kubeadm_run(struct exec_ctx *ctx, const char *const *argv, uint32_t timeout_
 int kubeadm_run_document(struct exec_ctx *ctx, const char *const *verbs, const char *name,
                          const char *document, const char *const *extra, struct err *err);
 
-/* "--ignore-preflight-errors=A,B": the checks in `also` ("" or "A,B") and those that the configuration
- * ignores. Use it only where there are any. */
-int kubeadm_ignore(const struct exec_ctx *ctx, const char *also, char out[static KUBEADM_ARG_MAX],
-                   struct err *err);
-
 /* KPEER_ESTATE where this host is no control plane; not in a rehearsal. */
 int kube_need_admin(const struct exec_ctx *ctx, struct err *err);
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/executor/preflight/host.h"
+#include "peer/executor/loadbalancer/ports.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/apps.h"
 

@@ -100,24 +100,9 @@ int host_learn_name(struct exec_ctx *ctx, const char *name, struct err *err);
 /* Gives this host another machine-id. */
 int host_new_machine_id(struct exec_ctx *ctx, struct err *err);
 
-/* Carries out an order of the acting master's, step->blob, and answers with a report in blob
- * (protocol/wire/apps.h). */
-step_function host_apps;
-
-/* Sets report->asked, and in report->used those ports on which this host receives traffic. */
-struct apps_ports;
-struct apps_report;
-void host_report_ports(struct exec_ctx *ctx, const struct apps_ports *asked, struct apps_report *report);
-
 /* For a reset: kills the control plane's programs that still hold their ports. Returns whether there were
  * any. */
 bool host_kill_control_plane(struct exec_ctx *ctx);
-
-/* Answers this host's volumes and their sizes in blob (protocol/wire/volumes.h). */
-step_function host_list_volumes;
-
-/* Removes the directories of unused volumes. Those of claims and those with data stay, with their record. */
-void host_tidy_volumes(struct exec_ctx *ctx);
 
 /* For journal_undo, whose ctx must then be the struct exec_ctx. */
 extern journal_undoer *const host_undoers[DEED_KIND_COUNT];

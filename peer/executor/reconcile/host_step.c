@@ -4,7 +4,8 @@
 #include <string.h>
 
 #include "peer/executor/base/context.h"
-#include "peer/executor/preflight/host.h"
+#include "peer/executor/loadbalancer/ports.h"
+#include "peer/executor/reconcile/reconcile.h"
 #include "peer/executor/storage/host_volumes.h"
 #include "peer/executor/system/look.h"
 #include "protocol/base/mem.h"

@@ -3,15 +3,17 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
+#include "peer/executor/certificates/certificates.h"
 #include "peer/executor/network/dns.h"
 #include "peer/executor/loadbalancer/services.h"
 #include "peer/executor/loadbalancer/services_pool.h"
-#include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/node/node_settings.h"
 #include "peer/executor/network/policy.h"
 #include "peer/executor/power/power.h"
+#include "peer/executor/reconcile/reconcile.h"
+#include "peer/executor/storage/volumes.h"
 #include "protocol/base/mem.h"
 
 #define PORTS_ROOM    8192 /* for orders without volumes to all hosts that Services have */

@@ -17,7 +17,6 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/preflight/host.h"
 #include "peer/executor/system/look.h"
 #include "protocol/base/mem.h"
 

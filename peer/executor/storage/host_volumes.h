@@ -20,4 +20,10 @@ int host_volumes_open(const struct exec_ctx *ctx, struct volume_store *store, st
 /* Sets `used_bytes` of each volume with VOLUME_DATA, and VOLUME_PARTIAL where `limit_ms` is too short. */
 void host_volumes_measure(const struct exec_ctx *ctx, const struct volume_list *list, uint32_t limit_ms);
 
+/* Answers this host's volumes and their sizes in blob (protocol/wire/volumes.h). */
+step_function host_list_volumes;
+
+/* Removes the directories of unused volumes. Those of claims and those with data stay, with their record. */
+void host_tidy_volumes(struct exec_ctx *ctx);
+
 #endif

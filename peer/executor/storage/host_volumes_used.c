@@ -2,7 +2,6 @@
 #include <ftw.h>
 #include <stdio.h>
 
-#include "peer/executor/preflight/host.h"
 #include "peer/executor/storage/host_volumes.h"
 #include "protocol/base/mem.h"
 

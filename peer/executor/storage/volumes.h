@@ -11,4 +11,8 @@ void volumes_forget(struct exec_ctx *ctx, const char *node);
  * The hosts then reserve those with data for their claims. */
 int volumes_withdraw(struct exec_ctx *ctx, struct err *err);
 
+/* Reconciles the PersistentVolumes in l->items with the hosts' reports. */
+struct apps_look;
+int volumes_keep(struct apps_look *l, struct err *err);
+
 #endif

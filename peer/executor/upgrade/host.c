@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/health/health.h"

@@ -5,9 +5,9 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/network/cni.h"
-#include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/verify/trial.h"
+#include "peer/executor/verify/verify.h"
 #include "protocol/base/mem.h"
 
 #define PLACE_MS           20000 /* for the scheduler */
