@@ -19,6 +19,7 @@
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/reconcile/reconcile.h"
 #include "protocol/base/mem.h"
+#include "protocol/wire/apps.h"
 #include "tests/unit/fake_api.h"
 #include "tests/unit/temp_root.h"
 

@@ -12,7 +12,7 @@
 #include "peer/config/config_load.h"
 #include "peer/config/config_value.h"
 #include "peer/config/config_yaml.h"
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 #include "peer/executor/node/node_settings.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/temp_root.h"

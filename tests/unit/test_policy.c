@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "peer/executor/health/probes.h"
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/network/policy.h"

@@ -23,6 +23,7 @@
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/reconcile/reconcile.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/fake_api.h"
 #include "tests/unit/temp_root.h"

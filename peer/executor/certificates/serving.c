@@ -15,7 +15,7 @@
 
 #include "peer/executor/api/api.h"
 #include "peer/executor/certificates/certificates.h"
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 #include "peer/executor/tls/x509.h"
 #include "protocol/base/mem.h"
 

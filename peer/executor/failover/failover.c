@@ -14,6 +14,7 @@
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/system/dial.h"
 #include "protocol/base/mem.h"
+#include "protocol/wire/apps.h"
 
 #define KUBELET_PORT 10250
 #define SILENCE_S    1 /* the time that it takes to find that port silent */

@@ -1,4 +1,3 @@
-/* What all parts of the applications' step use: fields of objects and events. */
 #include "peer/executor/kube/objects.h"
 
 #include <stdarg.h>
@@ -28,24 +27,6 @@ const char *apps_name(const json_t *object)
 const char *apps_annotation(const json_t *object, const char *key)
 {
     return apps_text(object, "metadata", "annotations", key, NULL);
-}
-
-json_t *apps_find_item(const struct apps_look *l, const char *kind, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(l->items); i++) {
-        json_t *item = json_array_get(l->items, i);
-        if (apps_is_kind(item, kind) && strcmp(apps_name(item), name) == 0)
-            return item;
-    }
-    return NULL;
-}
-
-struct apps_node *apps_find_host(const struct apps_look *l, const char *name)
-{
-    for (size_t i = 0; i < l->nodes; i++)
-        if (strcmp(l->node[i].host.name, name) == 0)
-            return &l->node[i];
-    return NULL;
 }
 
 json_t *apps_now(void)

@@ -6,7 +6,7 @@
 #ifndef KPEER_LOADBALANCER_SERVICES_H
 #define KPEER_LOADBALANCER_SERVICES_H
 
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 
 /* The addresses that kpeer published, or SERVICES_REFUSED and the reason. */
 #define SERVICES_NOTE "kpeer/load-balancer"

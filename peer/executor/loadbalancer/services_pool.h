@@ -2,7 +2,7 @@
 #ifndef KPEER_LOADBALANCER_SERVICES_POOL_H
 #define KPEER_LOADBALANCER_SERVICES_POOL_H
 
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 #include "protocol/base/ipset.h"
 
 /* What kpeer has given: an address, or SERVICES_REFUSED and the reason. It differs from SERVICES_NOTE, so

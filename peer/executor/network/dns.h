@@ -7,7 +7,7 @@
 #ifndef KPEER_NETWORK_DNS_H
 #define KPEER_NETWORK_DNS_H
 
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 
 #define DNS_LOCAL "coredns-local"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/api/created.h"
 #include "peer/executor/base/files.h"

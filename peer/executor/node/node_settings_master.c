@@ -6,8 +6,8 @@
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kube/apps_look.h"
 #include "peer/executor/kube/manifest.h"
-#include "peer/executor/kube/objects.h"
 #include "peer/executor/node/node_settings.h"
 #include "protocol/base/mem.h"
 

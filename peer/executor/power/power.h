@@ -10,7 +10,7 @@
 #define KPEER_POWER_H
 
 #include "peer/executor/drain/drain.h"
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 
 step_function power_step;
 

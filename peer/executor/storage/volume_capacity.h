@@ -5,7 +5,7 @@
 #ifndef KPEER_STORAGE_VOLUME_CAPACITY_H
 #define KPEER_STORAGE_VOLUME_CAPACITY_H
 
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 
 /* Sets each host's `disk`, from its report or else from the published objects, and updates those. Kubernetes
  * before 1.24 has none. */

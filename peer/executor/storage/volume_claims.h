@@ -8,7 +8,7 @@
 #ifndef KPEER_STORAGE_VOLUME_CLAIMS_H
 #define KPEER_STORAGE_VOLUME_CLAIMS_H
 
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 
 /* Provisions, expands or refuses each claim in l->items. The orders must list the existing volumes already.
  */

@@ -7,7 +7,7 @@
 #ifndef KPEER_STORAGE_VOLUME_CLASS_H
 #define KPEER_STORAGE_VOLUME_CLASS_H
 
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 
 /* The class among l->items; NULL: there is none. */
 json_t *volume_class_find(const struct apps_look *l, const char *name);

@@ -2,7 +2,7 @@
 #ifndef KPEER_STORAGE_VOLUME_OBJECTS_H
 #define KPEER_STORAGE_VOLUME_OBJECTS_H
 
-#include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/apps_look.h"
 #include "protocol/wire/volumes.h"
 
 #define VOLUME_PREFIX       "local-"
