@@ -1,22 +1,16 @@
-/* The kubelet and the container runtime: whether they answer, and what systemd knows of them if not. */
 #include "peer/executor/node/services.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <time.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/files.h"
-#include "peer/executor/health/health.h"
-#include "peer/executor/kube/last_words.h"
-#include "peer/executor/node/kubelet.h"
 #include "protocol/base/mem.h"
 
 #define QUERY_MS 5000
-#define WORDS_S  60
 
 static const struct {
     const char *socket, *unit;
@@ -56,8 +50,9 @@ const char *services_runtime(const struct exec_ctx *ctx)
     return runtimes[find_runtime(ctx)].unit;
 }
 
-static bool accepts(const struct exec_ctx *ctx, const char *socket_path)
+bool services_runtime_accepts(const struct exec_ctx *ctx)
 {
+    const char *socket_path = runtimes[find_runtime(ctx)].socket;
     struct sockaddr_un to = {.sun_family = AF_UNIX};
     cleanup_fd int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
@@ -85,42 +80,4 @@ enum service_state services_state(struct exec_ctx *ctx, const char *unit)
     if (strstr(res.out, "ActiveState=failed"))
         return SERVICE_FAILED;
     return strstr(res.out, "UnitFileState=disabled") ? SERVICE_DISABLED : SERVICE_STOPPED;
-}
-
-/* Of one that does not answer. True: nothing is wrong, as far as systemd knows. */
-static bool check_service(struct health *h, enum probe_id id, const char *what, const char *unit)
-{
-    char said[LAST_WORDS_BYTES] = "";
-
-    switch (services_state(h->ctx, unit)) {
-    case SERVICE_RUNS:
-        return true;
-    case SERVICE_MASKED:
-        return health_fail(h, PROBE_STOPPED,
-                           TEXTF("`sudo systemctl unmask %s && sudo systemctl enable --now %s`", unit, unit),
-                           "%s is masked on this host, and does not run", what);
-    case SERVICE_DISABLED:
-        return health_fail(h, PROBE_STOPPED, TEXTF("`sudo systemctl enable --now %s`", unit),
-                           "%s is disabled on this host, and does not run", what);
-    case SERVICE_STOPPED:
-        return health_fail(h, PROBE_STOPPED, TEXTF("`sudo systemctl start %s`", unit),
-                           "%s was stopped on this host", what);
-    default:
-        break;
-    }
-    if (id == PROBE_KUBELET)
-        last_words_kubelet(h->ctx, time(NULL) - WORDS_S, said);
-    return health_fail(h, id, TEXTF("`sudo journalctl -u %s -n 50`", unit), "%s does not run%s%s", what,
-                       said[0] ? ": " : "", said);
-}
-
-bool health_services(struct health *h)
-{
-    size_t i = find_runtime(h->ctx);
-    const char *what = TEXTF("the container runtime %s", runtimes[i].unit);
-
-    /* Without its runtime a kubelet ends by itself. */
-    if (!accepts(h->ctx, runtimes[i].socket) && !check_service(h, PROBE_RUNTIME, what, runtimes[i].unit))
-        return false;
-    return kubelet_responds() || check_service(h, PROBE_KUBELET, "the kubelet", "kubelet");
 }

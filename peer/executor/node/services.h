@@ -20,4 +20,7 @@ enum service_state services_state(struct exec_ctx *ctx, const char *unit);
 /* The unit of the runtime that the kubelet goes by. */
 const char *services_runtime(const struct exec_ctx *ctx);
 
+/* Whether that runtime's socket accepts connections. */
+bool services_runtime_accepts(const struct exec_ctx *ctx);
+
 #endif
