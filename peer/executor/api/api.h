@@ -26,6 +26,7 @@
 #define API_NODES       "/api/v1/nodes"
 #define API_NODE(name)  TEXTF(API_NODES "/%s", name)
 #define API_SYSTEM      "/api/v1/namespaces/kube-system"
+#define API_UNFINISHED  "pods?fieldSelector=status.phase!%3DSucceeded,status.phase!%3DFailed"
 #define API_SYSTEM_APPS "/apis/apps/v1/namespaces/kube-system"
 
 /* The argument `how`: one of the first four, and any of the others. */

@@ -7,6 +7,7 @@
 #include "peer/base/text.h"
 #include "peer/base/volumes.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/formats/yamljson.h"
 #include "protocol/base/mem.h"
 
 #define PROVISIONED "pv.kubernetes.io/provisioned-by"
@@ -173,4 +174,22 @@ void volume_add_to_order(struct apps_node *node, const struct volume *api)
         (void)apps_add_volume(&node->order.over, api->id);
     if (!volume_add(&node->volume_order.list, api))
         node->volume_order.node[0] = '\0';
+}
+
+const char *volume_claim_at(const json_t *pod, size_t index)
+{
+    const json_t *volume = json_array_get(yamljson_at(pod, "spec.volumes"), index);
+
+    return volume ? yamljson_text(volume, "persistentVolumeClaim.claimName") : NULL;
+}
+
+bool volume_is_used_by(const json_t *volumes, const json_t *pod)
+{
+    const char *name;
+
+    for (size_t i = 0; (name = volume_claim_at(pod, i)) != NULL; i++)
+        if (name[0] &&
+            yamljson_find(volumes, "claim", TEXTF("%s/%s", yamljson_text(pod, "metadata.namespace"), name)))
+            return true;
+    return false;
 }

@@ -58,4 +58,9 @@ bool volume_is_to_be_deleted(const struct volume *api);
 /* Without room, the order says nothing about volumes: a host acts on what an order omits. */
 void volume_add_to_order(struct apps_node *node, const struct volume *api);
 
+/* "" for another kind of volume; NULL after the pod's last volume. */
+const char *volume_claim_at(const json_t *pod, size_t index);
+
+bool volume_is_used_by(const json_t *volumes, const json_t *pod);
+
 #endif

@@ -6,7 +6,6 @@
 #include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/backup/restic/settings.h"
 #include "peer/executor/formats/yamljson.h"
-#include "peer/executor/storage/move/selection.h"
 #include "peer/executor/storage/volume_objects.h"
 
 #define EXCLUDE     "kpeer/backup" /* "false", on a claim */
@@ -97,7 +96,7 @@ void inventory_find_applications(json_t *claims, const json_t *pods)
     for (size_t i = 0; (pod = json_array_get(pods, i)) != NULL; i++) {
         const json_t *metadata = json_object_get(pod, "metadata");
         const json_t *owner = json_array_get(json_object_get(metadata, "ownerReferences"), 0);
-        for (size_t k = 0; (name = selection_claim_at(pod, k)) != NULL; k++) {
+        for (size_t k = 0; (name = volume_claim_at(pod, k)) != NULL; k++) {
             claim =
                 yamljson_find(claims, "claim", TEXTF("%s/%s", yamljson_text(metadata, "namespace"), name));
             join_application(claims, seen, claim, yamljson_text(owner ? owner : metadata, "uid"));
@@ -138,15 +137,15 @@ static int prepare_pods(struct exec_ctx *ctx, json_t *claims, struct err *err)
     json_auto_t *pods = json_array();
     const json_t *pod;
 
-    if (api_list(ctx, API_BRIEF, "/api/v1/" SELECTION_UNFINISHED, pods, err))
+    if (api_list(ctx, API_BRIEF, "/api/v1/" API_UNFINISHED, pods, err))
         return err->code;
     for (size_t i = json_array_size(pods); i-- > 0;)
-        if (!selection_is_used_by(claims, json_array_get(pods, i)))
+        if (!volume_is_used_by(claims, json_array_get(pods, i)))
             json_array_remove(pods, i);
     int code = hooks_run(ctx, pods, COMMANDS_MS, err);
     for (size_t i = 0; (pod = json_array_get(pods, i)) != NULL; i++) {
         const char *name;
-        for (size_t k = 0; (name = selection_claim_at(pod, k)) != NULL; k++) {
+        for (size_t k = 0; (name = volume_claim_at(pod, k)) != NULL; k++) {
             json_t *claim = yamljson_find(claims, "claim",
                                           TEXTF("%s/%s", yamljson_text(pod, "metadata.namespace"), name));
             inventory_limit_pause(claim, pod);

@@ -91,12 +91,12 @@ static int list_users(const struct migrate_task *t, json_t *pods, json_t *all, s
 {
     const char *claim = yamljson_text(json_array_get(t->order.volumes, 0), "claim");
     const char *space = t->order.restores ? "" : TEXTF("namespaces/%.*s/", (int)strcspn(claim, "/"), claim);
-    int code = api_list(t->ctx, API_RETRY, TEXTF("/api/v1/%s%s", space, SELECTION_UNFINISHED), pods, err);
+    int code = api_list(t->ctx, API_RETRY, TEXTF("/api/v1/%s%s", space, API_UNFINISHED), pods, err);
 
     json_array_extend(all, pods);
     for (size_t i = json_array_size(pods); i-- > 0;)
         if (yamljson_is(json_array_get(pods, i), "spec.nodeName", "") ||
-            !selection_is_used_by(t->order.volumes, json_array_get(pods, i)))
+            !volume_is_used_by(t->order.volumes, json_array_get(pods, i)))
             json_array_remove(pods, i);
     return code;
 }

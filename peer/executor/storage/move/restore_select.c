@@ -147,7 +147,7 @@ static int check_target(const struct selection *s, const json_t *volumes, const 
             return err_wrap(why, "pod %s cannot run on %s", apps_name(pod), host);
         for (size_t k = 0; (volume = json_array_get(volumes, k)) != NULL; k++) {
             json_auto_t *other = volume_read(volume, &v) ? json_pack("[{s:s}]", "claim", v.claim) : NULL;
-            if (selection_is_used_by(other, pod) && !yamljson_find(s->volumes, "claim", v.claim) &&
+            if (volume_is_used_by(other, pod) && !yamljson_find(s->volumes, "claim", v.claim) &&
                 strcmp(volume_host_of(volume), host) != 0 && is_ready(s, volume_host_of(volume)))
                 return err_set(why, KPEER_EREFUSED, "pod %s also uses claim %s, which is on %s",
                                apps_name(pod), v.claim, volume_host_of(volume));
@@ -197,7 +197,7 @@ static void find_users(const struct planning *p, const struct selection *s, cons
     json_t *pod;
 
     for (size_t i = 0; (pod = json_array_get(s->pods, i)) != NULL; i++) {
-        if (!selection_is_used_by(s->volumes, pod) || json_array_append(s->users, pod) || p->m->missing ||
+        if (!volume_is_used_by(s->volumes, pod) || json_array_append(s->users, pod) || p->m->missing ||
             !yamljson_text(pod, "spec.nodeName")[0])
             continue;
         struct budget_use use;
@@ -298,7 +298,7 @@ int restore_select(struct migrate_task *t, const json_t *settings, struct select
         NOTE(s, "this backup is from another cluster, %s", yamljson_text(catalog, "cluster"));
     mem_clip_text(m->from, sizeof m->from, yamljson_text(catalog, "made"));
     (void)api_list(t->ctx, API_RETRY, SELECTION_BUDGETS, s->budgets, NULL);
-    if (api_list(t->ctx, API_RETRY, "/api/v1/" SELECTION_UNFINISHED, s->pods, err) ||
+    if (api_list(t->ctx, API_RETRY, "/api/v1/" API_UNFINISHED, s->pods, err) ||
         api_list(t->ctx, API_RETRY, "/apis/batch/v1/jobs", jobs, err) ||
         plan_parts(&(struct planning){m, s, volumes, jobs, objections}, err))
         return err->code;

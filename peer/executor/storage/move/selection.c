@@ -27,24 +27,6 @@ void selection_fini(struct selection *s)
     json_decref(s->notes);
 }
 
-const char *selection_claim_at(const json_t *pod, size_t index)
-{
-    const json_t *volume = json_array_get(yamljson_at(pod, "spec.volumes"), index);
-
-    return volume ? yamljson_text(volume, "persistentVolumeClaim.claimName") : NULL;
-}
-
-bool selection_is_used_by(const json_t *volumes, const json_t *pod)
-{
-    const char *name;
-
-    for (size_t i = 0; (name = selection_claim_at(pod, i)) != NULL; i++)
-        if (name[0] &&
-            yamljson_find(volumes, "claim", TEXTF("%s/%s", yamljson_text(pod, "metadata.namespace"), name)))
-            return true;
-    return false;
-}
-
 /* ---- volumes ---- */
 
 static int read_volume(const struct search *x, const char *name, json_t **volume, struct err *err)
@@ -126,8 +108,7 @@ static json_t *find_new_user(const struct selection *s)
     json_t *pod;
 
     for (size_t i = 0; (pod = json_array_get(s->pods, i)) != NULL; i++)
-        if (selection_is_used_by(s->volumes, pod) &&
-            !yamljson_find(s->users, "metadata.name", apps_name(pod)))
+        if (volume_is_used_by(s->volumes, pod) && !yamljson_find(s->users, "metadata.name", apps_name(pod)))
             break;
     return pod;
 }
@@ -139,7 +120,7 @@ static int add_users(const struct search *x, struct err *err)
 
     for (json_t *pod; !code && (pod = find_new_user(x->s)) != NULL;) {
         code = json_array_append(x->s->users, pod) ? err_set(err, KPEER_ENOMEM, "out of memory") : 0;
-        for (size_t i = 0; !code && (name = selection_claim_at(pod, i)) != NULL; i++)
+        for (size_t i = 0; !code && (name = volume_claim_at(pod, i)) != NULL; i++)
             code = add_claim(x, name, err);
     }
     return code;
@@ -226,7 +207,7 @@ int selection_make(struct exec_ctx *ctx, struct migration *m, bool force, struct
     code = add_claim(&x, name, err);
     if (code || m->volume_count == 0)
         return code;
-    code = api_list(ctx, API_RETRY, "/api/v1/" SELECTION_UNFINISHED, s->pods, err);
+    code = api_list(ctx, API_RETRY, "/api/v1/" API_UNFINISHED, s->pods, err);
     if (!code)
         code = add_users(&x, err);
     if (!code)

@@ -7,8 +7,7 @@
 #include "peer/executor/base/context.h"
 #include "protocol/wire/migration.h"
 
-#define SELECTION_UNFINISHED "pods?fieldSelector=status.phase!%3DSucceeded,status.phase!%3DFailed"
-#define SELECTION_BUDGETS    "/apis/policy/v1/poddisruptionbudgets"
+#define SELECTION_BUDGETS "/apis/policy/v1/poddisruptionbudgets"
 
 struct selection {
     json_t *nodes, *pods; /* all of the cluster */
@@ -25,10 +24,5 @@ void selection_fini(struct selection *s);
  * `force`, objections about pods become notes. */
 int selection_make(struct exec_ctx *ctx, struct migration *m, bool force, struct selection *s,
                    struct err *err);
-
-/* "" for another kind of volume; NULL after the pod's last volume. */
-const char *selection_claim_at(const json_t *pod, size_t index);
-
-bool selection_is_used_by(const json_t *volumes, const json_t *pod);
 
 #endif
