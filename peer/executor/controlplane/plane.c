@@ -239,3 +239,9 @@ int plane_take_away(struct exec_ctx *ctx, struct err *err)
         remove_file(ctx, TEXTF(KUBE_PKI "/%s", parts_pki[i]));
     return file_remove_tree(exec_at(ctx, KUBE_PKI "/etcd"), true, err);
 }
+
+void plane_forget_restore(const struct exec_ctx *ctx)
+{
+    if (!ctx->dry_run)
+        (void)file_remove(FILES_STATE(ctx, PLANE_RESTORE_MARK), NULL);
+}

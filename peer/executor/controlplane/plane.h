@@ -127,4 +127,9 @@ int node_reconfigure_kubelet(struct exec_ctx *ctx, struct err *err);
 /* Takes away all of it but what the Node needs. etcd's data is put aside (etcd/aside.h). */
 int plane_take_away(struct exec_ctx *ctx, struct err *err);
 
+#define PLANE_RESTORE_MARK "restore" /* in the state directory: how far a restore has got */
+
+/* This host's control plane comes from something else by now, or is gone. */
+void plane_forget_restore(const struct exec_ctx *ctx);
+
 #endif

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/backup/etcd/backup.h"
 #include "peer/executor/etcd/etcd.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/kubeadm/config/custom.h"
@@ -177,7 +176,7 @@ int backup_step_promote(struct exec_ctx *ctx, const struct step *step, struct st
     if (rc == 0 && (rc = add_plane(&p, err)) != 0)
         take_back(&p);
     if (rc == 0)
-        restore_forget(ctx);
+        plane_forget_restore(ctx);
     files_wipe(&p.document);
     parts_close(&p.parts);
     return rc;
@@ -213,7 +212,7 @@ int backup_step_demote(struct exec_ctx *ctx, const struct step *step, struct ste
     rc = plane_take_away(ctx, err);
     if (rc)
         return rc;
-    restore_forget(ctx);
+    plane_forget_restore(ctx);
     exec_say(ctx, "demote", 100, "this host is a worker from now on");
     return 0;
 }

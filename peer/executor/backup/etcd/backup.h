@@ -44,9 +44,6 @@ void restore_take_back_unfinished(struct exec_ctx *ctx);
 /* Restarts the workloads of kube-system, after a restore by an etcd that cannot bump its revision. */
 void restore_restart_watchers(struct exec_ctx *ctx);
 
-/* This host's control plane comes from something else by now, or is gone. */
-void restore_forget(const struct exec_ctx *ctx);
-
 /* Leads this host to the control plane that a succession tells of. KPEER_EAUTH: it is not proven. */
 step_function backup_step_lead_to_successor;
 

@@ -36,42 +36,36 @@ struct restore {
  * done is answered once more. It says which one: a later restore is another matter. */
 static const char begun[] = "begun", done[] = "done";
 
-#define MARK                   "restore"
 #define MARK_BYTES             64
 #define MARK_TEXT(word, which) TEXTF("%s %.32s %u\n", word, (which)->cluster_id, (which)->number)
 
 static int set_mark(const struct restore *r, const char *word, struct err *err)
 {
     const char *text = MARK_TEXT(word, &r->next);
-    return file_put(FILES_STATE(r->ctx, MARK), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
+    return file_put(FILES_STATE(r->ctx, PLANE_RESTORE_MARK), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1,
+                    err);
 }
 
 static bool is_done(const struct restore *r)
 {
-    cleanup_free char *mark = file_text(FILES_STATE(r->ctx, MARK), MARK_BYTES);
+    cleanup_free char *mark = file_text(FILES_STATE(r->ctx, PLANE_RESTORE_MARK), MARK_BYTES);
     return mark && strcmp(mark, MARK_TEXT(done, &r->next)) == 0 && plane_is_whole(r->ctx);
 }
 
 /* ---- what is changed, and taken back where it fails ---- */
-
-void restore_forget(const struct exec_ctx *ctx)
-{
-    if (!ctx->dry_run)
-        (void)file_remove(FILES_STATE(ctx, MARK), NULL);
-}
 
 static void take_back(struct exec_ctx *ctx)
 {
     spawn_uncancel(); /* a user's ^C, or the end of its time, ends here */
     (void)plane_take_away(ctx, NULL);
     way_clear(ctx);
-    restore_forget(ctx);
+    plane_forget_restore(ctx);
     exec_say(ctx, "restore", -1, "removing the incomplete control plane from this host");
 }
 
 void restore_take_back_unfinished(struct exec_ctx *ctx)
 {
-    cleanup_free char *mark = file_text(FILES_STATE(ctx, MARK), MARK_BYTES);
+    cleanup_free char *mark = file_text(FILES_STATE(ctx, PLANE_RESTORE_MARK), MARK_BYTES);
     struct parts_folder open = {0};
     /* What an older kpeer left names no restore: since then this host may have become a master. */
     if (ctx->dry_run || !mark || !text_after(mark, "begun "))
