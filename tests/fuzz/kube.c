@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "peer/executor/network/cni.h"
 #include "peer/executor/tls/ca.h"
 #include "peer/executor/network/flannel.h"
 #include "peer/executor/kube/parse.h"
@@ -24,7 +25,7 @@ static void node_object(const uint8_t *bytes, size_t n)
 {
     struct parse_node node;
     json_auto_t *object = json_loadb((const char *)bytes, n, 0, NULL);
-    parse_node(object, &node);
+    cni_parse_node(object, &node);
     FUZZ_FIELD(node.name);
     FUZZ_FIELD(node.system_uuid);
     FUZZ_FIELD(node.machine_id);

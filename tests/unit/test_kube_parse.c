@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "peer/executor/kube/parse.h"
+#include "peer/executor/network/cni.h"
 #include "peer/executor/network/rules.h"
 
 static const char node_json[] =
@@ -54,7 +55,7 @@ static void test_version(void **state)
 static void read_node(const char *text, struct parse_node *node)
 {
     json_auto_t *object = json_loads(text, 0, NULL);
-    parse_node(object, node);
+    cni_parse_node(object, node);
 }
 
 static void read_pod(const char *text, struct parse_pod *pod)

@@ -89,7 +89,7 @@ bool health_read_node(struct health *h)
     } else if (status == 401 || status == 403) {
         health_fail(h, PROBE_NODE, REJOIN, "the API server refuses this host's kubelet (%d)", status);
     } else if (node) {
-        parse_node(node, &h->node);
+        cni_parse_node(node, &h->node);
         for (size_t i = 0; i < COUNT_OF(pressures); i++)
             if (parse_has_condition(node, pressures[i].condition, "True"))
                 health_fail(h, pressures[i].id, NULL, "the kubelet reports that %s, and evicts pods",

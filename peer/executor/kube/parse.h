@@ -27,7 +27,8 @@
 int parse_kubeadm_version(const char *text, size_t n, char version[static STEP_VERSION_BYTES],
                           struct err *err);
 
-/* What a proof looks at of a Node. Absent texts are empty. */
+/* What a proof looks at of a Node. Absent texts are empty. Only cni_parse_node reads the pod network's
+ * annotations and label. */
 struct parse_node {
     char name[STEP_NAME_BYTES];
     char system_uuid[PARSE_UUID_BYTES];

@@ -8,8 +8,6 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/formats/yamljson.h"
-#include "peer/executor/network/cni.h"
-#include "peer/executor/network/policy.h"
 #include "protocol/wire/field.h"
 #include "protocol/base/address.h"
 #include "protocol/base/mem.h"
@@ -175,12 +173,6 @@ static void read_taints(const json_t *taints, struct parse_node *node)
     }
 }
 
-static const json_t *network_annotation(const json_t *node, const char *name)
-{
-    return json_object_get(yamljson_at(node, "metadata.annotations"),
-                           TEXTF("%s%s", cni_builtin.annotation_prefix, name));
-}
-
 void parse_node(const json_t *root, struct parse_node *node)
 {
     memset(node, 0, sizeof *node);
@@ -190,12 +182,6 @@ void parse_node(const json_t *root, struct parse_node *node)
     take_text(node->machine_id, sizeof node->machine_id, yamljson_at(status, "nodeInfo.machineID"));
     take_text(node->pod_cidr, sizeof node->pod_cidr, yamljson_at(root, "spec.podCIDR"));
     read_taints(yamljson_at(root, "spec.taints"), node);
-    take_text(node->policy_label, sizeof node->policy_label,
-              json_object_get(yamljson_at(root, "metadata.labels"), POLICY_LABEL));
-    take_text(node->network_ip, sizeof node->network_ip, network_annotation(root, "public-ip"));
-    if (!node->network_ip[0])
-        take_text(node->network_ip, sizeof node->network_ip, network_annotation(root, "public-ipv6"));
-    take_text(node->network_backend, sizeof node->network_backend, network_annotation(root, "backend-type"));
     read_addresses(json_object_get(status, "addresses"), node);
     const json_t *ready = parse_find_condition(root, "Ready");
     node->ready = is_true(ready);

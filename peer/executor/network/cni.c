@@ -10,8 +10,10 @@
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kube/objects.h"
+#include "peer/executor/network/policy.h"
 #include "peer/executor/node/sandboxes.h"
 #include "protocol/base/mem.h"
 
@@ -248,4 +250,26 @@ void cni_drop_former_bridge(struct exec_ctx *ctx)
     static const char *const drop[] = {"", "link", "delete", CNI_BRIDGE, NULL};
     if (cni_is_bridge_stale(ctx))
         (void)exec_do(ctx, TOOL_IP, drop, IP_MS, NULL);
+}
+
+static void copy_value(char *out, size_t out_bytes, const json_t *map, const char *key)
+{
+    const char *value = json_string_value(json_object_get(map, key));
+
+    if (!value || mem_copy_text(out, out_bytes, value) != 0)
+        out[0] = '\0';
+}
+
+void cni_parse_node(const json_t *object, struct parse_node *node)
+{
+    const json_t *labels = yamljson_at(object, "metadata.labels");
+    const json_t *notes = yamljson_at(object, "metadata.annotations");
+    const char *prefix = cni_builtin.annotation_prefix;
+
+    parse_node(object, node);
+    copy_value(node->policy_label, sizeof node->policy_label, labels, POLICY_LABEL);
+    copy_value(node->network_ip, sizeof node->network_ip, notes, TEXTF("%spublic-ip", prefix));
+    if (!node->network_ip[0])
+        copy_value(node->network_ip, sizeof node->network_ip, notes, TEXTF("%spublic-ipv6", prefix));
+    copy_value(node->network_backend, sizeof node->network_backend, notes, TEXTF("%sbackend-type", prefix));
 }
