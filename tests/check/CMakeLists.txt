@@ -49,7 +49,8 @@ endif()
 
 # The checks can fail: each is shown something that it must refuse.
 add_test(NAME check.includes-refuses COMMAND ${Python3_EXECUTABLE} ${here}/includes ${here}/wrong)
-set_tests_properties(check.includes-refuses PROPERTIES PASS_REGULAR_EXPRESSION "Flannel is private.*include lines in 8 files, 12 wrong")
+set_tests_properties(check.includes-refuses PROPERTIES PASS_REGULAR_EXPRESSION
+  "storage/ is above peer/executor/api/.*flannel.h is private.*misc/ is in no layer.*in 11 files, 15 wrong")
 add_test(NAME check.names-refuses COMMAND ${Python3_EXECUTABLE} ${here}/names ${here}/wrong)
 set_tests_properties(check.names-refuses PROPERTIES PASS_REGULAR_EXPRESSION "a.c:[0-9]+: take")
 add_test(NAME check.api-refuses COMMAND ${Python3_EXECUTABLE} ${here}/api ${here}/wrong/api)

@@ -1,2 +1,2 @@
-#include "protocol/b.h"
+#include "protocol/base/b.h"
 #include "peer/executor/e.h"

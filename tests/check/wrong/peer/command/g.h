@@ -1,1 +1,1 @@
-#include "protocol/b.h"
+#include "protocol/base/b.h"

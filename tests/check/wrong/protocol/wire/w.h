@@ -1,1 +1,2 @@
 #include "protocol/trust/t.h"
+#include "protocol/base/gone.h"

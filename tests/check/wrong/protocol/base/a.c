@@ -1,4 +1,4 @@
-#include "protocol/b.h"
+#include "protocol/base/b.h"
 #include "discovery/c.h"
 #include "peer/d.h"
 #include "b.h"

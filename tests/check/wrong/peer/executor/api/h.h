@@ -1,0 +1,1 @@
+#include "peer/executor/storage/s.h"

@@ -1,0 +1,1 @@
+#include "peer/executor/api/h.h"

@@ -1,0 +1,2 @@
+#include "peer/executor/api/h.h"
+#include "peer/executor/drain/d.h"
