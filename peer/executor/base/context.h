@@ -2,7 +2,7 @@
  * What the functions that carry out a step work with: the configuration, the journal and a way to tell how it
  * goes.
  *
- * A context belongs to one worker process and one step. host/ and kube/ get it from the executor; nobody
+ * A context belongs to one worker process and one step. The features get it from the executor; nobody
  * makes one but the executor and tests.
  */
 #ifndef KPEER_CONTEXT_H

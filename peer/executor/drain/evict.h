@@ -1,4 +1,4 @@
-/* Evictions, as `kubectl drain` makes them. For this directory and migrate/. */
+/* Evictions, as `kubectl drain` makes them. For this directory and storage/move/. */
 #ifndef KPEER_DRAIN_EVICT_H
 #define KPEER_DRAIN_EVICT_H
 

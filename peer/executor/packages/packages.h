@@ -4,7 +4,7 @@
  *
  * All that can fail for reasons outside of this host (repository, signature, versions, downloads, space) is
  * done in an apt folder of kpeer's own, with lists, sources and archives beside apt's; what is the host's is
- * changed only once everything needed lies there. host/ and the executor's steps call this folder.
+ * changed only once everything needed lies there. preflight/ and other steps call this folder.
  */
 #ifndef KPEER_PACKAGES_H
 #define KPEER_PACKAGES_H
