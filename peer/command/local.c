@@ -79,7 +79,7 @@ int local_run(const struct config *cfg, struct step *step, const struct local_op
     config_for_executor(cfg, own);
     own->by_command = true;
     own->staging = o->staging;
-    executor_share_answers();
+    answers_open();
     int code = executor_start(own, &fd, &pid, err);
     if (code)
         return code;

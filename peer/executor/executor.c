@@ -243,11 +243,6 @@ static int check_config(const struct executor_config *cfg, struct err *err)
     return 0;
 }
 
-void executor_share_answers(void)
-{
-    answers_open();
-}
-
 int executor_start(const struct executor_config *cfg, int *agent_fd, pid_t *pid, struct err *err)
 {
     int pair[2], size = SEND_BYTES, code = check_config(cfg, err);

@@ -13,12 +13,9 @@
 
 #include <sys/types.h>
 
+#include "peer/executor/base/answers.h"
 #include "peer/executor/base/config.h"
 #include "peer/executor/preflight/check_names.h"
-
-/* Lets all executors that this process starts from now on share what programs said of themselves. For
- * commands, which start one for each step; the agent must not be able to change what its executor sees. */
-void executor_share_answers(void);
 
 /* Forks the executor. *agent_fd becomes the agent's end of the socket pair (close-on-exec), *pid the
  * executor, which the agent reaps. Call before threads are started and before root is dropped. The caller's

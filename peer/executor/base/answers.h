@@ -17,7 +17,9 @@
 #define ANSWERS_BYTES 4000 /* longer ones are not kept */
 #define ANSWERS_MAX   16
 
-/* Opens the memory, before there are workers; once is enough. Without it nothing is kept. */
+/* Opens the memory, before there are workers; once is enough. Without it nothing is kept. A command calls it
+ * so that its executors, one for each step, share their answers. The agent must not: it could then change
+ * what its executor sees. */
 void answers_open(void);
 
 /* The kept answer of the program at `path` to `argv` (NULL-ended), copied into `out`. False: there is none.
