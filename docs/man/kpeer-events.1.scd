@@ -44,6 +44,9 @@ Membership and health:
 	clock, a certificate or the name servers. The text names the problem, and the hint the fix.
 *health-back*
 	The host is healthy again.
+*condition-raised*, *condition-cleared*
+	A condition of this host or of the whole cluster began or ended (*kpeer-status*(1)). The fields _condition_ and
+	_severity_ name it. Those of another host are in that host's events.
 *settings-changed*
 	The host has taken other settings of the cluster. The text lists their keys.
 *conflict*

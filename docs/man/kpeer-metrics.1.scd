@@ -30,6 +30,9 @@ This host:
 	Always 1; label _version_.
 *kpeer_healthy*
 	1 if the host is healthy, as in *kpeer status*; otherwise 0.
+*kpeer_condition*
+	1 for each condition that *kpeer status* lists; labels _condition_, _severity_ and _host_ (empty if it is about the
+	cluster).
 *kpeer_phase*
 	1 for the current phase, 0 for the others; label _phase_, as in *kpeer-status*(1).
 *kpeer_role*

@@ -15,6 +15,9 @@ when the certificates expire. Where they apply, it adds the automatically chosen
 the time of the last backup, the number of masters, what the host is waiting for, and the cause and fix of a problem.
 *kpeer-why*(1) investigates further.
 
+It ends with the _conditions_ of the cluster and of all its hosts: every known problem, with its name, age and next
+step. The manual's page on troubleshooting explains the names. Only this host's own health decides the exit status.
+
 Each member continuously checks that its Node is Ready, the kubelet and the container runtime run, pods respond, disks
 have space, the clock matches the group's, the kubelet's certificate is valid, and a name server that worked still
 responds. A problem is reported within a minute, and the phase is _failed_ until it is resolved. The agent repairs
@@ -24,7 +27,7 @@ service that a user stopped, disabled or masked.
 It also checks what applications need: that pods reach Services and the API server, resolve cluster names and exchange
 full-size packets, and that its system pods run. A host is not _ready_ until that check has passed once. After five
 minutes, or two if a system pod fails, the phase is _failed_ until the check passes. Such a fault causes no repair and
-blocks no command. If the host resolves external names and its pods do not, that is a *note*.
+blocks no command. If the host resolves external names and its pods do not, that is a *warning*.
 
 A host is healthy if it is ready, has a verified address and has no error. These are errors too:
 
@@ -37,6 +40,9 @@ With *-o json* it prints one object with these fields:
 
 - _id_, _name_, _group_, _phase_, _phase_ms_, _role_, _healthy_, _address_, _interface_, _kubernetes_,
   _kubernetes_why_, _waiting_, _error_, _hint_, _steps_running_, _etcd_kept_
+- _conditions_, the most severe first: _name_, _host_ and _address_ (null if it is about the cluster), _severity_
+  (_error_, _warning_ or _info_), _source_ (_agent_, _preflight_, _health_, _backup_, _operation_ or _setting_), _cause_,
+  _next_, _since_, _age_s_
 - _election_: _electorate_, _constituted_, _expect_, _term_, _leader_, _leader_name_, _lease_left_ms_
 - _cluster_ and _fault_, as in *kpeer-members*(1); _members_, the count in each state
 - _certificates_: _end_, _renewal_
@@ -50,7 +56,7 @@ With *-o json* it prints one object with these fields:
 - _hand_edits_: this host's edited static pod manifests
 - _warning_: null, or _check_, _text_ and _next_
 - _admission_error_: null, or the master's last failure to admit a host: that host's _id_, _step_, _text_ and _next_
-- _preflight_warnings_, until this host is ready: each has _check_, _level_, _detail_ and _next_
+- _preflight_warnings_, of this host: each has _check_, _level_, _detail_ and _next_
 - _causes_, as in *kpeer-why*(1), and the _facts_ that they are derived from
 - _step_, the running or last failed step: _name_, _runs_, _code_, _for_ms_, _quiet_ms_ (time since its last new
   output), _last_ (that output)

@@ -23,9 +23,8 @@ different keys, duplicate addresses and one-way traffic. As root it also runs th
 between hosts, as *kpeer-preflight*(1) does: ports, packet sizes, clocks, clones, versions and networks. That takes a
 few seconds, or up to half a minute while a step runs. Without an agent it examines only this host.
 
-Preflight warnings about the network, a proxy or the kernel appear as a *note*, and all others do once a step fails
-on this host. If its pods stay unreachable, a warning about the firewall, routes or forwarding counts as the cause.
-*kpeer up* prints the same warnings.
+The conditions that no cause covers follow, as in *kpeer-status*(1). If this host's pods stay unreachable, a warning
+about the firewall, routes or forwarding counts as the cause.
 
 For a system pod that does not run, the cause is the pod, its host and its last error. This covers the cluster's DNS,
 the Service proxy, the pod network and the control plane, including replacements for them. Each host reads its own
@@ -35,7 +34,8 @@ once.
 With *-o json* it prints one object with _host_, _ready_, _symptom_, _chain_ (texts), _cause_, _also_ and _working_
 (the current activity, or null). _cause_ is null, or has _kind_, _hosts_, _text_ and _next_; _also_ is a list of such
 objects. Each of _hosts_ has _name_ (empty if only the address is known) and _address_. An empty list means all hosts,
-or no specific host.
+or no specific host. _conditions_ is as in *kpeer-status*(1); _notes_ has those that no cause covers, in the form of
+_cause_.
 
 # CAUSES
 

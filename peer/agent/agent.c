@@ -28,6 +28,7 @@
 #define EVENTS_KEPT     4096
 #define LIVES_MAX       3      /* identities in a row before we suspect something worse than a copied disk */
 #define LIFE_MS         600000 /* a longer one ends the row */
+#define CONDITIONS_MS   1000
 #define FLUSH_MS        1000
 #define DIR_BYTES       (CONFIG_PATH_BYTES + 16)
 #define AGENT_SUBFOLDER "agent"
@@ -296,6 +297,10 @@ static void run_loop(struct agent *a, bool first)
         uint64_t given = http_server_tick(program_server_http(a->programs), now);
         if (now >= a->wake_ms)
             agent_feed(a, &(struct node_event){.kind = EV_TICK});
+        if (now >= a->conditions_ms) { /* needs no timer: the loop turns at least every two seconds */
+            a->conditions_ms = now + CONDITIONS_MS;
+            agent_update_conditions(a);
+        }
         wake = links < wake ? links : wake;
         wake = tries < wake ? tries : wake;
         wake = files < wake ? files : wake;

@@ -64,7 +64,9 @@ struct agent {
     struct discovery *discovery;
     struct reach *reach;
     struct node *node;
-    uint64_t wake_ms; /* of the core */
+    uint64_t wake_ms;             /* of the core */
+    struct conditions conditions; /* as last collected … */
+    uint64_t conditions_ms;       /* … and when they are collected again */
     size_t refused_count;
     struct agent_refused refused[AGENT_REFUSED_MAX];
 
@@ -107,6 +109,11 @@ void agent_gone(void *ctx, uint64_t id);
 void agent_follow_settings(struct agent *a, const struct step_result *result, struct node_config *out);
 json_t *agent_setting_conflicts(const struct agent *a);
 json_t *agent_cluster_settings(const struct agent *a);
+
+/* conditions.c. Neither may be called from within an action. agent_conditions updates them too, and returns
+ * those of the whole cluster. */
+void agent_update_conditions(struct agent *a);
+json_t *agent_conditions(struct agent *a);
 
 /* The exporter's, likewise. */
 char *agent_metrics(void *ctx, size_t *n);

@@ -11,6 +11,7 @@
 #include "discovery/discovery.h"
 #include "peer/agent/store.h"
 #include "peer/base/backup_name.h"
+#include "peer/base/text.h"
 #include "peer/report/backups.h"
 #include "peer/report/writer.h"
 #include "protocol/trust/keyring.h"
@@ -200,6 +201,25 @@ static void put_group(struct page *p)
               keyring_newest(node_keyring(p->src->node)));
 }
 
+/* Conditions that differ only in their cause are one series. */
+static void put_conditions(struct page *p)
+{
+    char name[METRICS_LABEL_BYTES], host[METRICS_LABEL_BYTES], severity[METRICS_LABEL_BYTES];
+    json_auto_t *series = json_object();
+    const json_t *c;
+
+    begin_metric(p, "gauge", "kpeer_condition", "1 for each condition of the cluster and its hosts.");
+    for (size_t i = 0; (c = json_array_get(p->src->conditions, i)) != NULL; i++) {
+        const char *labels = TEXTF("%s,%s,%s", metrics_label(name, "condition", writer_text(c, "name")),
+                                   metrics_label(host, "host", writer_text(c, "host")),
+                                   metrics_label(severity, "severity", writer_text(c, "severity")));
+
+        if (!json_object_get(series, labels))
+            fprintf(p->to, "%s{%s} 1\n", p->name, labels);
+        json_object_set_new(series, labels, json_true());
+    }
+}
+
 static void put_work(struct page *p)
 {
     const struct node_status *s = &p->status;
@@ -346,6 +366,7 @@ char *metrics_page(const struct metrics_source *src, size_t *n)
     node_status_view(src->node, src->now_ms, &p.status);
     count_members(&p);
     put_group(&p);
+    put_conditions(&p);
     put_work(&p);
     put_disk(&p);
     put_repository(&p);

@@ -9,6 +9,7 @@
 #ifndef KPEER_METRICS_H
 #define KPEER_METRICS_H
 
+#include <jansson.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -47,6 +48,7 @@ struct metrics_source {
     size_t link_count, links_up;
     const uint64_t *heard;            /* discovery_dropped */
     const struct share_stats *shared; /* NULL: nothing is */
+    const json_t *conditions;         /* report_conditions */
     uint64_t now_ms;
 };
 

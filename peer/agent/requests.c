@@ -6,6 +6,7 @@
 
 #include "peer/agent/agent_state.h"
 #include "peer/config/config_report.h"
+#include "peer/report/conditions.h"
 #include "peer/report/operation.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
@@ -45,8 +46,13 @@ static void add_listens(const struct agent *a, json_t *status)
 static void ask_status(struct agent *a, struct control_call *call)
 {
     const struct transport_stats *links = transport_stats(a->transport);
+    uint64_t id = call->id;
+    json_auto_t *conditions = agent_conditions(a);
+    if (control_find(a->control, id) != call)
+        return; /* cut off meanwhile */
     json_t *status = report_status(a->node, clock_ms());
     if (status) {
+        report_put_conditions(status, conditions);
         report_heard(status, discovery_dropped(a->discovery));
         report_links(status, links->refused, links->shut);
         json_object_set_new(status, "rehearsal", json_boolean(a->cfg->dry_run));
@@ -67,6 +73,8 @@ char *agent_metrics(void *ctx, size_t *n)
     struct metrics_source src = {.counted = &a->metrics, .node = a->node, .now_ms = clock_ms()};
     if (!a->node)
         return NULL;
+    json_auto_t *conditions = report_conditions(a->node, &a->conditions, src.now_ms);
+    src.conditions = conditions;
     src.links = transport_stats(a->transport);
     src.link_count = transport_link_count(a->transport, &src.links_up);
     src.heard = discovery_dropped(a->discovery);
@@ -270,6 +278,7 @@ static const struct request {
     {"stop", true, .ask = ask_stop},
     {"kubeconfig", true, .event = EV_KUBECONFIG},
     {"survey", true, .event = EV_SURVEY},
+    {"recheck", true, .event = EV_RECHECK},
     {"fix", true, .event = EV_FIX},
     {"rotate", true, .event = EV_ROTATE},
     {"backup", true, .event = EV_BACKUP, .check = "key"},

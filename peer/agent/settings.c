@@ -13,14 +13,17 @@ void agent_follow_settings(struct agent *a, const struct step_result *result, st
 /* While a master has an older kpeer, the cluster may have no settings yet. */
 json_t *agent_setting_conflicts(const struct agent *a)
 {
+    json_t *conflicts = config_own_conflicts(&a->own, node_settings(a->node));
     struct member_view m;
     bool is_known = node_record(a->node);
 
-    for (size_t i = 0; is_known && i < node_member_count(a->node); i++) {
+    for (size_t i = 0; is_known && json_array_size(conflicts) && i < node_member_count(a->node); i++) {
         node_member_view(a->node, i, clock_ms(), &m);
         is_known = m.role != MEMBER_MASTER || m.follows_settings;
     }
-    return is_known ? config_own_conflicts(&a->own, node_settings(a->node)) : json_array();
+    if (!is_known)
+        json_array_clear(conflicts);
+    return conflicts;
 }
 
 json_t *agent_cluster_settings(const struct agent *a)

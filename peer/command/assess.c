@@ -3,8 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/command/why.h"
 #include "peer/report/advice.h"
+
+#define NAMED_MAX  4
+#define RECHECK_MS 20000
 
 static json_t *judge_picture(const json_t *status, const json_t *members, bool own)
 {
@@ -34,9 +38,9 @@ json_t *assess_causes(const json_t *status, const json_t *members, bool own)
     return assess_causes_of(answer);
 }
 
-json_t *assess_notes(const json_t *status, const json_t *members)
+json_t *assess_notes(const json_t *status, const json_t *members, bool own)
 {
-    json_auto_t *answer = judge_picture(status, members, false);
+    json_auto_t *answer = judge_picture(status, members, own);
 
     return json_incref(json_object_get(answer, "notes"));
 }
@@ -69,8 +73,49 @@ void assess_show(struct call *call, const json_t *causes, const char *first, int
                         json_array_get(causes, i));
 }
 
+struct assess_note assess_describe(const json_t *note)
+{
+    const json_t *hosts = json_object_get(note, "hosts");
+    struct assess_note out = {"note", TINT_NONE, ""};
+    char age[32];
+
+    if (writer_is(note, "severity", "error"))
+        out = (struct assess_note){"error", TINT_BAD, ""};
+    else if (writer_is(note, "severity", "warning"))
+        out = (struct assess_note){"warning", TINT_WARN, ""};
+    for (size_t i = 0; i < json_array_size(hosts) && i < NAMED_MAX; i++)
+        text_append(out.text, sizeof out.text, ", ", "%s", writer_text(json_array_get(hosts, i), "name"));
+    if (json_array_size(hosts) > NAMED_MAX)
+        text_append(out.text, sizeof out.text, " and ", "%zu more", json_array_size(hosts) - NAMED_MAX);
+    text_append(out.text, sizeof out.text, ": ", "%s", writer_text(note, "text"));
+    writer_duration(age, sizeof age, writer_number(note, "age_s") * 1000);
+    if (*writer_text(note, "name"))
+        text_append(out.text, sizeof out.text, " ", "[%s, for %s]", writer_text(note, "name"), age);
+    return out;
+}
+
 void assess_show_notes(struct call *call, const json_t *notes, int title_width)
 {
-    for (size_t i = 0; i < json_array_size(notes); i++)
-        assess_show_one(call, title_width, "note", TINT_WARN, json_array_get(notes, i));
+    for (size_t i = 0; i < json_array_size(notes); i++) {
+        struct assess_note note = assess_describe(json_array_get(notes, i));
+
+        assess_line(call, title_width, note.title, note.tint, note.text);
+        assess_line(call, title_width, ASSESS_TRY, TINT_NONE, writer_text(json_array_get(notes, i), "next"));
+    }
+}
+
+void assess_recheck(struct call *call, const json_t *status, const json_t *checks)
+{
+    const json_t *conditions = json_object_get(status, "conditions"), *each;
+    json_auto_t *listed = json_object(), *found = json_object(), *answer = NULL;
+    struct err ignored = {0}; /* an older agent refuses, and any agent refuses a user who is not root */
+
+    for (size_t i = 0; (each = json_array_get(conditions, i)) != NULL; i++)
+        if (writer_is(each, "source", "preflight") && writer_is(each, "host", writer_text(status, "name")))
+            json_object_set_new(listed, writer_text(each, "cause"), json_true());
+    for (size_t i = 0; (each = json_array_get(checks, i)) != NULL; i++)
+        if (!writer_is(each, "level", "ok"))
+            json_object_set_new(found, writer_text(each, "detail"), json_true());
+    if (conditions && !json_equal(listed, found))
+        (void)command_ask(call, "recheck", NULL, RECHECK_MS, &answer, &ignored);
 }

@@ -27,12 +27,23 @@ void assess_line(struct call *call, int width, const char *title, enum writer_ti
 void assess_show_one(struct call *call, int width, const char *title, enum writer_tint tint,
                      const json_t *cause);
 
-/* What is no fault and worth knowing, in the same form; may be NULL. */
-json_t *assess_notes(const json_t *status, const json_t *members);
+/* The conditions that those causes do not cover, in the same form; may be NULL. */
+json_t *assess_notes(const json_t *status, const json_t *members, bool own);
+
+struct assess_note {
+    const char *title; /* its severity */
+    enum writer_tint tint;
+    char text[900]; /* with its hosts, name and age */
+};
+struct assess_note assess_describe(const json_t *note);
 void assess_show_notes(struct call *call, const json_t *notes, int title_width);
 
 /* Prints causes as lines of a title (`first` for the first one) and a text, each with what to do about it. At
  * most `most`. */
 void assess_show(struct call *call, const json_t *causes, const char *first, int title_width, size_t most);
+
+/* Makes the agent repeat its preflight checks, and waits for that, unless its conditions agree with `checks`
+ * (report_checks; NULL: as if all had passed). */
+void assess_recheck(struct call *call, const json_t *status, const json_t *checks);
 
 #endif

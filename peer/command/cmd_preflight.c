@@ -11,6 +11,7 @@
 #include "peer/report/checks.h"
 #include "protocol/base/phrases.h"
 
+#define STATUS_MS   5000
 #define RED_STATUS  5  /* of KPEER_EPREFLIGHT */
 #define TITLE_WIDTH 19 /* as below the table of checks */
 #define ANSWER_MS   5000
@@ -194,6 +195,9 @@ static int check_host(struct preflight *f, struct step_result *res, struct err *
     fit = res->code == 0 && f->swap.level != FINDING_RED &&
           (!group || json_is_true(json_object_get(group, "green")));
     json_auto_t *answer = make_report(f, role, res);
+    json_auto_t *status = NULL;
+    if (command_ask(f->in.call, "status", NULL, STATUS_MS, &status, &(struct err){0}) == 0)
+        assess_recheck(f->in.call, status, json_object_get(answer, "checks"));
     folders_tree(answer);
     json_object_set_new(answer, "group", group ? group : json_null());
     code = answer ? show_report(f, answer, err) : err_set(err, KPEER_ENOMEM, "out of memory");

@@ -90,10 +90,6 @@ static void show_backup(struct call *call, const json_t *b)
                  copies, copies == 1 ? "" : "s");
         print_line(call, "backup", TINT_NONE, text);
     }
-    if (*writer_text(b, "error")) {
-        snprintf(text, sizeof text, "the last one failed: %s", writer_text(b, "error"));
-        print_line(call, "backup", TINT_WARN, text);
-    }
 }
 
 /* A claim gets a line if its backup differs from the rest. */
@@ -127,25 +123,12 @@ static void show_masters(struct call *call, const json_t *m)
     long long count = json_integer_value(json_object_get(m, "count"));
     long long alive = json_integer_value(json_object_get(m, "alive"));
     long long wanted = json_integer_value(json_object_get(m, "wanted"));
-    const char *missing = writer_text(m, "missing");
 
     if (wanted <= 1 && count <= 1)
         return;
-    snprintf(text, sizeof text, "%lld of %lld%s%s%s", count, wanted,
-             alive < count ? ", not all of them are reachable" : "", *missing ? ": " : "", missing);
+    snprintf(text, sizeof text, "%lld of %lld%s", count, wanted,
+             alive < count ? ", not all of them are reachable" : "");
     print_line(call, "masters", alive == count && count == wanted ? TINT_NONE : TINT_WARN, text);
-    put_hint(call, writer_text(m, "hint"));
-}
-
-static void show_filling_disks(struct call *call, const json_t *disks)
-{
-    for (size_t i = 0; i < json_array_size(disks); i++) {
-        const json_t *disk = json_array_get(disks, i);
-        print_line(call, "disk", TINT_WARN,
-                   TEXTF("%s: %s", writer_text(disk, "host"), writer_text(disk, "text")));
-    }
-    if (json_array_size(disks) > 0)
-        put_hint(call, "free up space before pods are evicted or cannot write; see `sudo kpeer volumes`");
 }
 
 static void show_status(struct call *call, const json_t *s, const json_t *causes, const json_t *notes,
@@ -170,8 +153,6 @@ static void show_status(struct call *call, const json_t *s, const json_t *causes
     show_masters(call, json_object_get(s, "masters"));
     print_line(call, "virtual IP", TINT_NONE, writer_text(json_object_get(s, "floating"), "virtual_ip"));
     print_line(call, "announces", TINT_NONE, writer_text(json_object_get(s, "floating"), "held"));
-    print_line(call, "warning", TINT_WARN, writer_text(json_object_get(s, "floating"), "problem"));
-    show_filling_disks(call, json_object_get(s, "filling_disks"));
     print_line(call, "hand edits", TINT_NONE, writer_text(s, "hand_edits"));
     print_line(call, "old data", TINT_NONE, writer_text(s, "etcd_kept"));
     show_certificates(call, json_object_get(s, "certificates"));
@@ -209,13 +190,15 @@ int cmd_status(struct call *call, struct err *err)
         code = command_ask(call, "members", NULL, ANSWER_MS, &members, err);
     if (code)
         return code;
-    json_auto_t *causes = assess_causes(s, members, true), *notes = assess_notes(s, members);
+    json_auto_t *causes = assess_causes(s, members, true);
+    bool own = json_array_size(causes) > 0; /* else those of the other hosts are shown */
+    json_auto_t *shown = assess_causes(s, members, own), *notes = assess_notes(s, members, own);
     bool healthy = json_is_true(json_object_get(s, "healthy"));
 
     add_causes(s, causes);
     if (writer_is_data(&call->out))
         code = writer_value(&call->out, s, err);
     else
-        show_status(call, s, causes, notes, healthy);
+        show_status(call, s, shown, notes, healthy);
     return code ? code : healthy ? 0 : 1;
 }

@@ -97,16 +97,14 @@ void outcome_tell(struct progress *p, const struct outcome *o)
         writer_duration(took + strlen(took), sizeof took - strlen(took), o->took_ms);
     }
     progress_say(p, TINT_GOOD, "%s: %s is a %s of the cluster at %s (Kubernetes %s)%s",
-                 o->rehearsed    ? "dry run"
-                 : lacks_network ? "joined"
-                 : o->took_ms    ? "ready"
-                                 : "all is well",
+                 o->rehearsed                   ? "dry run"
+                 : lacks_network                ? "joined"
+                 : o->took_ms || o->has_problem ? "ready"
+                                                : "all is well",
                  writer_text(s, "name"), writer_text(s, "role"), writer_text(cluster, "endpoint"),
                  writer_text(cluster, "kubernetes"), took);
     if (json_array_size(members) && !lacks_network)
         tell_others(p, members);
-    if (*writer_text(json_object_get(s, "floating"), "problem"))
-        progress_say(p, TINT_WARN, "warning: %s", writer_text(json_object_get(s, "floating"), "problem"));
     if (o->rehearsed)
         tell_rehearsal(p, o->flags);
     else if (lacks_network)

@@ -12,6 +12,7 @@
 struct outcome {
     const json_t *status, *members; /* the agent's answers to these questions; members may be NULL */
     long long took_ms;              /* how long `up` was at it; 0: it was ready before */
+    bool has_problem;               /* the caller prints it afterwards */
     bool rehearsed;
     bool has_pool;     /* load_balancer_ips is set */
     const char *flags; /* that every command for this agent needs, each after a blank; "" for none */

@@ -30,6 +30,8 @@ static const struct form {
     {"address-lost", "this host has lost its verified address[: %x]", "", TINT_WARN},
     {"health-lost", "[%n ]is unhealthy[: %x]", "", TINT_BAD},
     {"health-back", "[%n ]is healthy again[: %x]", "", TINT_GOOD},
+    {"condition-raised", "condition[ %x]", NULL, TINT_WARN},
+    {"condition-cleared", "cleared[: %x]", NULL, TINT_GOOD},
     {"electorate-bound", "voting hosts proposed[: %x]", NULL, TINT_NONE},
     {"electorate-constituted", "voting hosts confirmed[: %x]", NULL, TINT_GOOD},
     {"electorate-released", "election canceled[: %x]", NULL, TINT_WARN},

@@ -29,7 +29,7 @@ struct up {
     struct progress progress;
     struct control_client *events;
     struct up_question status, members;
-    bool stood;        /* all was well before this call */
+    bool stood;        /* this host was ready before this call */
     bool silent;       /* told that the agent does not answer */
     bool told_invited; /* told that it waits for invited hosts */
     int failed_code;   /* of the last step that failed */

@@ -2,7 +2,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/command/assess.h"
 #include "peer/command/daemon.h"
 #include "peer/command/outcome.h"
 #include "peer/command/rehearsal.h"
@@ -148,19 +147,6 @@ static int take_changes(struct up *up, struct err *err)
     return 0;
 }
 
-/* This host is ready; another one may not be, as `why` and `members` say. */
-static void tell_group(struct up *up)
-{
-    json_auto_t *causes = assess_causes(up->status.last, up->members.last, false);
-    const json_t *cause = json_array_get(causes, 0);
-
-    if (cause) {
-        progress_say(&up->progress, TINT_WARN, "in the group: %s", writer_text(cause, "text"));
-        progress_advise(&up->progress, "  try: ", writer_text(cause, "next"));
-    }
-    up->stood = !cause;
-}
-
 /* An agent runs: what failed is tried again. KPEER_ENOAGENT: it was just ending, and is gone without a word.
  */
 int up_resume(struct up *up, struct err *err)
@@ -186,8 +172,7 @@ int up_resume(struct up *up, struct err *err)
         return code;
     ready = strcmp(up_phase(up), "ready") == 0 && json_is_true(json_object_get(up->status.last, "healthy")) &&
             !outcome_lacks_network(up->status.last);
-    if (!code && ready)
-        tell_group(up);
+    up->stood = !code && ready;
     if (!code && !ready)
         progress_say(&up->progress, TINT_NONE, "the agent is already running: resuming");
     if (!code && !ready)

@@ -51,32 +51,33 @@ int up_timed_out(struct up *up, struct err *err)
                          "kpeer events --since 10m`");
 }
 
-static void tell_notes(struct up *up, const json_t *members)
+static void print_note(struct up *up, const json_t *note)
 {
-    json_auto_t *notes = assess_notes(up->status.last, members);
-    const json_t *note;
-    size_t i;
+    struct assess_note told = assess_describe(note);
 
-    json_array_foreach(notes, i, note)
-    {
-        progress_say(&up->progress, TINT_WARN, "note: %s", writer_text(note, "text"));
-        progress_advise(&up->progress, "  try: ", writer_text(note, "next"));
-    }
+    progress_say(&up->progress, told.tint, "%s: %s", told.title, told.text);
+    progress_advise(&up->progress, "  try: ", writer_text(note, "next"));
 }
 
-/* More masters come later, or never: this host is ready without them. */
-static void tell_masters(struct up *up)
+static bool has_problem(const json_t *notes)
 {
-    const json_t *masters = json_object_get(up->status.last, "masters");
-    const char *missing = writer_text(masters, "missing"), *hint = writer_text(masters, "hint");
-    long long count = json_integer_value(json_object_get(masters, "count"));
-    long long wanted = json_integer_value(json_object_get(masters, "wanted"));
+    const json_t *first = json_array_get(notes, 0); /* the most severe */
 
-    if (count >= wanted)
-        return;
-    progress_say(&up->progress, TINT_WARN, "note: the cluster has %lld of %lld masters so far%s%s", count,
-                 wanted, *missing ? ": " : "", missing);
-    progress_advise(&up->progress, "  try: ", *hint ? hint : "`sudo kpeer masters`");
+    return writer_is(first, "severity", "error") || writer_is(first, "severity", "warning");
+}
+
+/* A warning may be from before the join, or the user may just have fixed it. */
+static void refresh_status(struct up *up)
+{
+    json_t *status = NULL;
+
+    assess_recheck(up->call, up->status.last, NULL);
+    if (control_ask(up->status.client, "status", NULL, UP_ANSWER_MS, &status, NULL) == 0 &&
+        json_is_true(json_object_get(status, "healthy"))) {
+        json_decref(up->status.last);
+        up->status.last = json_incref(status);
+    }
+    json_decref(status);
 }
 
 /* What the others are is told where it can be had: this host is ready without it. */
@@ -84,18 +85,27 @@ int up_ready(struct up *up, struct err *err)
 {
     json_auto_t *members = NULL;
 
+    refresh_status(up);
     if (writer_is_data(up->progress.out))
         return writer_line(up->progress.out, up->status.last, err);
     control_ask(up->status.client, "members", NULL, UP_ANSWER_MS, &members, NULL);
+    json_auto_t *causes = assess_causes(up->status.last, members, false);
+    json_auto_t *notes = assess_notes(up->status.last, members, false);
     outcome_tell(&up->progress,
                  &(struct outcome){.has_pool = up->call->cfg.executor.pool_count > 0,
                                    .status = up->status.last,
                                    .members = members,
                                    .took_ms = up->stood ? 0 : progress_now_ms() - up->started_ms,
+                                   .has_problem = json_array_size(causes) > 0 || has_problem(notes),
                                    .rehearsed = up->call->cfg.dry_run,
                                    .flags = folders_flags()});
-    tell_notes(up, members);
-    tell_masters(up);
+    for (size_t i = 0; i < json_array_size(causes); i++) {
+        progress_say(&up->progress, TINT_WARN, "in the group: %s",
+                     writer_text(json_array_get(causes, i), "text"));
+        progress_advise(&up->progress, "  try: ", writer_text(json_array_get(causes, i), "next"));
+    }
+    for (size_t i = 0; i < json_array_size(notes); i++)
+        print_note(up, json_array_get(notes, i));
     return 0;
 }
 

@@ -123,20 +123,20 @@ static void tell_cause(struct up *up)
     progress_advise(&up->progress, "  try: ", writer_text(cause, "next"));
 }
 
+/* They may be why the work that follows fails. Once this host is ready, up_ready prints all conditions. */
 static void print_warnings(struct up *up)
 {
-    json_auto_t *notes = assess_notes(up->status.last, up->members.last);
+    const json_t *warnings = json_object_get(up->status.last, "preflight_warnings"), *each;
 
     up->warned = up->warned ? up->warned : json_object();
-    for (size_t i = 0; i < json_array_size(notes); i++) {
-        const json_t *note = json_array_get(notes, i);
-        const char *text = writer_text(note, "text");
+    for (size_t i = 0; strcmp(up_phase(up), "ready") != 0 && (each = json_array_get(warnings, i)); i++) {
+        const char *text = writer_text(each, "detail");
 
-        if (!writer_is(note, "kind", "preflight") || json_object_get(up->warned, text))
+        if (json_object_get(up->warned, text))
             continue;
         json_object_set_new(up->warned, text, json_true());
         progress_say(&up->progress, TINT_WARN, "warning: %s", text);
-        progress_advise(&up->progress, "  try: ", writer_text(note, "next"));
+        progress_advise(&up->progress, "  try: ", writer_text(each, "next"));
     }
 }
 

@@ -169,9 +169,10 @@ static json_t *make_answer(const struct why *w)
 
     for (size_t i = 1; i < json_array_size(w->causes); i++)
         json_array_append(also, json_array_get(w->causes, i));
-    return json_pack("{s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:O}", "host", subject_name(w), "ready", w->ready,
-                     "symptom", seen, "chain", make_chain(w, json_string_value(seen)), "cause", cause, "also",
-                     also, "working", name_work(w), "notes", w->notes);
+    return json_pack("{s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:O, s:O?}", "host", subject_name(w), "ready",
+                     w->ready, "symptom", seen, "chain", make_chain(w, json_string_value(seen)), "cause",
+                     cause, "also", also, "working", name_work(w), "notes", w->notes, "conditions",
+                     json_object_get(w->status, "conditions"));
 }
 
 int why_judge(const json_t *picture, const char *about, json_t **out, struct err *err)

@@ -13,12 +13,12 @@
  * The answer:
  *
  *   {"host": NAME, "ready": BOOL, "symptom": TEXT, "chain": [TEXT], "cause": CAUSE|null, "also": [CAUSE],
- *    "working": TEXT|null, "notes": [CAUSE]}
+ *    "working": TEXT|null, "notes": [CAUSE], "conditions": report_conditions|null}
  *   CAUSE: {"kind": WORD, "hosts": [{"name", "address"}], "text": TEXT, "next": TEXT}
  *
- * "host" is whom it is about, "chain" what lies between symptom and cause, "notes" what is no fault and worth
- * knowing. Rules (why_rules.c) stand in an order in which a cause comes before its consequences; the first
- * one that fits names the cause.
+ * "host" is whom it is about, "chain" what lies between symptom and cause, "notes" the conditions that no
+ * cause covers. Rules (why_rules.c) stand in an order in which a cause comes before its consequences; the
+ * first one that fits names the cause.
  */
 #ifndef KPEER_WHY_H
 #define KPEER_WHY_H

@@ -217,10 +217,7 @@ void why_find_notes(struct why *w)
 {
     size_t here = json_array_size(w->alive);
     const char *at = why_sign(w, "other-group");
-    const json_t *conflicts = json_object_get(w->status, "setting_conflicts"), *each;
 
-    for (size_t i = 0; (each = json_array_get(conflicts, i)) != NULL; i++)
-        why_note(w, "setting", w->here, writer_text(each, "next"), writer_text(each, "text"));
     if (why_is(w->status, "trust", "subnet") && w->expect > 0 && (json_int_t)here > w->expect)
         why_note(w, "crowd", NULL,
                  "for a group of your own, on each of your hosts: `sudo kpeer leave --force`; then on one: "

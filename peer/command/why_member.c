@@ -184,7 +184,9 @@ void why_add(struct why *w, const char *kind, const json_t *who, const char *nex
     json_array_append(w->causes, cause);
 }
 
-void why_note(struct why *w, const char *kind, const json_t *who, const char *next, const char *text)
+json_t *why_note(struct why *w, const char *kind, const json_t *who, const char *next, const char *text)
 {
-    json_array_append_new(w->notes, make_cause(kind, who, next, text));
+    json_t *note = make_cause(kind, who, next, text);
+
+    return json_array_append_new(w->notes, note) ? NULL : note;
 }

@@ -105,12 +105,3 @@ void why_find_unexplained(struct why *w)
 {
     find_reports(w, false);
 }
-
-void why_find_warning(struct why *w)
-{
-    const json_t *warning = json_object_get(w->status, "warning");
-    const char *check = writer_text(warning, "check");
-
-    if (*check && !why_is_reported(w, check) && json_array_size(w->causes) == 0)
-        why_note(w, check, w->here, writer_text(warning, "next"), writer_text(warning, "text"));
-}

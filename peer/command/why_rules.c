@@ -4,9 +4,7 @@
 #include "peer/command/why_state.h"
 #include "peer/executor/executor.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 #include "protocol/check/probe.h"
-#include "protocol/node/repository.h"
 
 #define QUIET_MS    25000  /* a step that told nothing new for so long may go on for ever … */
 #define DOWNLOAD_MS 120000 /* … but for a large file on a slow line */
@@ -337,65 +335,6 @@ static void find_few_masters(struct why *w)
                 why_number(masters, "count"), why_number(masters, "wanted"), missing);
 }
 
-/* One that is in progress, or that failed after it had begun to change the cluster. */
-static void note_operation(struct why *w)
-{
-    const json_t *op = json_object_get(w->status, "operation");
-    const char *name = writer_text(op, "name"), *host = writer_text(op, "host"),
-               *step = writer_text(op, "step");
-
-    if (*writer_text(op, "cleanup_error"))
-        why_note(w, "operation", NULL, "fix that, or skip the cleanup: `sudo kpeer cancel --force`",
-                 TEXTF("kpeer %s retries its cleanup: %s", name, writer_text(op, "cleanup_error")));
-    else if (why_is(op, "state", "failed") && why_flag(op, "changed") &&
-             !why_is(op, "code", err_word(KPEER_ECANCELED)))
-        why_note(w, "operation", NULL, writer_text(op, "hint"),
-                 TEXTF("the last kpeer %s failed: %s", name, writer_text(op, "error")));
-    else if (*name && !why_is(op, "state", "failed") && !why_is(op, "state", "finished"))
-        why_note(w, "operation", NULL, "to follow it, repeat that command; to stop it: `sudo kpeer cancel`",
-                 TEXTF("kpeer %s is in progress: %s%s%s", name, host, *host ? ": " : "",
-                       *step ? step : writer_text(op, "state")));
-}
-
-static void note_missed(struct why *w)
-{
-    const json_t *missed = json_object_get(json_object_get(w->status, "operation"), "missed"), *each;
-
-    for (size_t i = 0; (each = json_array_get(missed, i)) != NULL; i++) {
-        const char *name = writer_text(each, "name");
-        const char *argument = why_is(each, "name", "reboot")    ? "--needed"
-                               : why_is(each, "name", "upgrade") ? writer_text(w->master, "kubernetes")
-                                                                 : "";
-        why_note(w, "operation", NULL,
-                 TEXTF("when it is back: `sudo kpeer %s%s%s`", name, *argument ? " " : "", argument),
-                 TEXTF("%s has missed kpeer %s", writer_text(each, "host"), name));
-    }
-}
-
-static void note_repository(struct why *w)
-{
-    const json_t *r = json_object_get(w->status, "repository");
-    const char *next = "on the master: `sudo kpeer backup`";
-
-    if (*writer_text(r, "damage") && !strstr(writer_text(r, "error"), PHRASE_DAMAGED))
-        why_note(w, "backup", NULL, REPOSITORY_DAMAGE_HINT,
-                 TEXTF(PHRASE_DAMAGED "%s", writer_text(r, "damage")));
-    if (*writer_text(r, "error"))
-        why_note(w, "backup", NULL, *writer_text(r, "hint") ? writer_text(r, "hint") : next,
-                 TEXTF("the last backup to the repository failed: %s", writer_text(r, "error")));
-    else if (why_flag(r, "overdue"))
-        why_note(w, "backup", NULL, next,
-                 TEXTF("the repository has had no backup since %s", writer_text(r, "made")));
-    else if (json_is_object(r) && !*writer_text(r, "made") && why_is(w->status, "phase", "ready"))
-        why_note(w, "backup", NULL, next, "the repository has no backup of this cluster yet");
-    if (*writer_text(r, "settings_warning"))
-        why_note(w, "backup", NULL, "correct that file on the master, then: `sudo kpeer backup`",
-                 writer_text(r, "settings_warning"));
-    if (json_is_false(json_object_get(r, "password_shown")))
-        why_note(w, "backup", NULL, next,
-                 "the repository's password has not been shown yet, and a restore on new hosts needs it");
-}
-
 /* ---- in order ---- */
 
 /* A cause before its consequences. What is `surface` counts only where nothing stands above it. */
@@ -422,10 +361,6 @@ void why_find(struct why *w)
         if (!rules[i].surface || w->before == 0)
             rules[i].find(w);
     }
-    note_operation(w);
-    note_missed(w);
-    note_repository(w);
+    why_note_conditions(w);
     why_find_notes(w);
-    why_find_warning(w);
-    why_note_warnings(w);
 }

@@ -35,7 +35,7 @@ struct why {
     bool cut_off;          /* it has no address or an old key: what it knows of others is old */
     bool lone;             /* it is to be a cluster by itself, and does not know which address to use */
     json_t *causes;        /* as found, the first one first */
-    json_t *notes;         /* what is no fault and worth knowing, in the same form */
+    json_t *notes;         /* what else is worth knowing, in the same form */
     size_t before;         /* how many of them earlier rules have found */
 };
 
@@ -99,8 +99,8 @@ const char *why_sign(const struct why *w, const char *word);
 void why_add(struct why *w, const char *kind, const json_t *who, const char *next, const char *fmt, ...)
     __attribute__((format(printf, 5, 6)));
 
-/* Adds a note. */
-void why_note(struct why *w, const char *kind, const json_t *who, const char *next, const char *text);
+/* Adds a note, and returns it. */
+json_t *why_note(struct why *w, const char *kind, const json_t *who, const char *next, const char *text);
 
 /* Fills w->causes and w->notes. */
 void why_find(struct why *w);
@@ -117,13 +117,12 @@ void why_find_notes(struct why *w);
 /* Rules of why_reports.c. */
 void why_find_explained(struct why *w);
 void why_find_unexplained(struct why *w);
-void why_find_warning(struct why *w);
 bool why_has_report(const json_t *member);
 bool why_is_reported(const struct why *w, const char *check);
 
-/* Rules of why_warnings.c. */
+/* Rules of why_conditions.c. */
 void why_find_blocked_pods(struct why *w);
-void why_note_warnings(struct why *w);
+void why_note_conditions(struct why *w);
 
 /* Rules of why_group.c. */
 void why_find_clusters(struct why *w);

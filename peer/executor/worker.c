@@ -46,7 +46,8 @@
 #define LOOKING_NICE 10
 #define MOST_MS      ((uint32_t)PATIENCE_STILL_MS * PATIENCE_MOST)
 
-static step_function run_inspect, run_rename, run_machine_id, run_preflight, run_settings, run_undo;
+static step_function run_inspect, run_rename, run_machine_id, run_recheck, run_preflight, run_settings,
+    run_undo;
 
 static step_function *const functions[STEP_KIND_COUNT] = {
 #define STEP(kind, word, function, fields, flags) [kind] = (function),
@@ -162,6 +163,14 @@ static int run_preflight(struct exec_ctx *ctx, const struct step *step, struct s
     if (code || red == 0)
         return code;
     return refuse_unfit(result, err);
+}
+
+static int run_recheck(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                       struct err *err)
+{
+    int code = run_preflight(ctx, step, result, err);
+
+    return code == KPEER_EPREFLIGHT ? 0 : code;
 }
 
 static int run_settings(struct exec_ctx *ctx, const struct step *step, struct step_result *result,

@@ -1,9 +1,12 @@
 #include "peer/report/backups.h"
 
+#include <string.h>
 #include <time.h>
 
 #include "peer/base/backup_name.h"
+#include "peer/base/text.h"
 #include "peer/report/writer.h"
+#include "protocol/base/phrases.h"
 
 #define OVERDUE_INTERVALS 3
 
@@ -52,4 +55,50 @@ json_t *report_backups(const struct repository_status *status)
                        "checked", checked_s ? BACKUP_NAME(checked_s) : NULL, "damage",
                        json_object_get(verdict, "damage"), "inherited", writer_number(verdict, "inherited")));
     return all;
+}
+
+static void list_claims(const json_t *claims, struct conditions *list)
+{
+    const json_t *first = NULL, *c;
+    size_t count = 0;
+
+    for (size_t i = 0; (c = json_array_get(claims, i)) != NULL; i++)
+        if ((*writer_text(c, "error") || *writer_text(c, "warning")) && count++ == 0)
+            first = c;
+    if (first)
+        conditions_add(list, CLUSTER_CONDITION("volume-backup", CONDITION_BACKUP, SEVERITY_WARNING),
+                       "when that is fixed: `sudo kpeer backup`", "the backup of %s%s: %s",
+                       writer_text(first, "claim"), count > 1 ? TEXTF(" (and of %zu more)", count - 1) : "",
+                       writer_text(first, *writer_text(first, "error") ? "error" : "warning"));
+}
+
+void report_backup_conditions(const struct node *node, struct conditions *list)
+{
+    const struct repository_status status = node_repository(node);
+    json_auto_t *r = report_backups(&status);
+    const char *next = "on the master: `sudo kpeer backup`";
+
+    if (*writer_text(r, "damage") && !strstr(status.error, PHRASE_DAMAGED))
+        conditions_add(list, CLUSTER_CONDITION("repository-damaged", CONDITION_BACKUP, SEVERITY_ERROR),
+                       REPOSITORY_DAMAGE_HINT, PHRASE_DAMAGED "%s", writer_text(r, "damage"));
+    if (status.error[0])
+        conditions_add(list, CLUSTER_CONDITION("backup-failed", CONDITION_BACKUP, SEVERITY_WARNING),
+                       status.hint[0] ? status.hint : next, "the last backup to the repository failed: %s",
+                       status.error);
+    else if (json_is_true(json_object_get(r, "overdue")))
+        conditions_add(list, CLUSTER_CONDITION("backup-overdue", CONDITION_BACKUP, SEVERITY_WARNING), next,
+                       "the repository has had no backup since %s", writer_text(r, "made"));
+    else if (json_is_object(r) && !*writer_text(r, "made") && node_record(node))
+        conditions_add(list, CLUSTER_CONDITION("backup-pending", CONDITION_BACKUP, SEVERITY_INFO), next,
+                       "the repository has no backup of this cluster yet");
+    if (!status.error[0])
+        list_claims(json_object_get(r, "claims"), list);
+    if (*writer_text(r, "settings_warning"))
+        conditions_add(list, CLUSTER_CONDITION("backup-settings", CONDITION_BACKUP, SEVERITY_WARNING),
+                       "correct that file on the master, then: `sudo kpeer backup`", "%s",
+                       writer_text(r, "settings_warning"));
+    if (json_is_false(json_object_get(r, "password_shown")))
+        conditions_add(
+            list, CLUSTER_CONDITION("backup-password", CONDITION_BACKUP, SEVERITY_WARNING), next,
+            "the repository's password has not been shown yet, and a restore on new hosts needs it");
 }

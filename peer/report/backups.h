@@ -10,4 +10,7 @@
  * Each claim has claim, made, made_s, age_s, bytes, pause_ms, warning and error. */
 json_t *report_backups(const struct repository_status *status);
 
+/* Adds what is wrong with the backups in the repository. */
+void report_backup_conditions(const struct node *node, struct conditions *list);
+
 #endif

@@ -6,7 +6,6 @@
 #include <time.h>
 
 #include "peer/report/backups.h"
-#include "peer/report/checks.h"
 #include "peer/report/operation.h"
 #include "peer/report/writer.h"
 #include "protocol/base/mem.h"
@@ -22,8 +21,7 @@ void report_time(int64_t wall_us, char out[static 32])
     snprintf(out, 32, "%s.%06uZ", stamp, (unsigned)(wall_us % 1000000) % 1000000u);
 }
 
-/* Text from outside may not be UTF-8; jansson takes nothing else. */
-static json_t *text_value(const char *s)
+json_t *report_text(const char *s)
 {
     json_t *value = json_string(s);
     char safe[ERR_TEXT_BYTES];
@@ -37,7 +35,7 @@ static json_t *text_value(const char *s)
 /* null where there is none. */
 static json_t *text_or_null(const char *s)
 {
-    return *s ? text_value(s) : json_null();
+    return *s ? report_text(s) : json_null();
 }
 
 static json_t *number_value(uint64_t n)
@@ -59,12 +57,12 @@ json_t *report_record(const struct record *record)
 {
     if (!record)
         return json_null();
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "id", text_value(record->cluster_id),
-                     "endpoint", text_value(record->endpoint), "ca_hash", text_value(record->ca_hash),
-                     "kubernetes", text_value(record->kubernetes_version), "pod_cidr",
-                     text_value(record->pod_cidr), "service_cidr", text_value(record->service_cidr),
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "id", report_text(record->cluster_id),
+                     "endpoint", report_text(record->endpoint), "ca_hash", report_text(record->ca_hash),
+                     "kubernetes", report_text(record->kubernetes_version), "pod_cidr",
+                     report_text(record->pod_cidr), "service_cidr", report_text(record->service_cidr),
                      "founder", id_or_null(&record->founder), "founder_name",
-                     text_value(record->founder_name), "term", number_value(record->term));
+                     report_text(record->founder_name), "term", number_value(record->term));
 }
 
 /* "founder" is the name that commands know for whoever acts as the master. */
@@ -75,7 +73,7 @@ static json_t *report_cluster(const struct node *node)
 
     if (acting) {
         json_object_set_new(cluster, "founder", id_or_null(&acting->id));
-        json_object_set_new(cluster, "founder_name", text_value(acting->name));
+        json_object_set_new(cluster, "founder_name", report_text(acting->name));
     }
     return cluster;
 }
@@ -84,34 +82,26 @@ static json_t *report_fault(const struct health_report *r)
 {
     if (!r->check[0])
         return json_null();
-    return json_pack("{s:o, s:o, s:o, s:o, s:b}", "check", text_value(r->check), "text", text_value(r->text),
-                     "cause", text_or_null(r->cause), "next", text_value(r->next), "node_works",
-                     r->node_works);
-}
-
-static json_t *report_warning(const struct finding *f)
-{
-    if (!f->check[0])
-        return json_null();
-    return json_pack("{s:o, s:o, s:o}", "check", text_value(f->check), "text", text_value(f->detail), "next",
-                     text_value(f->next));
+    return json_pack("{s:o, s:o, s:o, s:o, s:b}", "check", report_text(r->check), "text",
+                     report_text(r->text), "cause", text_or_null(r->cause), "next", report_text(r->next),
+                     "node_works", r->node_works);
 }
 
 static json_t *report_admission(const struct peer_id *id, const struct finding *f)
 {
     if (peer_id_is_zero(id))
         return json_null();
-    return json_pack("{s:o, s:o, s:o, s:o}", "id", id_or_null(id), "step", text_value(f->check), "text",
-                     text_value(f->detail), "next", text_value(f->next));
+    return json_pack("{s:o, s:o, s:o, s:o}", "id", id_or_null(id), "step", report_text(f->check), "text",
+                     report_text(f->detail), "next", report_text(f->next));
 }
 
 static json_t *report_member(const struct member_view *m)
 {
     return json_pack(
         "{s:o, s:o, s:o, s:s, s:s, s:s, s:o, s:o, s:b, s:o, s:o, s:o, s:s?, s:s?, s:o, s:b, s:o, s:o, s:b}",
-        "id", id_or_null(&m->id), "name", text_value(m->name), "address", text_value(m->address), "role",
+        "id", id_or_null(&m->id), "name", report_text(m->name), "address", report_text(m->address), "role",
         role_word(m->role), "state", state_word(m->state), "phase", phase_word(m->phase), "version",
-        text_value(m->version), "kubernetes", text_or_null(m->kubernetes_version), "self", m->self,
+        report_text(m->version), "kubernetes", text_or_null(m->kubernetes_version), "self", m->self,
         "last_heard_ms", number_value(m->last_heard_ms), "phase_ms", number_value(m->phase_ms), "note",
         text_or_null(m->note), "failed_step", m->step == STEP_NONE ? NULL : step_word(m->step), "code",
         m->code ? err_word(m->code) : NULL, "cluster", text_or_null(m->cluster), "heard", m->heard, "expect",
@@ -219,21 +209,6 @@ static json_t *report_counts(const struct node *node, uint64_t now_ms)
                      "failed", count[STATE_FAILED], "left", count[STATE_LEFT]);
 }
 
-static json_t *report_filling_disks(const struct node *node, uint64_t now_ms)
-{
-    json_t *list = json_array();
-
-    for (size_t i = 0; i < node_member_count(node); i++) {
-        struct member_view view;
-
-        node_member_view(node, i, now_ms, &view);
-        if (view.disk_warning[0])
-            json_array_append_new(list, json_pack("{s:o, s:o}", "host", text_value(view.name), "text",
-                                                  text_value(view.disk_warning)));
-    }
-    return list;
-}
-
 json_t *report_status(const struct node *node, uint64_t now_ms)
 {
     struct node_status s;
@@ -246,7 +221,7 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
     status = json_pack(
         "{s:o, s:o, s:o, s:s, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:i, s:o, "
         "s:o, s:o, s:{}}",
-        "id", id_or_null(node_id(node)), "name", text_value(self.name), "group", group_text(node), "phase",
+        "id", id_or_null(node_id(node)), "name", report_text(self.name), "group", group_text(node), "phase",
         phase_word(s.phase), "role", role_word(s.role), "phase_ms", number_value(self.phase_ms), "healthy",
         s.healthy, "address", text_or_null(s.address), "interface", text_or_null(s.interface), "waiting",
         text_or_null(s.waiting), "error", text_or_null(s.error), "hint", text_or_null(s.hint), "election",
@@ -271,15 +246,11 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
                                   (int)s.masters_alive, "wanted", (int)s.masters_wanted, "missing",
                                   text_or_null(s.masters_missing), "hint", text_or_null(s.masters_hint)));
     json_object_set_new(status, "fault", report_fault(&self.fault));
-    json_object_set_new(status, "warning", report_warning(&s.warning));
     json_object_set_new(status, "admission_error", report_admission(&s.unadmitted, s.admission_error));
-    json_object_set_new(status, "preflight_warnings",
-                        report_checks(s.preflight_warnings, s.preflight_warning_count));
     json_object_set_new(status, "floating",
                         json_pack("{s:o, s:o, s:o}", "virtual_ip", text_or_null(s.floating.virtual_ip),
                                   "held", text_or_null(s.floating.held), "problem",
                                   text_or_null(s.floating.problem)));
-    json_object_set_new(status, "filling_disks", report_filling_disks(node, now_ms));
     json_object_set_new(status, "hand_edits", text_or_null(s.hand_edits));
     json_object_set_new(status, "etcd_kept", text_or_null(s.etcd_kept));
     return status;
@@ -319,7 +290,7 @@ void report_sign(json_t *status, enum discovery_sign sign, const char *address)
 static void add_text(json_t *object, const char *key, const char *value)
 {
     if (*value)
-        json_object_set_new(object, key, text_value(value));
+        json_object_set_new(object, key, report_text(value));
 }
 
 bool report_is_step(enum event_kind kind)
@@ -344,6 +315,10 @@ json_t *report_event(const struct action *act, int64_t wall_us, uint64_t mono_us
     add_text(event, "address", act->address);
     add_text(event, "text", act->text);
     add_text(event, "hint", act->hint);
+    if (act->condition) {
+        add_text(event, "condition", act->condition->name);
+        add_text(event, "severity", severity_word(act->condition->severity));
+    }
     if (act->term)
         json_object_set_new(event, "term", number_value(act->term));
     if (act->took_ms)

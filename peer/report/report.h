@@ -27,6 +27,9 @@ void report_links(json_t *status, uint64_t refused, uint64_t shut);
 /* Adds to "signs" what is amiss in what is heard now, by its word, with the address it is about. */
 void report_sign(json_t *status, enum discovery_sign sign, const char *address);
 
+/* Text from outside may not be UTF-8; jansson takes nothing else. */
+json_t *report_text(const char *s);
+
 json_t *report_record(const struct record *record); /* null for NULL */
 
 /* Whether an event of this kind is about a step, whose word is its name. */

@@ -38,6 +38,7 @@ enum statement_kind {
     STATEMENT_NETWORK = 24,       /* protocol/node/network.c */
     STATEMENT_DISK = 25,          /* protocol/node/disk.c */
     STATEMENT_SETTINGS = 26,      /* protocol/node/settings.c */
+    STATEMENT_CONDITIONS = 27,    /* protocol/node/conditions.c */
     STATEMENT_KIND_MAX = 127,
 };
 

@@ -454,6 +454,13 @@ void backup_show(const struct node *n, struct node_status *out)
         out->backup_copies = count_copies(n, &could);
 }
 
+static void list_conditions(const struct node *n, struct conditions *list)
+{
+    if (n->backup.error[0] && node_is_acting(n))
+        conditions_add(list, HOST_CONDITION("etcd-backup-failed", CONDITION_BACKUP, SEVERITY_WARNING),
+                       "`sudo kpeer backup`", "the last backup of the cluster failed: %s", n->backup.error);
+}
+
 static void follow_settings(struct node *n, const char *keys)
 {
     struct backup *b = &n->backup;
@@ -465,6 +472,7 @@ static void follow_settings(struct node *n, const char *keys)
 }
 
 const struct part part_backup = {.settings_changed = follow_settings,
+                                 .conditions = list_conditions,
                                  .tick = backup_tick,
                                  .wake = backup_wake,
                                  .free = backup_free,

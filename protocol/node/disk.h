@@ -9,5 +9,4 @@ void disk_note(struct node *n, const struct disk_usage *usage);
 
 /* Empty if the member has no warning, or does not run. */
 void disk_warning_of(const struct node *n, const struct member *m, char out[static DISK_WARNING_BYTES]);
-
 #endif

@@ -81,6 +81,13 @@ void floating_show(const struct node *n, struct node_status *out)
     out->floating = n->floating.status;
 }
 
+static void list_conditions(const struct node *n, struct conditions *list)
+{
+    if (n->floating.status.problem[0])
+        conditions_add(list, HOST_CONDITION("floating-addresses", CONDITION_AGENT, SEVERITY_WARNING),
+                       "for details: `sudo journalctl -u kpeer -n 50`", "%s", n->floating.status.problem);
+}
+
 /* A master publishes the addresses when its step starts. */
 static void follow_settings(struct node *n, const char *keys)
 {
@@ -94,6 +101,7 @@ static void follow_settings(struct node *n, const char *keys)
 }
 
 const struct part part_floating = {.settings_changed = follow_settings,
+                                   .conditions = list_conditions,
                                    .tick = floating_tick,
                                    .wake = floating_wake,
                                    .progress = floating_progress,

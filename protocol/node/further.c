@@ -116,6 +116,13 @@ void further_publish(struct node *n, enum statement_kind kind, const struct sche
 
 /* ---- the others' ---- */
 
+const struct gossip_item *further_current(const struct node *n, const struct member *m,
+                                          enum statement_kind kind)
+{
+    const struct gossip_item *item = m ? gossip_find(&n->further.gossip, &m->id, kind, NULL) : NULL;
+    return item && item->version >> 32 == (m->self ? n->boot : m->profile_boot) ? item : NULL;
+}
+
 /* A master grants something to each member; nobody else may fill the others' memory like that. */
 static bool is_full(const struct node *n, const struct statement *s)
 {

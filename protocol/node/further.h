@@ -23,6 +23,9 @@ void further_state(struct node *n, enum statement_kind kind, const struct peer_i
 /* The same for a value that is encoded by `schema`, without a subject. */
 void further_publish(struct node *n, enum statement_kind kind, const struct schema *schema,
                      const void *value);
+/* A member's statement without a subject; NULL if there is none, or it is from before its agent's restart. */
+const struct gossip_item *further_current(const struct node *n, const struct member *m,
+                                          enum statement_kind kind);
 /* Tells all that something is new, the list of masters perhaps. */
 void further_push(struct node *n);
 void further_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);

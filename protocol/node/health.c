@@ -201,17 +201,34 @@ static bool counts_here(const struct node *n, const struct finding *f)
 }
 
 /* Pods of a site that is offline need no outside names. */
-static void note_warning(struct health *h, const struct step_result *r)
+static bool is_warning(const struct health *h, const struct finding *f)
 {
-    struct finding found = {.check = ""};
-    for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX && !found.check[0]; i++) {
+    return f->level == FINDING_WARN && is_of_apps(f->check) &&
+           (h->named || !probe_is(f->check, PROBE_OUTSIDE_NAME));
+}
+
+/* A fault makes the check skip probes, so it ends no warning. True: a new one awaits confirmation. */
+static bool note_warnings(struct health *h, const struct step_result *r)
+{
+    struct health_warning found[HEALTH_WARNINGS_MAX];
+    size_t count = 0;
+    bool is_new = false, has_fault = false;
+    for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
         const struct finding *f = &r->findings[i];
-        if (f->level == FINDING_WARN && is_of_apps(f->check) &&
-            (h->named || !probe_is(f->check, PROBE_OUTSIDE_NAME)))
-            found = *f;
+        bool confirmed = false;
+        has_fault |= f->level == FINDING_RED && !probe_is(f->check, PROBE_NAME_SERVER);
+        if (!is_warning(h, f) || count == HEALTH_WARNINGS_MAX)
+            continue;
+        for (size_t k = 0; k < h->warning_count; k++)
+            confirmed |= strcmp(h->warnings[k].finding.check, f->check) == 0;
+        found[count++] = (struct health_warning){*f, confirmed};
+        is_new |= !confirmed;
     }
-    h->warns = found.check[0] && strcmp(found.check, h->warning.check) == 0;
-    h->warning = found;
+    if (has_fault)
+        return false;
+    memcpy(h->warnings, found, count * sizeof *found);
+    h->warning_count = count;
+    return is_new;
 }
 
 /* The result's text and hint are the cause of its first red finding, unless that is the name server. */
@@ -375,7 +392,7 @@ static void health_result(struct node *n, const struct running *run, const struc
     if (network_is_awaited(n) && (r->network == STEP_NETWORK_OTHER || r->network == STEP_NETWORK_FLANNEL))
         n->work.proved = false; /* a pod network has been installed: verify it */
     judge_findings(n, r);
-    note_warning(h, r);
+    bool has_new_warning = note_warnings(h, r);
     disk_note(n, &r->disk);
     images_note(n, r);
     publish_fault(n);
@@ -383,7 +400,7 @@ static void health_result(struct node *n, const struct running *run, const struc
         h->look_ms = n->now_ms + n->cfg.health_ms / LASTING_TIMES;
     else if (h->of_proven && !h->passed)
         h->look_ms = h->began_ms + n->cfg.health_ms / AGAIN_TIMES;
-    else if (h->check[0] || (h->warning.check[0] && !h->warns))
+    else if (h->check[0] || has_new_warning)
         h->look_ms = soon_ms(n);
     if (!h->check[0] && n->now_ms >= h->repair_ms)
         h->repairs = 0; /* it has lasted */
@@ -418,6 +435,20 @@ static uint64_t health_wake(struct node *n)
 
 /* ---- what is shown ---- */
 
+static void list_conditions(const struct node *n, struct conditions *list)
+{
+    if (network_is_awaited(n))
+        conditions_add(list, HOST_CONDITION("pod-network", CONDITION_HEALTH, SEVERITY_WARNING),
+                       PROBE_INSTALL_NETWORK, PROBE_NO_NETWORK);
+    for (size_t i = 0; i < n->health.warning_count; i++) {
+        const struct finding *f = &n->health.warnings[i].finding;
+        if (n->health.warnings[i].confirmed)
+            conditions_add(list, HOST_CONDITION(f->check, CONDITION_HEALTH, SEVERITY_WARNING), f->next, "%s",
+                           f->detail);
+    }
+    disk_list_warning(list, n->disk.warning);
+}
+
 static void follow_settings(struct node *n, const char *keys)
 {
     (void)keys;
@@ -427,6 +458,7 @@ static void follow_settings(struct node *n, const char *keys)
 }
 
 const struct part part_health = {.settings_changed = follow_settings,
+                                 .conditions = list_conditions,
                                  .tick = health_tick,
                                  .wake = health_wake,
                                  .result = health_result,

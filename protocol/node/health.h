@@ -5,6 +5,13 @@
 #include "protocol/node/node.h"
 #include "protocol/node/part.h"
 
+#define HEALTH_WARNINGS_MAX 8
+
+struct health_warning {
+    struct finding finding;
+    bool confirmed; /* by the check before it */
+};
+
 /* How this host's Node, and what it stands on, were when last looked at. */
 struct health {
     uint32_t step;    /* that looks or repairs; 0: none runs */
@@ -12,16 +19,16 @@ struct health {
     char check[32];   /* what is wrong; empty: nothing … */
     char error[160];  /* … in words … */
     char hint[ERR_HINT_BYTES];
-    char cause[400];             /* the system pod behind it; may be empty */
-    char told[160];              /* the words of its event: those of `error` may change with its course */
-    uint32_t seen;               /* … and in how many looks in a row */
-    uint64_t since_ms;           /* … of which the first ended then */
-    bool tolerated;              /* … and that is not long enough yet for this kind of fault */
-    bool of_proven;              /* the check that runs includes the probes in the pod */
-    bool passed;                 /* such a check has passed since the Node was verified */
-    uint64_t began_ms;           /* the last check */
-    struct finding warning;      /* of the last check … */
-    bool warns;                  /* … and of the one before it */
+    char cause[400];   /* the system pod behind it; may be empty */
+    char told[160];    /* the words of its event: those of `error` may change with its course */
+    uint32_t seen;     /* … and in how many looks in a row */
+    uint64_t since_ms; /* … of which the first ended then */
+    bool tolerated;    /* … and that is not long enough yet for this kind of fault */
+    bool of_proven;    /* the check that runs includes the probes in the pod */
+    bool passed;       /* such a check has passed since the Node was verified */
+    uint64_t began_ms; /* the last check */
+    struct health_warning warnings[HEALTH_WARNINGS_MAX];
+    size_t warning_count;
     struct health_report report; /* as last published */
     bool asked;                  /* the user wants what was told to be mended, and to know how it is then */
     bool repair_asked;           /* … which has not begun */

@@ -27,20 +27,15 @@ bool health_report_decode(const uint8_t *payload, size_t bytes, struct health_re
     return schema_decode(&report_schema, payload, bytes, out, NULL) == 0;
 }
 
-/* A report from before the agent's restart is out of date. */
 bool health_report_of(const struct node *n, const struct member *m, struct health_report *out)
 {
-    static const struct peer_id nobody;
     enum phase phase = m->self ? n->work.phase : m->profile.phase;
-    struct statement s;
 
     memset(out, 0, sizeof *out);
     if (phase != PHASE_INITIALISING && phase != PHASE_JOINING && phase != PHASE_FAILED)
         return false;
-    const struct gossip_item *item = gossip_find(&n->further.gossip, &m->id, STATEMENT_HEALTH, &nobody);
-    if (!item || item->version >> 32 != (m->self ? n->boot : m->profile_boot) ||
-        statement_decode(item->wire, item->wire_bytes, n->group_id, false, &s, NULL) != 0 ||
-        !health_report_decode(s.payload, s.payload_bytes, out))
+    const struct gossip_item *item = further_current(n, m, STATEMENT_HEALTH);
+    if (!item || !health_report_decode(item->payload, item->payload_bytes, out))
         memset(out, 0, sizeof *out);
     return out->check[0] != '\0';
 }

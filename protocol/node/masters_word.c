@@ -80,4 +80,18 @@ void masters_show(const struct node *n, struct node_status *out)
                  l->count);
 }
 
-const struct part part_masters_word = {.tick = masters_word_tick, .wake = masters_word_wake};
+/* Without a hint, more masters are on their way. */
+static void list_conditions(const struct node *n, struct conditions *list)
+{
+    struct node_status s = {.masters = 0};
+    masters_show(n, &s);
+    enum severity severity = s.masters_hint[0] ? SEVERITY_WARNING : SEVERITY_INFO;
+    if (s.masters < s.masters_wanted)
+        conditions_add(list, CLUSTER_CONDITION("too-few-masters", CONDITION_AGENT, severity),
+                       s.masters_hint[0] ? s.masters_hint : "`sudo kpeer masters`",
+                       "the cluster has %u of %u masters%s%s", s.masters, s.masters_wanted,
+                       s.masters_missing[0] ? ": " : "", s.masters_missing);
+}
+
+const struct part part_masters_word = {
+    .conditions = list_conditions, .tick = masters_word_tick, .wake = masters_word_wake};

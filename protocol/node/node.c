@@ -42,6 +42,7 @@ static const struct part *const parts[] = {
     &part_failover,        /* the pods of dead hosts */
     &part_volumes,         /* lists of all hosts' volumes */
     &part_health,          /* whether this host's Node is well */
+    &part_recheck,         /* whether its preflight checks still pass */
     &part_floating,        /* the virtual IP, and the addresses of Services */
     &part_backup,          /* backups, and copies of them */
     &part_unseal,          /* their keys */
@@ -382,6 +383,12 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         break;
     case EV_SETTINGS:
         settings_request(n, ev->request, (const char *)ev->bytes);
+        break;
+    case EV_CONDITIONS:
+        conditions_publish(n, ev->conditions);
+        break;
+    case EV_RECHECK:
+        recheck_request(n, ev->request);
         break;
     case EV_VOLUMES:
         volumes_request(n, ev->request, ev->check);

@@ -12,6 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "protocol/node/conditions.h"
 #include "protocol/base/err.h"
 #include "protocol/trust/identity.h"
 #include "protocol/formation/member.h"
@@ -241,6 +242,8 @@ enum node_event_kind {
     EV_UNHEARD,    /* others are heard, and none of them hears this host any more */
     EV_IMAGES,     /* the user has changed the loaded images; answered by ACT_REPLY */
     EV_SETTINGS,   /* the user edits the cluster's settings by the text `bytes`; answered by ACT_REPLY */
+    EV_CONDITIONS, /* this host's `conditions`, for the other members */
+    EV_RECHECK,    /* the user wants the preflight checks repeated; answered by ACT_REPLY */
 };
 
 struct node_event {
@@ -267,6 +270,7 @@ struct node_event {
     const struct step_backup *backup; /* EV_RESTORE: of zeros: the newest */
     bool check;                       /* EV_BACKUP, EV_RESTORE */
     const struct operation_order *operation;
+    const struct conditions *conditions;
     uint64_t request; /* EV_ROTATE, EV_EVICT, EV_LEAVE, EV_KUBECONFIG, EV_FIX, EV_SURVEY, EV_VERIFY,
                          EV_BACKUP, EV_RESTORE: repeated in ACT_REPLY; EV_GONE */
 };
@@ -315,6 +319,7 @@ struct action {
     const struct verify_report *verify;   /* REPLY to EV_VERIFY; likewise */
     const struct step_backup *backup;     /* REPLY to EV_BACKUP, EV_RESTORE; likewise */
     const struct volumes_report *volumes; /* REPLY to EV_VOLUMES; likewise */
+    const struct condition *condition;    /* EVENT about one */
     char address[STEP_ADDRESS_BYTES];     /* PULSE, LINK, HAND; EVENT address-proven */
     uint16_t port;
     uint8_t box_pk[BOX_PK_BYTES];
@@ -401,6 +406,7 @@ enum matter {
     MATTER_HEALTH,   /* the Node of this host, or what it stands on, is not well any more */
     MATTER_FIREWALL, /* keeps beacons out, and nobody is heard */
     MATTER_APPS,     /* the first check of Services and DNS has not passed yet */
+    MATTER_DEMOTION, /* a former master cannot remove its control plane */
     MATTER_COUNT
 };
 const char *matter_word(enum matter matter); /* "two-clusters"; empty: none */
@@ -435,10 +441,8 @@ struct node_status {
     char lost_address[STEP_ADDRESS_BYTES];     /* that this host had, and has no more; empty: none */
     char lost_interface[STEP_INTERFACE_BYTES]; /* … and where */
     const struct record *other;                /* MATTER_CLUSTERS: the other cluster */
-    struct finding warning;                    /* of the health check; an empty name: none */
-    const struct finding *preflight_warnings;  /* until this host is ready */
-    size_t preflight_warning_count;
-    struct peer_id unadmitted; /* as in struct work */
+    struct conditions *conditions;             /* gets every error, not only the first; may be NULL */
+    struct peer_id unadmitted;                 /* as in struct work */
     const struct finding *admission_error;
     struct disk_usage disk;
     bool healthy;        /* ready and nothing amiss */
@@ -473,6 +477,8 @@ size_t node_member_count(const struct node *node);
 void node_member_view(const struct node *node, size_t i, uint64_t now_ms,
                       struct member_view *out); /* self first, then by name */
 void node_status_view(const struct node *node, uint64_t now_ms, struct node_status *out);
+/* The acting master's version of Kubernetes; empty: unknown. */
+const char *node_master_version(const struct node *node);
 /* The committed record, or NULL. */
 const struct record *node_record(const struct node *node);
 

@@ -199,14 +199,43 @@ void net_drop_statement(struct node *n, int rc)
     n->dropped[rc == KPEER_EAUTH ? DROP_FORGED : rc == KPEER_EINVAL ? DROP_MALFORMED : DROP_LIMIT]++;
 }
 
+/* An error of the health check is missing here: it is named after its probe. */
+static struct condition_type error_type(enum matter matter)
+{
+    const struct condition_type types[MATTER_COUNT] = {
+        [MATTER_STEP] = HOST_CONDITION("step-failed", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_CHECK] = CLUSTER_CONDITION("group-check", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_ADDRESS] = HOST_CONDITION("address-lost", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_MASTER] = CLUSTER_CONDITION("masters-down", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_TICKET] = HOST_CONDITION("join-token", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_EVICTED] = HOST_CONDITION("evicted", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_FORMER] = HOST_CONDITION("former-member", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_CLUSTERS] = CLUSTER_CONDITION("two-clusters", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_MOVED] = HOST_CONDITION("address-changed", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_FULL] = CLUSTER_CONDITION("member-limit", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_TWIN] = HOST_CONDITION("cloned-host", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_CERTIFICATES] = HOST_CONDITION("certificates", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_UPGRADE] = HOST_CONDITION("upgrade-stopped", CONDITION_OPERATION, SEVERITY_ERROR),
+        [MATTER_BACKUP] = HOST_CONDITION("backup-not-copied", CONDITION_BACKUP, SEVERITY_ERROR),
+        [MATTER_REPLACED] = HOST_CONDITION("master-replaced", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_FIREWALL] = HOST_CONDITION("firewall", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_DEMOTION] = HOST_CONDITION("former-master", CONDITION_AGENT, SEVERITY_ERROR),
+    };
+    return types[matter];
+}
+
 void status_error(struct node_status *out, enum matter matter, const char *hint, const char *fmt, ...)
 {
+    char text[sizeof out->error];
     va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    if (out->conditions && error_type(matter).name)
+        conditions_add(out->conditions, error_type(matter), hint, "%s", text);
     if (out->error[0])
         return;
-    va_start(ap, fmt);
-    vsnprintf(out->error, sizeof out->error, fmt, ap);
-    va_end(ap);
+    mem_copy_text(out->error, sizeof out->error, text);
     mem_copy_text(out->hint, sizeof out->hint, hint);
     out->wrong = matter;
 }

@@ -35,7 +35,7 @@ uint32_t out_run(struct node *n, const struct part *by, struct step *step, const
 void out_cancel(struct node *n, uint32_t id);
 /* Counts a statement that was refused with this code. */
 void net_drop_statement(struct node *n, int rc);
-/* Sets what is wrong, unless something is set already. */
+/* Adds an error to the conditions, and makes it the status's error if it is the first. */
 void status_error(struct node_status *out, enum matter matter, const char *hint, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 

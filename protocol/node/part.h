@@ -28,9 +28,10 @@ struct part {
     /* Every part that has one of these is called. */
     void (*member_changed)(struct node *n, const struct member *m, enum member_state was); /* its state */
     void (*profile_changed)(struct node *n);                                               /* of any member */
-    void (*statement)(struct node *n, const struct statement *s); /* a new further statement */
-    void (*prepare)(const struct node *n, struct step *step);     /* any part's, before it runs */
-    void (*settings_changed)(struct node *n, const char *keys);   /* n->cfg is already the new one */
+    void (*statement)(struct node *n, const struct statement *s);      /* a new further statement */
+    void (*prepare)(const struct node *n, struct step *step);          /* any part's, before it runs */
+    void (*settings_changed)(struct node *n, const char *keys);        /* n->cfg is already the new one */
+    void (*conditions)(const struct node *n, struct conditions *list); /* adds those that it knows of */
 };
 
 #define PARTS_CALL(n, hook, ...)                                                                             \

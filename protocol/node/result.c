@@ -203,14 +203,6 @@ static void take_shut(struct node *n, const struct step_result *r)
     }
 }
 
-static void take_warnings(struct work *w, const struct step_result *r)
-{
-    w->warning_count = 0;
-    for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++)
-        if (r->findings[i].level == FINDING_WARN && w->warning_count < WORK_WARNINGS_MAX)
-            w->warnings[w->warning_count++] = r->findings[i];
-}
-
 static void preflight_done(struct node *n, const struct step_result *r)
 {
     struct work *w = &n->work;
@@ -220,7 +212,7 @@ static void preflight_done(struct node *n, const struct step_result *r)
         rename_take_facts(n, &r->facts);
     take_rival(n, r);
     take_shut(n, r);
-    take_warnings(w, r);
+    recheck_note(n, r);
     if (r->code == 0) {
         w->preflight = PREFLIGHT_GREEN;
         return;
@@ -256,7 +248,7 @@ static void fix_done(struct node *n, const struct step_result *r)
     struct work *w = &n->work;
     if (r->have_facts)
         rename_take_facts(n, &r->facts);
-    take_warnings(w, r);
+    recheck_note(n, r);
     if (w->joined[0]) {
         return_to_name(n);
         w->fixed = r->code != KPEER_ECANCELED;

@@ -32,6 +32,7 @@
 #include "protocol/node/out.h"
 #include "protocol/node/part.h"
 #include "protocol/node/pulse.h"
+#include "protocol/node/recheck.h"
 #include "protocol/node/rename.h"
 #include "protocol/node/repository.h"
 #include "protocol/node/send.h"
@@ -154,6 +155,7 @@ struct node {
     struct images images;
     struct disk_usage disk;
     struct health health;
+    struct recheck recheck;
     struct backup backup;
     struct unseal unseal;
     struct master master;

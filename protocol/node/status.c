@@ -11,7 +11,7 @@ static const char *const matter_words[MATTER_COUNT] = {
     "",        "step",   "check",        "hosts",   "settling", "decided",  "deadlock",     "quorum",
     "address", "master", "ticket",       "probe",   "evicted",  "former",   "two-clusters", "moved",
     "full",    "twin",   "certificates", "upgrade", "backup",   "replaced", "health",       "firewall",
-    "apps",
+    "apps",    "master",
 };
 
 const char *matter_word(enum matter matter)
@@ -280,9 +280,9 @@ static void show_masters(const struct node *n, struct node_status *out)
 static void show_former_master(const struct node *n, struct node_status *out)
 {
     if (n->masters.demote_error[0] && !masters_has(n, &n->me->id))
-        status_error(out, MATTER_MASTER, "kpeer retries; check the masters, on one of them: `sudo kpeer why`",
-                     "this host is no longer a master, and keeps its control plane: %.180s",
-                     n->masters.demote_error);
+        status_error(
+            out, MATTER_DEMOTION, "kpeer retries; check the masters, on one of them: `sudo kpeer why`",
+            "this host is no longer a master, and keeps its control plane: %.180s", n->masters.demote_error);
 }
 
 static void show_lost(const struct node *n, struct node_status *out)
@@ -338,8 +338,12 @@ static void show_step_error(const struct node *n, struct node_status *out)
 
 static void show_health(const struct node *n, struct node_status *out)
 {
-    if (health_is_lost(&n->health))
-        status_error(out, MATTER_HEALTH, n->health.hint, "%s", n->health.error);
+    const struct health *h = &n->health;
+    if (health_is_lost(h))
+        status_error(out, MATTER_HEALTH, h->hint, "%s", h->error);
+    if (health_is_lost(h) || h->asked)
+        conditions_add(out->conditions, HOST_CONDITION(h->check, CONDITION_HEALTH, SEVERITY_ERROR), h->hint,
+                       "%s", h->cause[0] ? h->cause : h->error);
 }
 
 void status_own_error(const struct node *n, struct node_status *out)
@@ -389,14 +393,8 @@ void status_trouble(const struct node *n, struct node_status *out)
     const struct work *w = &n->work;
     waiting_for(n, out);
     show_step(n, out);
-    out->preflight_warnings = w->warnings;
-    out->preflight_warning_count = !w->ready_told || health_is_pending(n) ? w->warning_count : 0;
     out->unadmitted = w->unadmitted;
     out->admission_error = &w->admission_error;
-    if (n->health.warns)
-        out->warning = n->health.warning;
-    if (network_is_awaited(n))
-        out->warning = (struct finding){FINDING_WARN, "pod-network", PROBE_NO_NETWORK, PROBE_INSTALL_NETWORK};
     key_show(n, out);
     former_show(n, out);
     status_own_error(n, out);

@@ -150,6 +150,12 @@ const struct acting_master *node_acting(const struct node *n)
     return n->committed ? &n->acting : NULL;
 }
 
+const char *node_master_version(const struct node *n)
+{
+    const struct member *master = n->committed ? node_member(n, &n->acting.id) : NULL;
+    return master ? master->profile.facts.kubernetes_version : "";
+}
+
 const uint8_t *node_group_id(const struct node *n)
 {
     return n->group_id;

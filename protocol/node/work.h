@@ -15,8 +15,6 @@
 #include "protocol/node/part.h"
 #include "protocol/trust/ticket.h"
 
-#define WORK_WARNINGS_MAX 12
-
 enum preflight { PREFLIGHT_UNKNOWN = 0, PREFLIGHT_GREEN, PREFLIGHT_RED };
 
 enum leave_stage { LEAVE_NONE = 0, LEAVE_REMOVAL, LEAVE_RESET, LEAVE_UNDO, LEAVE_DONE };
@@ -44,9 +42,7 @@ struct work {
     char rival[160];  /* another machine has an address of this host, as it was seen; empty: none */
     char rival_hint[ERR_HINT_BYTES]; /* … and what to do */
     char shut[160]; /* a chain of the firewall that keeps beacons out, as it was seen; empty: none */
-    char shut_hint[ERR_HINT_BYTES];             /* … and the commands that open it */
-    struct finding warnings[WORK_WARNINGS_MAX]; /* of the last preflight */
-    size_t warning_count;
+    char shut_hint[ERR_HINT_BYTES]; /* … and the commands that open it */
     struct peer_id unadmitted;      /* on the master: the host for which a step last failed; zero: none … */
     struct finding admission_error; /* … and that step with its error */
     uint64_t alone_ms;              /* look again then, if nobody is heard */

@@ -9,5 +9,6 @@ add_test(NAME check.man-refuses COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SO
   $<TARGET_FILE:docs_tables> ${CMAKE_SOURCE_DIR})
 add_test(NAME check.completion COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/completion
   $<TARGET_FILE:docs_tables> $<TARGET_FILE:kpeer>)
-set_tests_properties(check.man check.man-refuses check.completion PROPERTIES LABELS check TIMEOUT 600
+add_test(NAME check.alerts COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/alerts ${CMAKE_SOURCE_DIR})
+set_tests_properties(check.alerts check.man check.man-refuses check.completion PROPERTIES LABELS check TIMEOUT 600
   SKIP_RETURN_CODE 77)

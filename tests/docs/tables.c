@@ -10,7 +10,7 @@
  *   row TEXT                    (of the table of system calls in docs/dev/security-design.md)
  *   exit STATUS WORD            (WORD is the error's; "-" where none is told)
  *   version NUMBER
- *   word LIST WORD              (LIST is event, phase, state, check, dropped, heard, metric or field)
+ *   word LIST WORD              (LIST is event, phase, state, check, probe, dropped, heard, metric or field)
  * With `help` it prints the help of `kpeer --help` instead, or with a command's name behind it that of the
  * command. With another argument it reads lines from standard input, and prints for each what is wrong with
  * it, or an empty line: with `keys` each is a configuration file, with `calls` the words of a command line
@@ -30,6 +30,7 @@
 #include "peer/config/config_value.h"
 #include "peer/config/config_yaml.h"
 #include "protocol/base/mem.h"
+#include "protocol/check/probe.h"
 #include "protocol/node/node.h"
 
 static void put_command(const struct command *c)
@@ -114,6 +115,9 @@ static void put_words(void)
         printf("word state %s\n", state_word((enum member_state)i));
     for (size_t i = 0; i < check_count; i++)
         printf("word check %s\n", check_table[i]->name);
+    for (size_t i = 0; i < PROBE_COUNT; i++)
+        if (probes[i].flags & PROBE_HEALTH || i == PROBE_POLICY)
+            printf("word probe %s\n", probes[i].check);
     for (size_t i = 0; i < COUNT_OF(((struct node_status *)0)->dropped); i++)
         printf("word dropped %s\n", node_drop_word(i));
     for (int i = 0; i < DROP_COUNT; i++)

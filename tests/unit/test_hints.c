@@ -311,6 +311,7 @@ static void test_routes_that_only_cover_the_pod_network(void **state)
     assert_null(look(&check_cidr, false)); /* OpenVPN's 0.0.0.0/1 */
     world_write(&w, "/proc/net/route", ROUTES "eth0\t0000000A\t0138A8C0\t0003\t0\t0\t0\t000000FF\t0\n", 0644);
     assert_int_equal(look(&check_cidr, false)->level, FINDING_WARN);
+    assert_int_equal(look(&check_cidr, true)->level, FINDING_WARN); /* joining has not changed that */
     world_write(&w, "/proc/net/route",
                 ROUTES "eth0\t0000000A\t0138A8C0\t0003\t0\t0\t0\t000000FF\t0\n" LAN_ROUTE, 0644);
     assert_int_equal(look(&check_cidr, false)->level, FINDING_RED);

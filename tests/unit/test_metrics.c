@@ -230,7 +230,7 @@ static void test_all_of_it_parses(void **state)
         assert_true(strncmp(r->family_of[i], "kpeer_", 6) == 0 ||
                     strncmp(r->family_of[i], "process_", 8) == 0);
     }
-    assert_int_equal(r->families, 46);
+    assert_int_equal(r->families, 47);
     assert_true(r->count > 100);
     assert_true(value_of(r, "process_resident_memory_bytes") > 100000);
     assert_true(value_of(r, "process_cpu_seconds_total") > 0);

@@ -92,6 +92,14 @@ static void break_it(struct seen *s, const char *check, const char *detail)
     mem_copy_text(s->find.detail, sizeof s->find.detail, detail);
 }
 
+/* The first one. */
+static struct condition condition_of(const struct world *w, size_t who)
+{
+    struct conditions list;
+    node_conditions(w->peer[who].node, &list);
+    return list.count ? list.item[0] : (struct condition){.name = ""};
+}
+
 static struct node_status status_of(const struct world *w, size_t who)
 {
     struct node_status status;
@@ -296,10 +304,10 @@ static void test_outside_names_warn_unless_the_site_is_offline(void **state)
     break_it(&s, "outside-name", "no outside names");
     s.find.level = FINDING_WARN;
     world_run(w, 2 * MINUTE_MS);
-    assert_string_equal(status_of(w, s.sick).warning.detail, "");
+    assert_string_equal(condition_of(w, s.sick).cause, "");
     s.named = true;
     world_run(w, MINUTE_MS);
-    assert_string_equal(status_of(w, s.sick).warning.detail, "no outside names");
+    assert_string_equal(condition_of(w, s.sick).cause, "no outside names");
     assert_true(status_of(w, s.sick).healthy);
     world_free(w);
 }
@@ -314,13 +322,13 @@ static void test_changed_registries_are_no_fault(void **state)
         s.find.level = FINDING_WARN;
         world_run(w, HEALTH_MS + HEALTH_MS / 4);
         assert_int_equal(s.updates, i);
-        assert_string_equal(status_of(w, s.sick).warning.detail, "");
+        assert_string_equal(condition_of(w, s.sick).cause, "");
     }
     s.heals = false;
     mem_copy_text(s.find.check, sizeof s.find.check, "registries");
     world_run(w, (uint64_t)60 * MINUTE_MS);
     assert_in_range(s.updates - 3, 5, 8);
-    assert_string_equal(status_of(w, s.sick).warning.detail, "they differ");
+    assert_string_equal(condition_of(w, s.sick).cause, "they differ");
     assert_true(status_of(w, s.sick).healthy);
     assert_int_equal(s.lost + s.repairs, 0);
     world_free(w);

@@ -69,6 +69,14 @@ static struct world *new_world(enum step_network network)
     return w;
 }
 
+/* The first one. */
+static struct condition condition_of(const struct world *w, size_t who)
+{
+    struct conditions list;
+    node_conditions(w->peer[who].node, &list);
+    return list.count ? list.item[0] : (struct condition){.name = ""};
+}
+
 static struct node_status status_of(const struct world *w, size_t who)
 {
     struct node_status status;
@@ -102,13 +110,13 @@ static void test_one_host_with_cni_none_is_enough(void **state)
     assert_true(cluster.without_flannel[0][STEP_INIT] && cluster.without_flannel[0][STEP_APPLY]);
     for (size_t i = 0; i < 2; i++) {
         assert_int_equal(w->peer[i].node->work.phase, PHASE_READY);
-        assert_string_equal(status_of(w, i).warning.check, "pod-network");
+        assert_string_equal(condition_of(w, i).name, "pod-network");
     }
     cluster.network = STEP_NETWORK_OTHER;
     world_run(w, READY_MS);
     for (size_t i = 0; i < 2; i++) {
         assert_true(status_of(w, i).healthy);
-        assert_string_equal(status_of(w, i).warning.check, "");
+        assert_string_equal(condition_of(w, i).name, "");
     }
     assert_string_equal(w->peer[1].node->work.reached, "10.244.1.2");
     world_free(w);

@@ -707,7 +707,8 @@ static void test_whom_it_is_about(void **state)
 }
 
 #define WARNED(check)                                                                                        \
-    "'preflight_warnings': [{'check': '" check "', 'level': 'warn', 'detail': 'odd', 'next': 'undo it'}],"
+    "'preflight_warnings': [{'check': '" check "', 'level': 'warn', 'detail': 'odd', 'next': 'undo it'}],"   \
+    "'conditions': [{'name': '" check "', 'host': 'node1', 'source': 'preflight', 'cause': 'odd'}],"
 #define SLOW(name, self)                                                                                     \
     "{'id': 'id-" name "', 'name': '" name "', 'state': 'alive', 'phase': 'joining', 'self': " self          \
     ", 'phase_ms': 60000},"
@@ -725,11 +726,11 @@ static void test_preflight_warnings(void **state)
     struct found f = look(NULL, STATUS(FACTS("'waiting': 'probe'") WARNED("firewall"))
                                     CLUSTER("node2", SLOW("node1", "true") NODE2));
 
+    assert_int_equal(json_array_size(json_object_get(f.answer, "notes")), 0); /* it is the cause */
     is(&f, "firewall", "node1", "odd", "undo it");
 #define JOINING CLUSTER("node2", SELF("joining") NODE2)
     assert_int_equal(count_notes(look(NULL, STATUS(WARNED("firewall")) JOINING)), 1);
-    assert_int_equal(count_notes(look(NULL, STATUS(WARNED("firewall")) CHECKS("") JOINING)), 0);
-    assert_int_equal(count_notes(look(NULL, STATUS(WARNED("clock")) JOINING)), 0);
+    assert_int_equal(count_notes(look(NULL, STATUS(WARNED("clock")) JOINING)), 1);
     assert_int_equal(count_notes(look(NULL, STATUS(WARNED("clock") FAILED("prepare", "io", "x509")) JOINING)),
                      1);
 }

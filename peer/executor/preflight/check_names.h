@@ -1,4 +1,4 @@
-/* What the commands and the configuration know about the table in checks.c. */
+/* What the agent, the commands and the configuration know about the table in checks.c. */
 #ifndef KPEER_PREFLIGHT_CHECK_NAMES_H
 #define KPEER_PREFLIGHT_CHECK_NAMES_H
 
@@ -11,5 +11,10 @@ const char *executor_check_name(size_t i);
 
 /* Whether a fix (STEP_FIX) can mend what a check of this name finds. */
 bool executor_can_mend(const char *check);
+
+struct executor_config;
+
+/* Whether ignore_preflight names this check or probe. */
+bool executor_ignores(const struct executor_config *cfg, const char *name);
 
 #endif

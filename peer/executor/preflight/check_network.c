@@ -238,8 +238,13 @@ static bool tell_clash(struct check_run *s, const char *routes, const char *cidr
 
     if (!parse_cidr(cidr, &net) || !find_clash(&routes, &net, &route))
         return false;
-    while (route.has_gateway && find_clash(&routes, &net, &other))
-        route = is_summary(&net, &other) ? route : other;
+    /* A member's own cluster adds routes, but never a summary. */
+    bool has_own_routes = s->member || s->own_half;
+    while ((has_own_routes ? !is_summary(&net, &route) : route.has_gateway) &&
+           find_clash(&routes, &net, &other))
+        route = is_summary(&net, &other) == has_own_routes ? other : route;
+    if (has_own_routes && !is_summary(&net, &route))
+        return false;
     address.s_addr = htonl(route.net.address);
     inet_ntop(AF_INET, &address, text, sizeof(text));
     if (is_summary(&net, &route)) {
@@ -291,13 +296,13 @@ static void look_cidr(struct check_run *s)
     const struct executor_config *cfg = s->ctx->cfg;
     bool clash = false;
 
-    if (!s->member && !s->own_half && routes) { /* else the pods' routes may be our own cluster's */
+    if (routes) {
         clash = tell_clash(s, routes, cfg->pod_cidr, "pods");
         clash = tell_clash(s, routes, cfg->service_cidr, "services") || clash;
     }
     /* Other pod networks have tables of their own. */
-    if (!clash && (!s->member || cni_of(s->ctx)->managed))
-        clash = routes_check_tables(s) || (s->member && report_member_clash(s, routes));
+    if (s->member ? cni_of(s->ctx)->managed : !clash)
+        clash = routes_check_tables(s) || (s->member && report_member_clash(s, routes)) || clash;
     if (!clash)
         check_tell(s, FINDING_GREEN, "", "no route overlaps the pod and service networks");
 }

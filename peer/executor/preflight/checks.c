@@ -110,6 +110,11 @@ const char *host_kubeadm_checks(const char *name)
     return NULL;
 }
 
+bool executor_ignores(const struct executor_config *cfg, const char *name)
+{
+    return exec_ignores(cfg, name, host_kubeadm_checks(name));
+}
+
 int host_checks(struct exec_ctx *ctx, enum step_role role, const struct facts *facts,
                 struct finding findings[static STEP_FINDINGS_MAX], size_t *count, size_t *red,
                 struct err *err)

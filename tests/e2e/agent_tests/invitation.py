@@ -16,14 +16,6 @@ def wait_in_phase(host, seconds):
     wait_until(f"{host.name} has waited", lambda: host.status()["phase_ms"] >= seconds * 1000, seconds + 120)
 
 
-def hosts_without_keys(trial):
-    """Marked as the containers that they are, so that this machine's clock causes no warning."""
-    lab = trial.lab(3, keys=False)
-    for host in lab.hosts:
-        host.put("/run/systemd/container", "kpeer-lab\n")
-    return lab
-
-
 def assert_ready_without_warning(jobs):
     for job in jobs:
         done = job.wait(200).expect(0)
@@ -32,7 +24,7 @@ def assert_ready_without_warning(jobs):
 
 @seldom
 def test_waiting_for_invited_hosts_is_no_warning(trial):
-    lab = hosts_without_keys(trial)
+    lab = trial.lab(3, keys=False)
     first, second, third = lab.hosts
     jobs = [first.up("--invite", "--expect", "3")]
     code = code_in(jobs[0])
@@ -49,7 +41,7 @@ def test_waiting_for_invited_hosts_is_no_warning(trial):
 @seldom
 def test_hosts_that_come_minutes_later(trial):
     """The second host comes after two minutes, the third a minute later, while a slow control plane starts."""
-    lab = hosts_without_keys(trial)
+    lab = trial.lab(3, keys=False)
     first, second, third = lab.hosts
     for host in (first, second):
         host.orders("kubeadm-init wait-control-plane take=70 once")

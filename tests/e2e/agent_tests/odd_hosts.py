@@ -108,9 +108,9 @@ def test_up_and_why_show_a_warning(trial: Trial) -> None:
     up.wait(200).expect(0, "warning: the chain FORWARD", "try: sudo iptables-legacy -I FORWARD")
     assert "FORWARD" not in host.kpeer("why").expect(0).text and not host.status()["preflight_warnings"]
     host.sh(f"{VPN}; ip route add 10.244.9.0/24 dev tailscale0").expect(0)
-    host.kpeer("why").expect(0, "note +a route by tailscale0")
+    host.kpeer("why").expect(0, "warning +node2: a route by tailscale0")
     host.sh("ip route add 10.244.9.0/24 dev tailscale0 table 52").expect(0)
-    host.kpeer("why").expect(0, "note .* in table 52")
+    host.kpeer("why").expect(0, "warning .* in table 52")
 
 
 def drop_at_the_wire(host: Host, protocols: str) -> None:

@@ -461,7 +461,9 @@ class Lab:
 
     def furnish(self, host, key=True):
         """What a host has before kpeer comes: forwarding, now and after a restart, the program, the key."""
-        host.put("/etc/rc.local", "#!/bin/sh\necho 1 >/proc/sys/net/ipv4/ip_forward\nsystemctl default\n", 0o755)
+        # Marked as the container that it is, so that this machine's clock causes no warning.
+        at_boot = "echo 1 >/proc/sys/net/ipv4/ip_forward; mkdir -p /run/systemd; echo kpeer-lab >/run/systemd/container"
+        host.put("/etc/rc.local", f"#!/bin/sh\n{at_boot}\nsystemctl default\n", 0o755)
         host.put("/etc/standin/settings", "".join(f"{name}={value}\n" for name, value in self.settings.items()))
         host.put("/etc/standin/forbid-token-argv", "")
         if UNDER_MEMCHECK:
@@ -473,7 +475,7 @@ class Lab:
         host.path("/etc/kpeer").mkdir(mode=0o755)
         if key:
             host.put(KEY, (self.key if key is True else key) + "\n", 0o600)
-        host.sh("echo 1 >/proc/sys/net/ipv4/ip_forward").expect(0)
+        host.sh(at_boot).expect(0)
 
     def reports(self, host):
         """Files of what valgrind says of this host's processes."""

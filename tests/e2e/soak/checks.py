@@ -65,7 +65,7 @@ def check_health(life: Life) -> None:
     try:
         life.workload.wait_for("the cluster is healthy", lambda: problems(life), SECONDS / 2)
     except AssertionError:
-        advice = [(host, command) for host in life.hosts for cause in host.ask("why").json()["causes"][:1]
+        advice = [(host, command) for host in life.hosts if (cause := host.ask("why").json()["cause"])
                   for command in re.findall(r"sudo ((?:kpeer|systemctl) [^`;,]+)", cause["next"] or "")]
         if not advice:
             raise

@@ -1,0 +1,81 @@
+/* Keeps this host's list of conditions current: since when each has lasted, events, and the other members. */
+#include <string.h>
+#include <time.h>
+
+#include "peer/agent/agent_state.h"
+#include "peer/base/text.h"
+#include "peer/executor/executor.h"
+#include "peer/report/backups.h"
+#include "peer/report/conditions.h"
+#include "peer/report/operation.h"
+#include "peer/report/writer.h"
+#include "protocol/base/clock.h"
+#include "protocol/base/mem.h"
+
+static void collect_conditions(const struct agent *a, struct conditions *list)
+{
+    json_auto_t *conflicts = agent_setting_conflicts(a);
+
+    node_conditions(a->node, list);
+    report_operation_conditions(a->node, list);
+    report_backup_conditions(a->node, list);
+    for (size_t i = 0; i < json_array_size(conflicts); i++)
+        conditions_add(list, HOST_CONDITION("setting-conflict", CONDITION_SETTING, SEVERITY_WARNING),
+                       writer_text(json_array_get(conflicts, i), "next"), "%s",
+                       writer_text(json_array_get(conflicts, i), "text"));
+    for (struct condition *c = list->item; c < list->item + list->count; c++)
+        if (c->severity == SEVERITY_WARNING && executor_ignores(&a->cfg->executor, c->name) &&
+            (c->source == CONDITION_PREFLIGHT || c->source == CONDITION_HEALTH))
+            c->severity = SEVERITY_INFO;
+}
+
+/* The cause is not compared: its text may hold figures that change. */
+static const struct condition *find_same(const struct conditions *list, const struct condition *wanted)
+{
+    for (const struct condition *c = list->item; c < list->item + list->count; c++)
+        if (strcmp(c->name, wanted->name) == 0 && c->source == wanted->source &&
+            c->severity == wanted->severity)
+            return c;
+    return NULL;
+}
+
+/* One event for each condition of `list` that `other` lacks. */
+static void emit_difference(struct agent *a, enum event_kind event, const struct conditions *list,
+                            const struct conditions *other)
+{
+    for (const struct condition *c = list->item; c < list->item + list->count; c++) {
+        struct action act = {.kind = ACT_EVENT, .event = event, .condition = c};
+
+        if (find_same(other, c))
+            continue;
+        mem_clip_text(act.text, sizeof act.text, TEXTF("%s: %s", c->name, c->cause));
+        if (event == EVENT_CONDITION_RAISED)
+            mem_clip_text(act.hint, sizeof act.hint, c->next);
+        agent_event(a, &act);
+    }
+}
+
+void agent_update_conditions(struct agent *a)
+{
+    struct conditions list;
+
+    collect_conditions(a, &list);
+    for (struct condition *c = list.item; c < list.item + list.count; c++) {
+        const struct condition *before = find_same(&a->conditions, c);
+
+        c->since_s = before ? before->since_s : (uint64_t)time(NULL);
+    }
+    emit_difference(a, EVENT_CONDITION_CLEARED, &a->conditions, &list);
+    emit_difference(a, EVENT_CONDITION_RAISED, &list, &a->conditions);
+    bool were_any = a->conditions.count > 0;
+    a->conditions.count = list.count;
+    memcpy(a->conditions.item, list.item, list.count * sizeof *list.item);
+    if (were_any || list.count > 0)
+        agent_feed(a, &(struct node_event){.kind = EV_CONDITIONS, .conditions = &list});
+}
+
+json_t *agent_conditions(struct agent *a)
+{
+    agent_update_conditions(a);
+    return report_conditions(a->node, &a->conditions, clock_ms());
+}

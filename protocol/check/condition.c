@@ -1,0 +1,51 @@
+#include "protocol/check/condition.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "protocol/base/mem.h"
+
+/* A newer member may send values that are unknown here. */
+const char *severity_word(enum severity severity)
+{
+    static const char *const words[] = {"info", "warning", "error"};
+
+    return words[severity < COUNT_OF(words) ? severity : SEVERITY_ERROR];
+}
+
+const char *condition_source_word(enum condition_source source)
+{
+    static const char *const words[] = {"agent", "preflight", "health", "backup", "operation", "setting"};
+
+    return words[source < COUNT_OF(words) ? source : CONDITION_AGENT];
+}
+
+void conditions_add(struct conditions *list, struct condition_type type, const char *next, const char *fmt,
+                    ...)
+{
+    if (!list)
+        return;
+    struct condition added = {
+        .source = type.source, .severity = type.severity, .of_cluster = type.of_cluster};
+    struct condition *least = list->item;
+    char cause[2 * CONDITION_CAUSE_BYTES];
+    va_list ap;
+
+    va_start(ap, fmt);
+    (void)vsnprintf(cause, sizeof cause, fmt, ap);
+    va_end(ap);
+    mem_clip_text(added.name, sizeof added.name, type.name);
+    mem_clip_text(added.cause, sizeof added.cause, cause);
+    mem_clip_text(added.next, sizeof added.next, next);
+    for (size_t i = 0; i < list->count; i++) {
+        if (strcmp(list->item[i].cause, added.cause) == 0)
+            return;
+        if (list->item[i].severity <= least->severity)
+            least = &list->item[i];
+    }
+    if (list->count < CONDITIONS_MAX)
+        list->item[list->count++] = added;
+    else if (least->severity < added.severity)
+        *least = added;
+}

@@ -1,0 +1,28 @@
+/*
+ * Collects this host's conditions, and exchanges them with the other members.
+ *
+ * The list is not stored. It is collected from the current state of each part, so a condition lasts exactly
+ * as long as its cause. Errors come from status_error, all others from a part's hook `conditions`. The agent
+ * adds its own, and passes the list back in EV_CONDITIONS for the other members.
+ */
+#ifndef KPEER_NODE_CONDITIONS_H
+#define KPEER_NODE_CONDITIONS_H
+
+#include "protocol/check/condition.h"
+
+struct node;
+struct peer_id;
+
+/* What the core knows to be wrong now. */
+void node_conditions(const struct node *n, struct conditions *out);
+
+/* What a member has published since its agent started. False, and *out empty: nothing. */
+bool node_conditions_of(const struct node *n, const struct peer_id *id, struct conditions *out);
+
+/* Adds the warning of a filling disk, unless it is empty (disk.c). */
+void disk_list_warning(struct conditions *list, const char *warning);
+
+/* EV_CONDITIONS: sends those about this host to the other members, if they have changed. */
+void conditions_publish(struct node *n, const struct conditions *list);
+
+#endif
