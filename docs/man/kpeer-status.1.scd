@@ -16,7 +16,8 @@ the time of the last backup, the number of masters, what the host is waiting for
 *kpeer-why*(1) investigates further.
 
 It ends with the _conditions_ of the cluster and of all its hosts: every known problem, with its name, age and next
-step. The manual's page on troubleshooting explains the names. Only this host's own health decides the exit status.
+step. The manual's page on troubleshooting explains the names. The exit status follows this host's health, as
+defined below: another host's condition does not change it, and neither does a preflight check on a member.
 
 Each member continuously checks that its Node is Ready, the kubelet and the container runtime run, pods respond, disks
 have space, the clock matches the group's, the kubelet's certificate is valid, and a name server that worked still

@@ -12,12 +12,24 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
 
+/* Only the latest operation is on record, and backups start by themselves. They settle no other's failure. */
+static void keep_failed_operation(const struct agent *a, struct conditions *list)
+{
+    json_auto_t *latest = report_operation(a->node);
+
+    for (const struct condition *c = a->conditions.item; c < a->conditions.item + a->conditions.count; c++)
+        if (strcmp(c->name, "operation-failed") == 0 && !strstr(c->cause, "the last kpeer backup") &&
+            text_after(writer_text(latest, "name"), "backup"))
+            conditions_add(list, CLUSTER_CONDITION(c->name, c->source, c->severity), c->next, "%s", c->cause);
+}
+
 static void collect_conditions(const struct agent *a, struct conditions *list)
 {
     json_auto_t *conflicts = agent_setting_conflicts(a);
 
     node_conditions(a->node, list);
     report_operation_conditions(a->node, list);
+    keep_failed_operation(a, list);
     report_backup_conditions(a->node, list);
     for (size_t i = 0; i < json_array_size(conflicts); i++)
         conditions_add(list, HOST_CONDITION("setting-conflict", CONDITION_SETTING, SEVERITY_WARNING),
@@ -33,20 +45,20 @@ static void collect_conditions(const struct agent *a, struct conditions *list)
 static const struct condition *find_same(const struct conditions *list, const struct condition *wanted)
 {
     for (const struct condition *c = list->item; c < list->item + list->count; c++)
-        if (strcmp(c->name, wanted->name) == 0 && c->source == wanted->source &&
-            c->severity == wanted->severity)
+        if (strcmp(c->name, wanted->name) == 0 && c->source == wanted->source)
             return c;
     return NULL;
 }
 
-/* One event for each condition of `list` that `other` lacks. */
+/* One event for each condition of `list` that `other` lacks, or that has become more severe. */
 static void emit_difference(struct agent *a, enum event_kind event, const struct conditions *list,
                             const struct conditions *other)
 {
     for (const struct condition *c = list->item; c < list->item + list->count; c++) {
         struct action act = {.kind = ACT_EVENT, .event = event, .condition = c};
+        const struct condition *same = find_same(other, c);
 
-        if (find_same(other, c))
+        if (same && (event == EVENT_CONDITION_CLEARED || same->severity >= c->severity))
             continue;
         mem_clip_text(act.text, sizeof act.text, TEXTF("%s: %s", c->name, c->cause));
         if (event == EVENT_CONDITION_RAISED)

@@ -58,10 +58,25 @@ void assess_line(struct call *call, int width, const char *title, enum writer_ti
     fprintf(call->out.to, "%s\n", writer_tint_off(&call->out, tint));
 }
 
+void assess_append_text(char *out, size_t room, const json_t *cause)
+{
+    long long age_s = writer_number(cause, "age_s");
+    char age[32];
+
+    writer_duration(age, sizeof age, age_s * 1000);
+    text_append(out, room, ": ", "%s", writer_text(cause, "text"));
+    if (*writer_text(cause, "name"))
+        text_append(out, room, " ", "[%s, for %s]", writer_text(cause, "name"),
+                    age_s < 60 ? TEXTF("%lld s", age_s) : age);
+}
+
 void assess_show_one(struct call *call, int width, const char *title, enum writer_tint tint,
                      const json_t *cause)
 {
-    assess_line(call, width, title, tint, writer_text(cause, "text"));
+    char text[ASSESS_TEXT_BYTES] = "";
+
+    assess_append_text(text, sizeof text, cause);
+    assess_line(call, width, title, tint, text);
     assess_line(call, width, ASSESS_TRY, tint == TINT_BAD ? TINT_BOLD : TINT_NONE,
                 writer_text(cause, "next"));
 }
@@ -77,7 +92,6 @@ struct assess_note assess_describe(const json_t *note)
 {
     const json_t *hosts = json_object_get(note, "hosts");
     struct assess_note out = {"note", TINT_NONE, ""};
-    char age[32];
 
     if (writer_is(note, "severity", "error"))
         out = (struct assess_note){"error", TINT_BAD, ""};
@@ -87,10 +101,7 @@ struct assess_note assess_describe(const json_t *note)
         text_append(out.text, sizeof out.text, ", ", "%s", writer_text(json_array_get(hosts, i), "name"));
     if (json_array_size(hosts) > NAMED_MAX)
         text_append(out.text, sizeof out.text, " and ", "%zu more", json_array_size(hosts) - NAMED_MAX);
-    text_append(out.text, sizeof out.text, ": ", "%s", writer_text(note, "text"));
-    writer_duration(age, sizeof age, writer_number(note, "age_s") * 1000);
-    if (*writer_text(note, "name"))
-        text_append(out.text, sizeof out.text, " ", "[%s, for %s]", writer_text(note, "name"), age);
+    assess_append_text(out.text, sizeof out.text, note);
     return out;
 }
 
@@ -104,11 +115,18 @@ void assess_show_notes(struct call *call, const json_t *notes, int title_width)
     }
 }
 
-void assess_recheck(struct call *call, const json_t *status, const json_t *checks)
+void assess_recheck(struct call *call)
+{
+    json_auto_t *answer = NULL;
+    struct err ignored = {0}; /* an older agent refuses, and any agent refuses a user who is not root */
+
+    (void)command_ask(call, "recheck", NULL, RECHECK_MS, &answer, &ignored);
+}
+
+bool assess_is_outdated(const json_t *status, const json_t *checks)
 {
     const json_t *conditions = json_object_get(status, "conditions"), *each;
-    json_auto_t *listed = json_object(), *found = json_object(), *answer = NULL;
-    struct err ignored = {0}; /* an older agent refuses, and any agent refuses a user who is not root */
+    json_auto_t *listed = json_object(), *found = json_object();
 
     for (size_t i = 0; (each = json_array_get(conditions, i)) != NULL; i++)
         if (writer_is(each, "source", "preflight") && writer_is(each, "host", writer_text(status, "name")))
@@ -116,6 +134,5 @@ void assess_recheck(struct call *call, const json_t *status, const json_t *check
     for (size_t i = 0; (each = json_array_get(checks, i)) != NULL; i++)
         if (!writer_is(each, "level", "ok"))
             json_object_set_new(found, writer_text(each, "detail"), json_true());
-    if (conditions && !json_equal(listed, found))
-        (void)command_ask(call, "recheck", NULL, RECHECK_MS, &answer, &ignored);
+    return conditions && !json_equal(listed, found);
 }

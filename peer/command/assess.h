@@ -17,7 +17,11 @@ json_t *assess_causes(const json_t *status, const json_t *members, bool own);
 /* The same from an answer of why_judge. */
 json_t *assess_causes_of(const json_t *answer);
 
-#define ASSESS_TRY "try"
+#define ASSESS_TRY        "try"
+#define ASSESS_TEXT_BYTES 900
+
+/* Appends the text of a cause or note, with the name and age of its condition. */
+void assess_append_text(char *out, size_t room, const json_t *cause);
 
 /* A line of a title and a text, which goes on below itself on a terminal; nothing where there is no text.
  * With the title ASSESS_TRY it is advice: each command in it has a line of its own there. */
@@ -33,7 +37,7 @@ json_t *assess_notes(const json_t *status, const json_t *members, bool own);
 struct assess_note {
     const char *title; /* its severity */
     enum writer_tint tint;
-    char text[900]; /* with its hosts, name and age */
+    char text[ASSESS_TEXT_BYTES]; /* with its hosts, name and age */
 };
 struct assess_note assess_describe(const json_t *note);
 void assess_show_notes(struct call *call, const json_t *notes, int title_width);
@@ -42,8 +46,10 @@ void assess_show_notes(struct call *call, const json_t *notes, int title_width);
  * most `most`. */
 void assess_show(struct call *call, const json_t *causes, const char *first, int title_width, size_t most);
 
-/* Makes the agent repeat its preflight checks, and waits for that, unless its conditions agree with `checks`
- * (report_checks; NULL: as if all had passed). */
-void assess_recheck(struct call *call, const json_t *status, const json_t *checks);
+/* Whether this host's conditions differ from `checks` (report_checks; NULL: as if all had passed). */
+bool assess_is_outdated(const json_t *status, const json_t *checks);
+
+/* Makes the agent repeat its preflight checks, and waits for that. */
+void assess_recheck(struct call *call);
 
 #endif

@@ -196,8 +196,9 @@ static int check_host(struct preflight *f, struct step_result *res, struct err *
           (!group || json_is_true(json_object_get(group, "green")));
     json_auto_t *answer = make_report(f, role, res);
     json_auto_t *status = NULL;
-    if (command_ask(f->in.call, "status", NULL, STATUS_MS, &status, &(struct err){0}) == 0)
-        assess_recheck(f->in.call, status, json_object_get(answer, "checks"));
+    if (command_ask(f->in.call, "status", NULL, STATUS_MS, &status, &(struct err){0}) == 0 &&
+        assess_is_outdated(status, json_object_get(answer, "checks")))
+        assess_recheck(f->in.call);
     folders_tree(answer);
     json_object_set_new(answer, "group", group ? group : json_null());
     code = answer ? show_report(f, answer, err) : err_set(err, KPEER_ENOMEM, "out of memory");

@@ -121,8 +121,8 @@ static int gather_picture(struct call *call, json_t *picture, struct err *err)
         return code;
     inspect_init(&in, call);
     code = look_at_host(&in, picture, err);
-    if (!code && json_is_object(json_object_get(picture, "status"))) {
-        assess_recheck(call, json_object_get(picture, "status"), json_object_get(picture, "checks"));
+    if (!code && assess_is_outdated(json_object_get(picture, "status"), json_object_get(picture, "checks"))) {
+        assess_recheck(call);
         code = ask_agent(call, picture, err);
     }
     if (!code)

@@ -66,12 +66,13 @@ static bool has_problem(const json_t *notes)
     return writer_is(first, "severity", "error") || writer_is(first, "severity", "warning");
 }
 
-/* A warning may be from before the join, or the user may just have fixed it. */
+/* A warning may be from before the join, or the user may have changed this host since the last check. */
 static void refresh_status(struct up *up)
 {
     json_t *status = NULL;
 
-    assess_recheck(up->call, up->status.last, NULL);
+    if (up->stood || assess_is_outdated(up->status.last, NULL))
+        assess_recheck(up->call);
     if (control_ask(up->status.client, "status", NULL, UP_ANSWER_MS, &status, NULL) == 0 &&
         json_is_true(json_object_get(status, "healthy"))) {
         json_decref(up->status.last);
@@ -100,8 +101,10 @@ int up_ready(struct up *up, struct err *err)
                                    .rehearsed = up->call->cfg.dry_run,
                                    .flags = folders_flags()});
     for (size_t i = 0; i < json_array_size(causes); i++) {
-        progress_say(&up->progress, TINT_WARN, "in the group: %s",
-                     writer_text(json_array_get(causes, i), "text"));
+        char text[ASSESS_TEXT_BYTES] = "in the group";
+
+        assess_append_text(text, sizeof text, json_array_get(causes, i));
+        progress_say(&up->progress, TINT_WARN, "%s", text);
         progress_advise(&up->progress, "  try: ", writer_text(json_array_get(causes, i), "next"));
     }
     for (size_t i = 0; i < json_array_size(notes); i++)

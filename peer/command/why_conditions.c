@@ -39,10 +39,31 @@ static bool is_covered(const json_t *cause, const json_t *condition, const json_
     const char *told = writer_text(cause, "text");
     const char *text = writer_text(condition, "cause");
 
-    if (host && json_array_size(hosts) > 0 && !why_find_host(hosts, host))
-        return false;
-    return is_one_of(condition, "name", "unreachable masters-down two-clusters group-check") ||
-           has_start_of(told, text) || has_start_of(text, told);
+    if (why_is(condition, "name", "unreachable"))
+        return why_find_host(hosts, host) && is_one_of(cause, "kind", "absent master quorum");
+    if (is_one_of(condition, "name", "masters-down two-clusters") &&
+        is_one_of(cause, "kind", "master cluster"))
+        return true;
+    return (!host || json_array_size(hosts) == 0 || why_find_host(hosts, host)) &&
+           (has_start_of(told, text) || has_start_of(text, told));
+}
+
+static void put_name(json_t *to, const json_t *condition)
+{
+    json_object_update_missing_new(to, json_pack("{s:s, s:s, s:I}", "name", writer_text(condition, "name"),
+                                                 "severity", writer_text(condition, "severity"), "age_s",
+                                                 why_number(condition, "age_s")));
+}
+
+/* The cause gets the condition's name, and its next step instead of a mere referral to that host. */
+static void merge_condition(json_t *cause, const json_t *condition)
+{
+    const char *on_host = TEXTF(HINT_ON "%s: ", writer_text(condition, "host"));
+    const char *next = writer_text(condition, "next");
+
+    put_name(cause, condition);
+    if (*next && why_is(cause, "next", TEXTF("%s`sudo kpeer why`", on_host)))
+        json_object_set_new(cause, "next", json_sprintf("%s%s", hint_names_host(next) ? "" : on_host, next));
 }
 
 static json_t *find_note(const struct why *w, const json_t *condition)
@@ -68,9 +89,7 @@ static void note_condition(struct why *w, const json_t *condition, json_t *host)
     }
     note = why_note(w, writer_text(condition, why_is(condition, "source", "health") ? "name" : "source"),
                     host, writer_text(condition, "next"), writer_text(condition, "cause"));
-    json_object_update_new(note, json_pack("{s:s, s:s, s:I}", "name", writer_text(condition, "name"),
-                                           "severity", writer_text(condition, "severity"), "age_s",
-                                           why_number(condition, "age_s")));
+    put_name(note, condition);
 }
 
 /* What to do is meant for the host that has the condition. */
@@ -96,11 +115,13 @@ void why_note_conditions(struct why *w)
         json_auto_t *host = *writer_text(c, "host") ? json_pack("{s:s, s:s}", "name", writer_text(c, "host"),
                                                                 "address", writer_text(c, "address"))
                                                     : NULL;
-        bool covered = false;
+        size_t k = 0;
 
-        for (size_t k = 0; k < json_array_size(w->causes); k++)
-            covered |= is_covered(json_array_get(w->causes, k), c, host);
-        if (!covered)
+        while (k < json_array_size(w->causes) && !is_covered(json_array_get(w->causes, k), c, host))
+            k++;
+        if (k < json_array_size(w->causes))
+            merge_condition(json_array_get(w->causes, k), c);
+        else
             note_condition(w, c, host);
     }
     for (size_t i = 0; i < json_array_size(w->notes); i++)

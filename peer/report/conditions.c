@@ -24,10 +24,18 @@ static json_t *report_condition(const struct condition *c, const struct member_v
                      (json_int_t)(now_s - since_s));
 }
 
-static bool is_listed(const struct conditions *list, const char *start)
+static bool is_of_cluster(const struct conditions *list, const char *start)
 {
     for (size_t i = 0; i < list->count; i++)
-        if (text_after(list->item[i].cause, start))
+        if (list->item[i].of_cluster && text_after(list->item[i].cause, start))
+            return true;
+    return false;
+}
+
+static bool has_name(const struct conditions *list, const char *name)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (strcmp(list->item[i].name, name) == 0)
             return true;
     return false;
 }
@@ -39,7 +47,7 @@ static void list_older_member(const struct member_view *m, const struct conditio
     if (m->fault.check[0] && m->phase == PHASE_FAILED)
         conditions_add(out, HOST_CONDITION(m->fault.check, CONDITION_HEALTH, SEVERITY_ERROR), m->fault.next,
                        "%s", m->fault.cause[0] ? m->fault.cause : m->fault.text);
-    else if (m->note[0] && !is_listed(own, m->note))
+    else if (m->note[0] && !is_of_cluster(own, m->note))
         conditions_add(out, HOST_CONDITION("unhealthy", CONDITION_AGENT, SEVERITY_ERROR), "`sudo kpeer why`",
                        "%s", m->note);
     disk_list_warning(out, m->disk_warning);
@@ -49,11 +57,13 @@ static void list_member(const struct node *node, const struct member_view *m, co
                         struct conditions *out)
 {
     bool is_lost = m->state == STATE_FAILED;
+    bool is_master = node_acting(node) && peer_id_equal(&node_acting(node)->id, &m->id);
 
     out->count = 0;
-    if (m->state == STATE_LEFT && node_acting(node) && peer_id_equal(&node_acting(node)->id, &m->id))
+    if (is_master && (is_lost || m->state == STATE_LEFT) && !has_name(own, "masters-down"))
         conditions_add(out, CLUSTER_CONDITION("masters-down", CONDITION_AGENT, SEVERITY_ERROR),
-                       "`sudo kpeer why`", "the master %s has left the group", m->name);
+                       "`sudo kpeer why`", "the master %s %s", m->name,
+                       is_lost ? "is unreachable" : "has left the group");
     else if (is_lost)
         conditions_add(out, HOST_CONDITION("unreachable", CONDITION_AGENT, SEVERITY_ERROR),
                        "on that host, once it is on and connected: `sudo kpeer why`",

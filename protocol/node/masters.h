@@ -61,17 +61,18 @@ struct plan {
     struct rpc order;   /* under way … */
     struct peer_id who; /* … to this member */
     uint64_t asked_ms, heard_ms;
-    uint64_t retry_ms;   /* make nobody a master before */
-    uint32_t failures;   /* in a row */
-    char error[200];     /* of the last one */
-    char said[120];      /* by who becomes a master, how it goes */
-    bool backed_up;      /* a backup was asked for, to make one from */
-    uint64_t stuck_ms;   /* since when etcd has no majority, where this host is the only master; 0: it has */
-    uint32_t step;       /* that looks after etcd's members; 0: none runs */
-    uint32_t check_step; /* that checks the etcd of a silent master; 0: none runs */
-    uint64_t spare_ms;   /* since when a worker could replace a master; 0: none can */
-    bool tidy;           /* one is due … */
-    uint64_t tidy_ms;    /* … no earlier than this */
+    uint64_t retry_ms;    /* make nobody a master before */
+    uint32_t failures;    /* in a row */
+    char error[200];      /* of the last one */
+    char said[120];       /* by who becomes a master, how it goes */
+    bool backed_up;       /* a backup was asked for, to make one from */
+    uint64_t stuck_ms;    /* since when etcd has no majority, where this host is the only master; 0: it has */
+    uint32_t step;        /* that looks after etcd's members; 0: none runs */
+    uint32_t check_step;  /* that checks the etcd of a silent master; 0: none runs */
+    uint64_t spare_ms;    /* since when a worker could replace a master; 0: none can */
+    bool tidy;            /* one is due … */
+    char tidy_error[160]; /* of the last attempt; empty: it worked */
+    uint64_t tidy_ms;     /* … no earlier than this */
 };
 
 /* By which master this host reaches the API: masters_way.c. */

@@ -206,6 +206,7 @@ static void masters_plan_result(struct node *n, const struct running *run, const
         return;
     p->step = 0;
     p->tidy = r->code != 0;
+    mem_clip_text(p->tidy_error, sizeof p->tidy_error, r->code && r->code != KPEER_ECANCELED ? r->text : "");
     if (!p->tidy)
         p->tidy_ms = 0; /* the pause is for what fails: who leaves next waits for none */
     if (r->code != KPEER_ETIMEOUT || n->masters.list.count != 1)
@@ -466,5 +467,15 @@ void masters_plan_word(const struct node *n, struct rpc_reply *out)
     }
 }
 
-const struct part part_masters_plan = {
-    .tick = masters_plan_tick, .wake = masters_plan_wake, .result = masters_plan_result};
+static void list_conditions(const struct node *n, struct conditions *list)
+{
+    if (n->plan.tidy && n->plan.tidy_error[0] && node_is_acting(n))
+        conditions_add(list, HOST_CONDITION("etcd-members", CONDITION_AGENT, SEVERITY_WARNING),
+                       "kpeer retries; check etcd: `kubectl -n kube-system get pods -l component=etcd`",
+                       "etcd's list of members cannot be updated: %s", n->plan.tidy_error);
+}
+
+const struct part part_masters_plan = {.conditions = list_conditions,
+                                       .tick = masters_plan_tick,
+                                       .wake = masters_plan_wake,
+                                       .result = masters_plan_result};

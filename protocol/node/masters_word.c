@@ -4,7 +4,8 @@
 #include "protocol/base/mem.h"
 #include "protocol/node/state.h"
 
-#define ASK_MS 15000
+#define NEWCOMER_MS 30000
+#define ASK_MS      15000
 
 static bool is_asking(const struct node *n)
 {
@@ -80,15 +81,28 @@ void masters_show(const struct node *n, struct node_status *out)
                  l->count);
 }
 
+/* Such a host may be about to become a master. */
+static bool has_newcomer(const struct node *n)
+{
+    for (size_t i = 0; i < n->member_count; i++) {
+        const struct member *m = n->member[i];
+        bool is_settled = m->profile.phase == PHASE_FAILED ||
+                          (m->profile.phase == PHASE_READY && n->now_ms >= m->phase_since_ms + NEWCOMER_MS);
+        if ((m->self || node_lives(m)) && !is_settled)
+            return true;
+    }
+    return false;
+}
+
 /* Without a hint, more masters are on their way. */
 static void list_conditions(const struct node *n, struct conditions *list)
 {
     struct node_status s = {.masters = 0};
     masters_show(n, &s);
-    enum severity severity = s.masters_hint[0] ? SEVERITY_WARNING : SEVERITY_INFO;
+    enum severity severity = s.masters_hint[0] && !has_newcomer(n) ? SEVERITY_WARNING : SEVERITY_INFO;
     if (s.masters < s.masters_wanted)
         conditions_add(list, CLUSTER_CONDITION("too-few-masters", CONDITION_AGENT, severity),
-                       s.masters_hint[0] ? s.masters_hint : "`sudo kpeer masters`",
+                       severity == SEVERITY_WARNING ? s.masters_hint : "`sudo kpeer masters`",
                        "the cluster has %u of %u masters%s%s", s.masters, s.masters_wanted,
                        s.masters_missing[0] ? ": " : "", s.masters_missing);
 }

@@ -225,10 +225,42 @@ static void test_an_older_member_and_a_lost_one(void **state)
     host.health[host.health_count++] = make_finding(FINDING_RED, "node");
     run_for(w, MINUTE_MS);
     assert_has(print_notes(w, 0), "error node3: the node is odd [unhealthy");
+    host.everywhere = true;
+    run_for(w, MINUTE_MS);
+    json_auto_t *status = ask_status(w, 0);
+    assert_int_equal(json_array_size(json_object_get(status, "conditions")), HOSTS);
+    host.everywhere = false;
     world_stop(w, SICK);
     run_for(w, MINUTE_MS);
     assert_has(print_notes(w, 0), "[unreachable, for 1 min");
     assert_null(strstr(print_notes(w, 0), "odd"));
+    world_free(w);
+}
+
+static void test_a_cause_has_the_name_and_the_next_step_of_its_condition(void **state)
+{
+    (void)state;
+    struct world *w = form_cluster();
+
+    host.health[host.health_count++] = make_finding(FINDING_RED, "node");
+    run_for(w, MINUTE_MS);
+    json_auto_t *status = ask_status(w, 0);
+    json_auto_t *members = report_members(w->peer[0].node, w->now_ms);
+    json_auto_t *causes = assess_causes(status, members, false);
+    assert_string_equal(writer_text(json_array_get(causes, 0), "name"), "node");
+    assert_string_equal(writer_text(json_array_get(causes, 0), "next"), "on node3: `sudo fix it`");
+    world_free(w);
+}
+
+static void test_a_lost_master(void **state)
+{
+    (void)state;
+    struct world *w = form_cluster();
+
+    world_stop(w, peer_id_equal(&node_acting(w->peer[0].node)->id, node_id(w->peer[0].node)) ? 0 : 1);
+    run_for(w, MINUTE_MS);
+    json_auto_t *status = ask_status(w, SICK);
+    assert_true(writer_is(json_array_get(json_object_get(status, "conditions"), 0), "name", "masters-down"));
     world_free(w);
 }
 
@@ -253,6 +285,8 @@ int main(void)
         cmocka_unit_test_setup(test_too_many_warnings_are_not_dropped_silently, reset_host),
         cmocka_unit_test_setup(test_a_fault_does_not_end_a_warning, reset_host),
         cmocka_unit_test_setup(test_an_older_member_and_a_lost_one, reset_host),
+        cmocka_unit_test_setup(test_a_cause_has_the_name_and_the_next_step_of_its_condition, reset_host),
+        cmocka_unit_test_setup(test_a_lost_master, reset_host),
         cmocka_unit_test(test_a_full_list_keeps_errors),
     };
 

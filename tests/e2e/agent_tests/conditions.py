@@ -35,6 +35,7 @@ def test_a_warning_is_in_every_view_until_its_check_passes(trial: Trial) -> None
     assert events == 2 * ["condition-raised"] + 2 * ["condition-cleared"], events  # the pods' and the Services' range
 
     odd.sh(f"ip route add {ROUTE}").expect(0)
+    odd.kpeer("up").expect(0, "warning: node2: ")
     odd.configure("ignore_preflight: [cidr]\n")
     odd.kpeer("up", "--expect", "2", seconds=120).expect(0, "note: node2: ")
     assert {each["severity"] for each in listed(odd, "cidr")} == {"info"}
