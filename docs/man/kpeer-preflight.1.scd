@@ -101,6 +101,9 @@ Checks that *--fix* repairs:
 *dns*
 	The name servers answer, pods can reach them, and no search domain resolves every name. Where pods need other settings
 	than the host, these are written to _/etc/kpeer/resolv.conf_, which the kubelet then uses. You can also write that file yourself.
+	If the host is its own name server, pods get one of its addresses on which that server answers. Without any usable
+	server they get a placeholder, and the check warns until you replace it. On a member, the check reads the kubelet's
+	file, and only warns.
 *machine-id*
 	The host has a machine-id.
 *packages*
@@ -124,6 +127,7 @@ Checks that *--fix* repairs:
 	The runtime has CRI enabled, the kubelet's cgroup driver, and kubeadm's pause image. Files that containerd's
 	configuration imports are fixed too. Mirrors that prevent containerd from loading its CRI plugin are moved to
 	_/etc/containerd/certs.d_. If the runtime does not start or serve CRI with the new settings, they are rolled back.
+	On a member, these checks only warn.
 *registries*
 	containerd has the mirrors, CAs and credentials of this host's and the masters' setting *registries* (*kpeer.yaml*(5)). A warning
 	names files of your own that take precedence. Listed only if the setting is used.

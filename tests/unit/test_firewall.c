@@ -127,6 +127,8 @@ static void test_open_to_pods(void **state)
         {"-A FORWARD -s " PODS " -j ACCEPT\n-A FORWARD -d " PODS " -j ACCEPT\n", true, true},
         {"-A FORWARD -i cni0 -j ACCEPT\n-A FORWARD -o cni0 -j ACCEPT\n", true, true},
         {"-A FORWARD -m comment --comment \"flanneld forward\" -j FLANNEL-FWD\n", true, true},
+        {"-A FORWARD -m comment --comment \"cali:wUHhoiAYhphO9Mso\" -j cali-FORWARD\n", true, true},
+        {"-A FORWARD -j CILIUM_FORWARD\n", true, true},
         {"-A FORWARD -s " PODS " -j DROP\n", false, false},
     };
     struct parse_chain c;

@@ -383,7 +383,41 @@ static void test_an_offline_host_without_a_name_server(void **state)
     assert_non_null(look(&check_dns, false));
     assert_int_equal(world_fix(&w), 0);
     assert_true(world_has(&w, "/etc/kpeer/resolv.conf", "\nnameserver 192.0.2.1\n"));
+    for (int member = 0; member < 2; member++) {
+        assert_non_null(strstr(look(&check_dns, member)->detail, "placeholder"));
+        assert_non_null(
+            strstr(look(&check_dns, member)->next, "in /etc/kpeer/resolv.conf, replace 192.0.2.1"));
+    }
+    world_write(&w, "/etc/resolv.conf", "nameserver 192.168.1.1\n", 0644);
+    assert_int_equal(world_fix(&w), 0);
     assert_null(look(&check_dns, false));
+}
+
+/* With the host's file, CoreDNS would loop and resolve no names at all. */
+static void test_only_a_name_server_on_the_loopback(void **state)
+{
+    type("rm -r /var/lib/dhcp");
+    world_write(&w, "/etc/resolv.conf", "nameserver 127.0.0.1\n", 0644);
+    assert_int_equal(world_fix(&w), 0);
+    assert_false(world_has(&w, "/etc/kpeer/resolv.conf", "127.0.0.1"));
+    assert_non_null(strstr(look(&check_dns, true)->detail, "placeholder"));
+}
+
+static void test_a_member_is_still_warned(void **state)
+{
+    assert_int_equal(world_fix(&w), 0);
+    assert_null(look(&check_dns, true));
+    assert_null(look(&check_containerd, true));
+    world_write(&w, "/var/lib/kubelet/kubeadm-flags.env",
+                "KUBELET_KUBEADM_ARGS=\"--resolv-conf=/etc/pods\"\n", 0644);
+    assert_int_equal(look(&check_dns, true)->level, FINDING_WARN);
+    world_write(&w, "/etc/pods", "nameserver 127.0.0.1\n", 0644);
+    assert_non_null(strstr(look(&check_dns, true)->detail, "/etc/pods names a server on the loopback"));
+    assert_non_null(strstr(look(&check_dns, true)->next, "correct /etc/pods, then: `kubectl"));
+    world_write(&w, "/etc/containerd/config.toml", "disabled_plugins = [\"cri\"]\n", 0644);
+    assert_int_equal(look(&check_containerd, false)->level, FINDING_RED);
+    assert_int_equal(look(&check_containerd, true)->level, FINDING_WARN);
+    assert_null(strstr(look(&check_containerd, true)->next, "--fix"));
 }
 
 #define PLUGIN_ERROR                                                                                         \
@@ -473,6 +507,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_localhost_for_ipv4, setup, teardown),
         cmocka_unit_test_setup_teardown(test_name_servers_that_pods_cannot_use, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_offline_host_without_a_name_server, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_member_is_still_warned, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_a_name_server_on_the_loopback, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cri_must_answer, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_edit_that_breaks_cri_is_reverted, setup, teardown),
         cmocka_unit_test_setup_teardown(test_another_pod_range, setup, teardown),

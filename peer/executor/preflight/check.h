@@ -11,6 +11,8 @@
 #include "peer/executor/base/context.h"
 #include "protocol/wire/step.h"
 
+#define CHECK_FIX "`sudo kpeer preflight --fix`"
+
 /* One run of the checks on this host: what a check sees, and where it tells. */
 struct check_run {
     struct exec_ctx *ctx;
@@ -28,12 +30,13 @@ struct check_run {
 
 struct check {
     const char *name;
-    const char *why;     /* after the fact, in the detail of what is not green */
-    const char *mend;    /* what fix() does */
-    const char *kubeadm; /* kubeadm's own checks of the same, separated by blanks; who ignores one of those
-                            ignores this, and the other way round */
-    bool by_packages;    /* mended by installing packages, which is another check's fix */
-    bool in_rehearsal;   /* stays red in a rehearsal, which uses no program and changes no host */
+    const char *why;       /* after the fact, in the detail of what is not green */
+    const char *mend;      /* what fix() does */
+    const char *kubeadm;   /* kubeadm's own checks of the same, separated by blanks; who ignores one of those
+                              ignores this, and the other way round */
+    const char *on_member; /* set where fix() would disrupt a Node: a member is only warned, with this hint */
+    bool by_packages;      /* mended by installing packages, which is another check's fix */
+    bool in_rehearsal;     /* stays red in a rehearsal, which uses no program and changes no host */
     void (*look)(struct check_run *s);
     int (*fix)(struct check_run *s, struct err *err); /* NULL: only a person can */
 };

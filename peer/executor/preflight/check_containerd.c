@@ -242,9 +242,9 @@ static void tell_faults(struct check_run *s, const struct containerd_faults *f,
         check_tell(s, FINDING_WARN, next, "containerd does not use systemd's cgroup driver");
     else if (f->cni)
         check_tell(s, FINDING_RED, next, "containerd does not look for network plugins in " CNI_BINS);
-    else if (f->pause)
+    else if (f->pause && !s->member) /* a Node runs pods with any pause image */
         check_tell(s, FINDING_WARN, next, "containerd's pause image is not %.50s", wish->pause);
-    else if (unit_restart_due(s->ctx, UNIT))
+    else if (!s->member && unit_restart_due(s->ctx, UNIT))
         check_tell(s, FINDING_WARN, next, "containerd was not restarted after its configuration was changed");
     else
         tell_running(s, wish, files);
@@ -258,8 +258,8 @@ static void look_containerd(struct check_run *s)
     struct containerd_faults f;
     struct err e = {0};
 
-    if (s->member || !runtime_is_containerd(s)) {
-        check_tell(s, FINDING_GREEN, "", s->member ? "left as it is: this host is a Node" : "not used here");
+    if (!runtime_is_containerd(s)) {
+        check_tell(s, FINDING_GREEN, "", "not used here");
         return;
     }
     if (read_all(s, &c, &pause, &wish, &e) == 0 && containerd_mend(&c, &wish, &f, &e) == 0)
@@ -336,6 +336,7 @@ const struct check check_containerd = {
     .name = "containerd",
     .why = "it must match the kubelet's settings",
     .mend = "enable CRI, set cgroup driver and pause image in containerd's configuration",
+    .on_member = "correct " FILE_NAME ", then: `sudo systemctl restart containerd`",
     .look = look_containerd,
     .fix = fix_containerd,
 };

@@ -1,4 +1,6 @@
 /* The resolv.conf that the kubelet gives to CoreDNS, and whose search domains it gives to every pod. */
+#include <arpa/inet.h>
+#include <ifaddrs.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +16,7 @@
 #include "peer/executor/system/look.h"
 #include "peer/executor/system/mend.h"
 #include "peer/executor/system/unit.h"
+#include "peer/executor/system/unit_command.h"
 #include "protocol/base/mem.h"
 
 #define OWN      "/etc/kpeer/resolv.conf"
@@ -23,9 +26,11 @@
 #define WRITE_SERVER                                                                                         \
     "`sudo mkdir -p /etc/kpeer && echo nameserver ADDRESS | sudo tee -a " OWN                                \
     "`  # ADDRESS: a name server of your network"
-/* An address that no network uses (RFC 5737) */
-#define PLACEHOLDER                                                                                          \
-    "# CoreDNS does not start without a name server. Replace this one.\nnameserver 192.0.2.1\n"
+#define RESTART_DNS "`kubectl -n kube-system rollout restart deployment coredns`"
+#define PLACEHOLDER "192.0.2.1" /* an address that no network uses (RFC 5737) */
+#define REPLACE_PLACEHOLDER                                                                                  \
+    "in " OWN ", replace " PLACEHOLDER                                                                       \
+    " with a name server of your network; then, on a running cluster: " RESTART_DNS
 #define SEARCH_MAX (RESOLV_SEARCH_MAX - 3) /* the kubelet adds three domains of the cluster */
 
 enum server_state {
@@ -35,6 +40,7 @@ enum server_state {
     SERVER_LOOPBACK, /* from here on: CoreDNS cannot use it, whether or not it answers the host */
     SERVER_IN_CLUSTER,
     SERVER_NOT_IPV4,
+    SERVER_PLACEHOLDER,
 };
 
 struct resolver {
@@ -71,6 +77,8 @@ static enum server_state classify_server(const struct executor_config *cfg, cons
 {
     struct parse_net address;
 
+    if (strcmp(server, PLACEHOLDER) == 0)
+        return SERVER_PLACEHOLDER;
     if (!parse_cidr(TEXTF("%s/32", server), &address)) {
         if (strcmp(server, "::1") == 0)
             return SERVER_LOOPBACK;
@@ -143,9 +151,9 @@ static void probe_resolver(const struct exec_ctx *ctx, struct resolver *r)
     ask_domains(r, queries);
 }
 
-static void read_resolver(struct exec_ctx *ctx, struct resolver *r)
+static void read_resolver(struct exec_ctx *ctx, const char *file, struct resolver *r)
 {
-    *r = (struct resolver){.file = host_resolv_conf(ctx)};
+    *r = (struct resolver){.file = file};
     cleanup_free char *text = look_text(ctx, r->file);
 
     r->exists = text != NULL;
@@ -190,6 +198,9 @@ static bool describe_fixable(const struct resolver *r, char *out, size_t out_byt
     else if (in_cluster)
         snprintf(out, out_bytes, "%s names %.20s, an address inside the cluster's networks", r->file,
                  in_cluster);
+    else if (find_used(r, SERVER_PLACEHOLDER))
+        snprintf(out, out_bytes, "pods cannot resolve external names: %s has a placeholder for a name server",
+                 r->file);
     else if (r->conf.server_count == 0)
         snprintf(out, out_bytes, "%s names no name server", r->file);
     else if (!answers && find_server(r, SERVER_ANSWERS, RESOLV_SERVERS_MAX))
@@ -207,13 +218,10 @@ static bool describe_fixable(const struct resolver *r, char *out, size_t out_byt
 
 /* These may be temporary or intended, so kpeer changes nothing. An offline site's name servers reject
  * queries at once, which delays nobody. */
-static void report_rest(struct check_run *s, const struct resolver *r)
+static void report_rest(struct check_run *s, const struct resolver *r, const char *next)
 {
     const char *dead = find_dead(r);
-    char next[ERR_HINT_BYTES];
 
-    snprintf(next, sizeof(next), "correct %s%s", r->file,
-             strcmp(r->file, OWN) == 0 ? "" : ", or write the settings for pods to " OWN);
     if (dead && (find_used(r, SERVER_ANSWERS) || find_used(r, SERVER_SILENT)))
         check_tell(s, FINDING_WARN, next, "the name server %.20s does not answer", dead);
     else if (r->failing_domain)
@@ -233,24 +241,39 @@ static void report_rest(struct check_run *s, const struct resolver *r)
         check_tell(s, FINDING_GREEN, "", "pods can ask the name servers of %s", r->file);
 }
 
+/* A Node's kubelet keeps the file that it joined with. */
+static const char *find_file(const struct check_run *s, struct unit_command *kubelet)
+{
+    const char *flag = NULL;
+
+    if (s->member) {
+        unit_command_kubelet(s->ctx, kubelet);
+        flag = unit_command_value(kubelet, "--resolv-conf").text;
+    }
+    return flag && flag[0] ? flag : host_resolv_conf(s->ctx);
+}
+
 static void look_dns(struct check_run *s)
 {
     char problem[sizeof(s->findings->detail)];
+    struct unit_command kubelet;
     struct resolver r;
 
-    if (s->member) {
-        check_tell(s, FINDING_GREEN, "", "left as it is: this host is a Node");
+    read_resolver(s->ctx, find_file(s, &kubelet), &r);
+    const char *next = TEXTF("correct %s%s", r.file,
+                             s->member                  ? ", then: " RESTART_DNS
+                             : strcmp(r.file, OWN) == 0 ? ""
+                                                        : ", or write the settings for pods to " OWN);
+    if (!describe_fixable(&r, problem, sizeof(problem))) {
+        report_rest(s, &r, next);
         return;
     }
-    read_resolver(s->ctx, &r);
-    if (!describe_fixable(&r, problem, sizeof(problem)))
-        report_rest(s, &r);
-    else
-        check_tell(s, !r.exists || r.conf.invalid ? FINDING_RED : FINDING_WARN,
-                   find_server(&r, SERVER_ANSWERS, RESOLV_SERVERS_MAX) || !r.conf.server_count
-                       ? "`sudo kpeer preflight --fix`"
-                       : WRITE_SERVER,
-                   "%s", problem);
+    if (find_used(&r, SERVER_PLACEHOLDER) && strcmp(r.file, OWN) == 0)
+        next = REPLACE_PLACEHOLDER;
+    else if (!s->member)
+        next = find_server(&r, SERVER_ANSWERS, RESOLV_SERVERS_MAX) || !r.conf.server_count ? CHECK_FIX
+                                                                                           : WRITE_SERVER;
+    check_tell(s, !r.exists || r.conf.invalid ? FINDING_RED : FINDING_WARN, next, "%s", problem);
 }
 
 static void add_servers(const struct exec_ctx *ctx, const char *text, struct parse_servers *out)
@@ -292,20 +315,45 @@ static void find_servers(const struct exec_ctx *ctx, struct parse_servers *out)
     }
 }
 
-/* Replaces the servers by those of the network's other files. */
+/* A name server on this host's loopback, such as dnsmasq, may also answer on an address that pods can reach.
+ */
+static void find_own_server(const struct exec_ctx *ctx, struct parse_servers *out)
+{
+    struct ifaddrs *all = NULL;
+
+    if (ctx->cfg->root[0] || getifaddrs(&all))
+        return;
+    for (const struct ifaddrs *a = all; a && !out->count; a = a->ifa_next) {
+        struct dns_query query = {.server = out->address[0], .name = "example.org"};
+        struct sockaddr_in own;
+
+        if (!a->ifa_addr || a->ifa_addr->sa_family != AF_INET)
+            continue;
+        memcpy(&own, a->ifa_addr, sizeof(own));
+        inet_ntop(AF_INET, &own.sin_addr, out->address[0], sizeof(out->address[0]));
+        if (classify_server(ctx->cfg, query.server) == SERVER_ANSWERS)
+            dns_query_all(&query, 1);
+        out->count = query.outcome >= DNS_NOT_FOUND;
+    }
+    freeifaddrs(all);
+}
+
+/* Replaces the servers by those of the network's other files, or else by this host. */
 static void take_other_servers(const struct exec_ctx *ctx, struct resolver *r)
 {
     struct parse_servers servers;
 
     find_servers(ctx, &servers);
+    if (!servers.count)
+        find_own_server(ctx, &servers);
     r->conf.server_count = servers.count;
     for (size_t i = 0; i < servers.count; i++)
         mem_clip_text(r->conf.server[i], sizeof(r->conf.server[i]), servers.address[i]);
     probe_resolver(ctx, r);
 }
 
-/* Working servers first; returns how many were written. */
-static size_t write_settings(FILE *to, const struct resolver *r)
+/* Working servers first. */
+static void write_settings(FILE *to, const struct resolver *r)
 {
     size_t servers = 0, domains = 0;
 
@@ -315,6 +363,10 @@ static size_t write_settings(FILE *to, const struct resolver *r)
             if (r->state[i] == state &&
                 (state == SERVER_ANSWERS || !find_server(r, SERVER_ANSWERS, RESOLV_SERVERS_MAX)))
                 servers += fprintf(to, "nameserver %s\n", r->conf.server[i]) > 0;
+    if (servers == 0)
+        fputs("# CoreDNS does not start without a name server. Replace this one.\nnameserver " PLACEHOLDER
+              "\n",
+              to);
     for (size_t i = 0; i < r->conf.search_count; i++)
         if (!r->wildcard[i])
             fprintf(to, "%s %s", domains++ ? "" : "search", r->conf.search[i]);
@@ -322,7 +374,6 @@ static size_t write_settings(FILE *to, const struct resolver *r)
         fputc('\n', to);
     if (r->conf.options[0])
         fprintf(to, "options%s\n", r->conf.options);
-    return servers;
 }
 
 static int fix_dns(struct check_run *s, struct err *err)
@@ -331,26 +382,22 @@ static int fix_dns(struct check_run *s, struct err *err)
     cleanup_free char *text = NULL;
     char problem[sizeof(s->findings->detail)];
     struct resolver r;
-    size_t n = 0, servers;
+    size_t n = 0;
 
-    read_resolver(s->ctx, &r);
+    read_resolver(s->ctx, host_resolv_conf(s->ctx), &r);
     if (!describe_fixable(&r, problem, sizeof(problem)))
         return err_set(err, KPEER_EREFUSED, "not changed: the cause may be temporary or intended");
     if (own && strncmp(own, HEADER, strlen(HEADER)) != 0) {
         err_set(err, KPEER_EREFUSED, "not changed: kpeer did not write " OWN);
         return err_hint(err, "correct " OWN);
     }
-    bool offline = r.conf.server_count == 0;
     if (!find_server(&r, SERVER_ANSWERS, RESOLV_SERVERS_MAX))
         take_other_servers(s->ctx, &r);
     FILE *to = open_memstream(&text, &n);
-    servers = to ? write_settings(to, &r) : 0;
-    if (to && servers == 0 && offline)
-        servers = fputs(PLACEHOLDER, to) >= 0;
+    if (to)
+        write_settings(to, &r);
     if (!to || fclose(to))
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    if (servers == 0)
-        return err_set(err, KPEER_ENOTFOUND, "this network's name servers are unknown");
     return mend_file(s->ctx, OWN, text, n, 0644, err);
 }
 
@@ -358,6 +405,7 @@ const struct check check_dns = {
     .name = "dns",
     .why = "CoreDNS forwards the pods' queries to them",
     .mend = "write name servers and search domains that work for pods to " OWN,
+    .on_member = RESTART_DNS,
     .look = look_dns,
     .fix = fix_dns,
 };

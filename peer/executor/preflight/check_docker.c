@@ -31,7 +31,7 @@ static int read_daemon(struct exec_ctx *ctx, char **text, size_t *n, struct err 
 static bool daemon_counts(const struct check_run *s)
 {
     return runtime_is_docker(s) ||
-           (!runtime_has_program(s->ctx, "dockerd") && look_exists(s->ctx, DAEMON_FILE));
+           (!s->member && !runtime_has_program(s->ctx, "dockerd") && look_exists(s->ctx, DAEMON_FILE));
 }
 
 /* With what Docker's command line says, which Debian's unit takes from a file. */
@@ -55,8 +55,8 @@ static void look_docker(struct check_run *s)
     bool same = true;
     size_t n, fresh_bytes;
 
-    if (s->member || !daemon_counts(s)) {
-        check_tell(s, FINDING_GREEN, "", s->member ? "left as it is: this host is a Node" : "not used here");
+    if (!daemon_counts(s)) {
+        check_tell(s, FINDING_GREEN, "", "not used here");
         return;
     }
     if (read_daemon(s->ctx, &text, &n, &e) ||
@@ -98,6 +98,7 @@ const struct check check_docker = {
     .name = "docker",
     .why = "the kubelet and Docker must use the same cgroup driver",
     .mend = "merge cgroup driver and log rotation into " DAEMON_FILE,
+    .on_member = "set native.cgroupdriver=systemd and log rotation in " DAEMON_FILE ", then restart Docker",
     .look = look_docker,
     .fix = fix_docker,
 };

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/system/look.h"
 
@@ -34,6 +35,10 @@ void check_tell(struct check_run *s, enum finding_level level, const char *next,
     if (level == FINDING_RED &&
         (check_ignored(s->ctx->cfg, s->check) || (s->ctx->dry_run && !s->check->in_rehearsal)))
         level = FINDING_WARN;
+    if (level != FINDING_GREEN && s->member && s->check->on_member) {
+        level = FINDING_WARN;
+        next = text_after(next, CHECK_FIX) ? s->check->on_member : next;
+    }
     f->level = level;
     snprintf(f->check, sizeof(f->check), "%s", s->check->name);
     /* What was seen is told whole; why it matters, where there is room. */

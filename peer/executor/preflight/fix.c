@@ -8,8 +8,6 @@
 #include "peer/executor/preflight/host.h"
 #include "protocol/base/kubernetes.h"
 
-#define FIX "`sudo kpeer preflight --fix`"
-
 static enum finding_level worst_since(const struct check_run *s, size_t at)
 {
     enum finding_level worst = FINDING_GREEN;
@@ -60,7 +58,7 @@ static void replace_advice(struct check_run *s, size_t at, const struct err *e)
     for (size_t i = at; i < s->count; i++) {
         char *next = s->findings[i].next;
 
-        if (strncmp(next, FIX, sizeof(FIX) - 1) != 0)
+        if (strncmp(next, CHECK_FIX, strlen(CHECK_FIX)) != 0)
             continue;
         if (e->hint[0])
             snprintf(next, sizeof(s->findings[i].next), "%s", e->hint);
@@ -80,7 +78,8 @@ static int fix_one(struct check_run *s, int32_t percent, struct err *err)
     if (code)
         return code;
     s->check->look(s);
-    if (worst_since(s, at) == FINDING_GREEN || !s->check->fix || check_ignored(s->ctx->cfg, s->check))
+    if (worst_since(s, at) == FINDING_GREEN || !s->check->fix || check_ignored(s->ctx->cfg, s->check) ||
+        (s->member && s->check->on_member))
         return 0;
     if (s->ctx->dry_run) {
         exec_say(s->ctx, "fix", percent, "%s: would %s", s->check->name, s->check->mend);

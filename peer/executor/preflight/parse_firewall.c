@@ -295,7 +295,8 @@ bool parse_accepts_pods(const struct parse_chain *c, const char *pods, bool to_t
     for (struct text_lines l = {.rest = c->rules}; l.rest < c->end && text_next_line(&l);) {
         const char *line = l.line, *interface = strstr(line, interfaces[to_them][c->is_nft]);
 
-        if (has_value(line, "-j ", TEXTF("%sFWD", cni_builtin.chain_prefix)))
+        if (has_value(line, "-j ", TEXTF("%sFWD", cni_builtin.chain_prefix)) ||
+            has_value(line, "-j ", "cali-FORWARD") || has_value(line, "-j ", "CILIUM_FORWARD"))
             return true;
         if (is_accepting(line) && (has_value(line, networks[to_them][c->is_nft], pods) ||
                                    (interface && strstr(interface, CNI_BRIDGE))))

@@ -31,7 +31,7 @@ def type_hints(host, check):
     """Types each command that a check prints, word for word; what the check says afterwards."""
     for each in findings(host, check):
         assert each["level"] != "ok", each
-        host.sh(each["next"].replace("sudo ", "").replace("ADDRESS", "192.0.2.1")).expect(0)
+        host.sh(each["next"].replace("sudo ", "").replace("ADDRESS", "192.0.2.53")).expect(0)
     return findings(host, check)
 
 
