@@ -70,6 +70,23 @@ static void send_probe(int fd, const struct arp_place *p)
     (void)sendto(fd, &ask, sizeof(ask), 0, (const struct sockaddr *)&to, sizeof(to));
 }
 
+/* Linux answers for each of its addresses on every interface, even on one without an address. */
+static bool is_own_interface(const uint8_t mac[static ETH_ALEN])
+{
+    struct ifaddrs *all = NULL;
+    bool found = false;
+
+    if (getifaddrs(&all))
+        return false;
+    for (const struct ifaddrs *a = all; a && !found; a = a->ifa_next) {
+        const struct sockaddr_ll *link = (const void *)a->ifa_addr;
+
+        found = link && link->sll_family == AF_PACKET && memcmp(link->sll_addr, mac, ETH_ALEN) == 0;
+    }
+    freeifaddrs(all);
+    return found;
+}
+
 /* The first place that another machine claims, until `until_ms`; NULL: none. */
 static const struct arp_place *listen_until(int fd, const struct arp_place *place, size_t count,
                                             uint64_t until_ms, uint8_t mac[static 6])
@@ -86,7 +103,7 @@ static const struct arp_place *listen_until(int fd, const struct arp_place *plac
         const struct arp_place *found =
             n > 0 ? arp_rival(place, count, from.sll_ifindex, frame, (size_t)n, mac) : NULL;
 
-        if (found)
+        if (found && !is_own_interface(mac))
             return found;
     }
     return NULL;
