@@ -22,27 +22,30 @@ static int compare_offsets(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* The group's clock. False where fewer than two are known. */
-static bool median_of(const struct look *l, int64_t *median)
+static bool clocks_differ(int64_t a_ms, int64_t b_ms)
+{
+    return a_ms - b_ms > CHECK_CLOCK_MS || b_ms - a_ms > CHECK_CLOCK_MS;
+}
+
+/* The group's clock: the majority's, or else a master's. False if there is neither. */
+static bool find_group_clock(const struct look *l, int64_t *clock_ms)
 {
     int64_t offset[CHECK_HOSTS_MAX];
     const struct check_host *master = NULL;
-    size_t n = 0;
+    size_t n = 0, agree = 0;
     for (size_t i = 0; i < l->count && n < CHECK_HOSTS_MAX; i++) {
         if (l->host[i].has_offset)
             offset[n++] = l->host[i].clock_offset_ms;
         if (l->host[i].has_offset && l->host[i].master)
             master = &l->host[i];
     }
-    if (n < 2)
-        return false;
-    if (n == 2 && master) {
-        *median = master->clock_offset_ms;
-        return true;
-    }
     qsort(offset, n, sizeof offset[0], compare_offsets);
-    *median = offset[(n - 1) / 2];
-    return true;
+    *clock_ms = n ? offset[(n - 1) / 2] : 0;
+    for (size_t i = 0; i < n; i++)
+        agree += !clocks_differ(offset[i], *clock_ms);
+    if (2 * agree <= n && master)
+        *clock_ms = master->clock_offset_ms;
+    return 2 * agree > n || master || n == 0;
 }
 
 /* "420 s", "21 days" */
@@ -57,17 +60,40 @@ static void write_span(char *out, size_t bytes, int64_t ms)
         snprintf(out, bytes, "%lld days", (s + 43200) / 86400);
 }
 
+/* Nothing shows which clock is right, so both the earliest and the latest are named. */
+static void report_clock_pair(struct look *l)
+{
+    size_t early = l->count, late = l->count;
+    char much[32];
+    for (size_t i = 0; i < l->count; i++) {
+        if (!l->host[i].has_offset)
+            continue;
+        if (early == l->count || l->host[i].clock_offset_ms < l->host[early].clock_offset_ms)
+            early = i;
+        if (late == l->count || l->host[i].clock_offset_ms > l->host[late].clock_offset_ms)
+            late = i;
+    }
+    const uint16_t who[] = {(uint16_t)(early < late ? early : late), (uint16_t)(early < late ? late : early)};
+    write_span(much, sizeof much, l->host[late].clock_offset_ms - l->host[early].clock_offset_ms);
+    check_add(l->list, FINDING_RED, PROBE_CLOCK, who, 2,
+              "on both hosts: `timedatectl`; correct the wrong clock, then kpeer continues automatically",
+              "the clocks of %s (earlier) and %s (later) differ by %s", look_at(l, early)->name,
+              look_at(l, late)->name, much);
+}
+
 static void look_at_clocks(struct look *l)
 {
     char much[32];
     int64_t median;
-    if (!median_of(l, &median))
+    if (!find_group_clock(l, &median)) {
+        report_clock_pair(l);
         return;
+    }
     for (size_t i = 0; i < l->count && !check_full(l->list); i++) {
         uint16_t who = (uint16_t)i;
         int64_t off = l->host[i].clock_offset_ms - median;
         write_span(much, sizeof much, off);
-        if (l->host[i].has_offset && (off > CHECK_CLOCK_MS || off < -CHECK_CLOCK_MS))
+        if (l->host[i].has_offset && clocks_differ(off, 0))
             check_add(l->list, FINDING_RED, PROBE_CLOCK, &who, 1, NULL,
                       "the clock of %s (%s) is %s %s the group's", look_at(l, i)->name,
                       look_at(l, i)->address, much, off < 0 ? "behind" : "ahead of");

@@ -199,6 +199,18 @@ static void test_clocks(void **state)
     assert_false(check_group(host, HOSTS, true, &fault));
 }
 
+static void test_two_clocks_blame_neither_host(void **state)
+{
+    host[1].clock_offset_ms = -8LL * 3600 * 1000;
+    assert_false(check_group(host, 2, true, &fault));
+    assert_string_equal(fault.text, "the clocks of node2 (earlier) and node1 (later) differ by 8 hours");
+    assert_int_equal(fault.host_count, 2);
+    host[0].master = true;
+    assert_false(check_group(host, 2, true, &fault));
+    assert_string_equal(fault.text, "the clock of node2 (192.168.56.12) is 8 hours behind the group's");
+    host[0].master = false;
+}
+
 static void test_versions_and_ranges(void **state)
 {
     strcpy(profile[1].facts.kubernetes_version, "v1.20.15");
@@ -294,6 +306,7 @@ int main(void)
         cmocka_unit_test_setup(test_all_faults_are_listed, set_up),
         cmocka_unit_test_setup(test_names_that_find_no_room, set_up),
         cmocka_unit_test_setup(test_clocks, set_up),
+        cmocka_unit_test_setup(test_two_clocks_blame_neither_host, set_up),
         cmocka_unit_test_setup(test_versions_and_ranges, set_up),
         cmocka_unit_test_setup(test_somebody_must_be_fit, set_up),
         cmocka_unit_test_setup(test_a_newcomer_against_the_record, set_up),
