@@ -256,6 +256,21 @@ static void test_mounted_files_without_logs_and_kubeadms_own(void **state)
     assert_json(problems, "{/srv/audit/none: does not exist, /b: is not mounted}");
 }
 
+static void test_flags_that_name_unmounted_files(void **state)
+{
+    json_auto_t *files = json_object(), *problems = json_object();
+    json_auto_t *pods = parse_yaml(
+        "api: {spec: {containers: [{command: [c, --token-auth-file=/etc/demo/tokens.csv, --etcd-cafile, /ca, "
+        "--kubelet-certificate-authority=/kubelet, '--tls-sni-cert-key=/sni.crt,/sni.key:example.org', "
+        "--etcd-prefix=/my.cluster, '--authorization-always-allow-paths=/healthz,/readyz', "
+        "--profiling=false, "
+        "--audit-log-path=/audit.log, --cert-dir=/certs, --log-file=/log]}]}}");
+    mounted_collect(&ctx, pods, files, problems);
+    assert_json(problems,
+                "{/etc/demo/tokens.csv: is not mounted, /ca: is not mounted, /kubelet: is not mounted, "
+                "/sni.crt: is not mounted, /sni.key: is not mounted}");
+}
+
 static mode_t place_and_stat(json_t *files, const char *path)
 {
     json_auto_t *custom = json_pack("{s:O}", "files", files);
@@ -393,6 +408,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_edited_config_maps_override_the_file, setup, teardown),
         cmocka_unit_test(test_edits_are_applied_to_another_version_and_address),
         cmocka_unit_test_setup_teardown(test_mounted_files_without_logs_and_kubeadms_own, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_flags_that_name_unmounted_files, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_file_in_a_private_directory_stays_private, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_running_cluster_keeps_its_key, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_first_master_must_have_all_of_it, setup, teardown),

@@ -90,9 +90,9 @@ static const char *const outputs[] = {
     "audit-log-path",         "log-file", "log-dir", "log-outputs", "data-dir", "wal-dir", "cert-dir",
     "flex-volume-plugin-dir", NULL};
 
-/* Flags without whose file a component does not start. */
-static const char *const inputs[] = {"*config=/*", "*-config-file=/*", "*-policy-file=/*",
-                                     "*-oidc-ca-file=/*", NULL};
+/* Kubernetes and etcd name a flag after the kind of file that it reads. Other flags take absolute values too,
+ * such as URL paths and key prefixes. */
+#define INPUTS "*@(file|config|cert|key|manifest)*"
 
 struct collection {
     const struct exec_ctx *ctx;
@@ -231,12 +231,11 @@ static void find_outputs(struct collection *c, const json_t *pod)
             json_array_append_new(c->written, json_string(path));
 }
 
-static void add_named_file(struct collection *c, const json_t *pod, const char *word)
+static void add_named_file(struct collection *c, const json_t *pod, const char *flag, const char *value)
 {
     char path[PATH_MAX];
-    const char *value = word[0] == '-' && strchr(word, '=') ? strchr(word, '=') + 1 : word;
     if (!find_on_host(pod, value, path)) {
-        if (matches_any(word, inputs))
+        if (value[0] == '/' && fnmatch(INPUTS, flag, FNM_EXTMATCH) == 0 && !matches_any(flag, outputs))
             json_object_set_new(c->problems, value, json_string("is not mounted"));
         return;
     }
@@ -249,6 +248,18 @@ static void add_named_file(struct collection *c, const json_t *pod, const char *
         json_object_set_new(c->directories, KUBE_PKI, json_true());
 }
 
+/* A value may list several files, as in --tls-sni-cert-key=CERT,KEY:DOMAIN. */
+static void add_flag_files(struct collection *c, const json_t *pod, const char *flag, const char *word)
+{
+    const char *value = word[0] == '-' && strchr(word, '=') ? strchr(word, '=') + 1 : word;
+    char file[PATH_MAX];
+    if (value[0] != '/' || !strstr(value, ",/"))
+        add_named_file(c, pod, flag, value);
+    else
+        while (text_next_word(&value, ",:", file, sizeof file))
+            add_named_file(c, pod, flag, file);
+}
+
 static void add_named_files(struct collection *c, const json_t *pod)
 {
     json_auto_t *flags = edits_flags(pod);
@@ -259,7 +270,7 @@ static void add_named_files(struct collection *c, const json_t *pod)
     json_object_foreach(flags, name, words)
     {
         for (size_t i = 0; i < json_array_size(words); i++)
-            add_named_file(c, pod, json_string_value(json_array_get(words, i)));
+            add_flag_files(c, pod, name, json_string_value(json_array_get(words, i)));
     }
     for (size_t i = 0; i < json_array_size(mounts); i++)
         if (find_on_host(pod, yamljson_text(json_array_get(mounts, i), "mountPath"), path) &&
