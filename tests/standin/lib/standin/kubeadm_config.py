@@ -297,14 +297,22 @@ def init(path):
     node = node_defaults(first.get("nodeRegistration"))
     endpoint = dict(first.get("localAPIEndpoint") or {})
     endpoint.setdefault("bindPort", 6443)
-    if not endpoint.get("advertiseAddress"):
-        endpoint["advertiseAddress"] = net.default_address() or "0.0.0.0"
+    address = endpoint.get("advertiseAddress") or net.default_address()
+    endpoint["advertiseAddress"] = address or "0.0.0.0"
+    if not address:
+        host.klog(
+            "W",
+            "common.go:199",
+            "WARNING: could not obtain a bind address for the API Server: no default routes found in "
+            '"/proc/net/route" or "/proc/net/ipv6_route"; using: 0.0.0.0',
+        )
     tokens = [dict(token) for token in first.get("bootstrapTokens") or [{"token": new_token()}]]
     faults = Faults()
     check_node(faults, node)
     check_tokens(faults, tokens)
     check_cluster(faults, cluster)
-    check_address(faults, "localAPIEndpoint", endpoint["advertiseAddress"], endpoint["bindPort"])
+    if address:
+        check_address(faults, "localAPIEndpoint", address, endpoint["bindPort"])
     key = first.get("certificateKey")
     if key and not re.fullmatch(r"[0-9a-fA-F]{64}", key):
         faults.invalid("certificateKey", key, "certificate key is not a valid hex-encoded AES key of size 32")
