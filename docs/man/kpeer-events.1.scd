@@ -12,7 +12,7 @@ kpeer-events - stream the agent's events
 
 Prints events on this host and about other members, one per line with the time, until ^C. A suggested fix follows on
 its own line. The agent buffers the last 4096 events since it started. They are also in its log, _step-progress_ at
-level _debug_.
+level _debug_; the output of kubeadm, apt and other programs is logged at level _info_.
 
 With *-o json* each event is one object per line: _t_ (wall clock, RFC 3339 with microseconds, UTC), _mono_us_
 (monotonic clock) and _event_ (one of the kinds below). Where they apply, it also has _member_ (an id), _name_,
@@ -92,7 +92,8 @@ Setting up this host:
 *step-started*
 	A step begins on this host, such as _fix_, _kubeadm-join_ or _prove-node_.
 *step-progress*
-	A line of the step's output. For _verify_ it is also sent to the requesting host.
+	A line of the step's progress. It starts with _output:_ if another program wrote it, and other commands do not
+	display it then. For _verify_ it is also sent to the requesting host.
 *step-finished*
 	The step succeeded.
 *step-failed*

@@ -75,8 +75,7 @@ static void show_step(void *ctx, const json_t *event)
 {
     struct step_watch *w = ctx;
 
-    if (strcmp(writer_text(event, "step"), w->name) == 0 &&
-        strcmp(writer_text(event, "event"), "step-progress") == 0)
+    if (strcmp(writer_text(event, "step"), w->name) == 0 && progress_is_own_line(event))
         progress_report(&w->progress, w->name, writer_text(event, "text"), progress_now_ms() - w->begun_ms);
 }
 

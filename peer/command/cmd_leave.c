@@ -29,7 +29,7 @@ static void show_event(void *ctx, const json_t *event)
     const char *word = writer_text(event, "event");
     char text[512];
 
-    if (strcmp(word, "step-started") == 0 || strcmp(word, "step-progress") == 0) {
+    if (strcmp(word, "step-started") == 0 || progress_is_own_line(event)) {
         progress_event_text(event, text, sizeof text);
         progress_report(&l->progress, "leaving", text, progress_now_ms() - l->begun_ms);
     }
@@ -157,7 +157,8 @@ static int end_dry_run(struct leaving *l, json_t *findings, struct err *err)
     if (writer_is_data(l->progress.out))
         return writer_value_new(l->progress.out, json_pack("{s:b, s:O}", "left", 0, "findings", findings),
                                 err);
-    progress_say(&l->progress, TINT_NONE, "nothing was changed; repeat it without --dry-run to leave");
+    progress_say(&l->progress, TINT_NONE,
+                 "this host would leave; nothing was changed; repeat it without --dry-run to leave");
     return 0;
 }
 

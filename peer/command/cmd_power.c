@@ -23,6 +23,8 @@ static json_t *list_hosts(const struct operating *op, bool shows)
         json_array_append_new(hosts,
                               json_pack("{s:s, s:s, s:s, s:O}", "name", name, "id", writer_text(host, "id"),
                                         "role", role, "needed", json_object_get(host, "needed")));
+        if (shows && json_array_size(hosts) == 1 && op->order.options & OPTION_DRY_RUN)
+            operate_say(op, is_reboot(op) ? "would drain and reboot, one at a time:" : "would switch off:");
         if (shows)
             operate_say(op, TEXTF("%2zu. %s (%s%s)", json_array_size(hosts), name, role,
                                   json_is_true(json_object_get(host, "self")) ? ", this host" : ""));

@@ -158,7 +158,7 @@ static int report_dry_run(struct call *call, uint64_t made_s, struct err *err)
 
     if (writer_is_data(&call->out))
         return writer_value_new(&call->out, json_pack("{s:s,s:b}", "made", made, "dry_run", true), err);
-    fprintf(call->out.to, "the backup %s can be restored; nothing was changed\n", made);
+    fprintf(call->out.to, "the backup %s would be restored; nothing was changed\n", made);
     return 0;
 }
 
@@ -198,11 +198,10 @@ static int ask_user(const struct call *call, int64_t made_s, const char *questio
 
     writer_duration(age, sizeof age, (json_int_t)(now > at ? now - at : 0) * 1000);
     if (at > now)
-        fprintf(stderr,
-                "The backup is from %s, by a clock that was ahead. Later changes to the cluster are lost.\n",
-                made);
+        fprintf(stderr, "The backup is from %s, by a clock that was ahead.", made);
     else
-        fprintf(stderr, "The backup is %s old (%s). Later changes to the cluster are lost.\n", age, made);
+        fprintf(stderr, "The backup is %s old (%s).", age, made);
+    fprintf(stderr, " Later changes to the cluster %s be lost.\n", call->cfg.dry_run ? "would" : "will");
     fputs("Data on the remaining hosts stays bound to its claims. Lost volumes need a backup repository.\n",
           stderr);
     if (call->cfg.dry_run)
@@ -309,7 +308,8 @@ static int review_rollback(struct operating *op, struct err *err)
         code = ask_words(s, err) ? err->code : open_locally(op->call, stage, s, true, err);
     if (code)
         return code;
-    fputs("The API stops during the rollback. Pods that are newer than the backup are stopped.\n", stderr);
+    fprintf(stderr, "The rollback %s stop the API for a while, and pods that are newer than the backup.\n",
+            op->call->cfg.dry_run ? "would" : "will");
     code = ask_user(op->call, (int64_t)s->made_s, "Roll the cluster back to this backup?", err);
     if (!code)
         backup_repository_hold(op->call, *s->fetched ? s->fetched : BACKUP_NAME(s->made_s), true);

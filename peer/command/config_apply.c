@@ -186,9 +186,10 @@ int config_apply(struct call *call, struct err *err)
     if (writer_is_data(&call->out))
         return writer_value_new(&call->out,
                                 json_pack("{s:O, s:b}", "changes", a.changes, "applied", !a.dry_run), err);
-    operate_say(&a.op, !a.dry_run ? TEXTF("%s have this configuration", operate_all_hosts(&a.op))
-                       : json_array_size(a.changes)
-                           ? "nothing was changed; repeat it without --dry-run to apply it"
-                           : "there are no differences");
+    operate_say(&a.op,
+                !a.dry_run ? TEXTF("%s have this configuration", operate_all_hosts(&a.op))
+                : json_array_size(a.changes)
+                    ? "this would be applied; nothing was changed; repeat it without --dry-run to apply it"
+                    : "there are no differences");
     return 0;
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/rate.h"
 #include "peer/base/reference.h"
 #include "peer/base/space.h"
 #include "peer/base/text.h"
@@ -235,7 +236,9 @@ static int copy_stream(struct session *s, int from, int to, struct err *err)
     cleanup_free char *bytes = malloc(COPY_BYTES);
 
     for (uint64_t total = 0; bytes && to >= 0; total += COPY_BYTES) {
-        progress_set(&s->progress, "images", TEXTF("reading the archive (%s)", TEXT_SIZE(total)),
+        progress_set(&s->progress, "images",
+                     TEXTF("reading the archive: %s",
+                           RATE_TEXT(total, 0, (uint64_t)(progress_now_ms() - s->begun_ms))),
                      progress_now_ms() - s->begun_ms);
         progress_draw(&s->progress, NULL);
         ssize_t n = file_read_up_to(from, bytes, COPY_BYTES);

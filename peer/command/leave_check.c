@@ -118,7 +118,7 @@ int leave_check_pods(struct call *call, const json_t *status, struct progress *p
         code = run_check(call, node, writer_text(answer, "kubeconfig"), &res, err);
     struct text_lines lines = {.rest = TEXTF("%.*s", (int)res.blob_bytes, res.blob ? (char *)res.blob : "")};
     while (text_next_line(&lines)) {
-        progress_say(progress, TINT_WARN, "%s", lines.line);
+        operate_show_note(progress, lines.line, dry_run);
         json_array_append_new(findings, json_string(lines.line));
     }
     if (code == KPEER_EREFUSED && res.blob)

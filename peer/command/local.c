@@ -6,8 +6,10 @@
 #include <sodium.h>
 #include <sys/socket.h>
 
+#include "peer/base/log.h"
 #include "peer/control/executor_link.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/phrases.h"
 
 #define IDLE_MS 100
 #define STEP_ID 1
@@ -40,7 +42,9 @@ static int receive_frame(int fd, uint8_t *frame, const struct local_options *o, 
     sodium_memzero(frame, (size_t)n);
     if (code)
         return err_wrap(err, "the executor's answer is unreadable");
-    if (is_progress && o->watch)
+    if (is_progress && strcmp(p.phase, PHRASE_OUTPUT) == 0)
+        log_info("%s", p.line);
+    else if (is_progress && o->watch)
         o->watch(o->ctx, &p);
     return !is_progress;
 }

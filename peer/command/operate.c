@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/command/awaited.h"
 #include "protocol/base/phrases.h"
 #include "protocol/wire/schema.h"
@@ -57,11 +58,21 @@ void operate_say(const struct operating *op, const char *text)
     progress_say(&(struct progress){.out = &op->call->out}, TINT_NONE, "%s", text);
 }
 
+void operate_show_note(struct progress *p, const char *note, bool dry_run)
+{
+    const char *will = dry_run ? strstr(note, PHRASE_WILL) : NULL;
+
+    if (will)
+        progress_say(p, TINT_WARN, "%.*s would %s", (int)(will - note), note, will + strlen(PHRASE_WILL));
+    else
+        progress_say(p, TINT_WARN, "%s", note);
+}
+
 void operate_show_notes(const struct operating *op)
 {
-    for (const char *at = writer_text(op->plan, "notes"); *at; at += strcspn(at, "\n"), at += *at == '\n')
-        progress_say(&(struct progress){.out = &op->call->out}, TINT_WARN, "%.*s", (int)strcspn(at, "\n"),
-                     at);
+    for (struct text_lines l = {.rest = writer_text(op->plan, "notes")}; text_next_line(&l);)
+        operate_show_note(&(struct progress){.out = &op->call->out}, l.line,
+                          op->call->cfg.dry_run || command_flag(op->call, "dry-run"));
 }
 
 /* ---- the agent ---- */
@@ -119,7 +130,7 @@ static void show_event(void *ctx, const json_t *event)
     const char *text = writer_text(event, "text"), *member = writer_text(event, "member");
     bool on_board = d->progress.live && *member && strchr(text, ' ');
 
-    if (!writer_is(event, "step", "upgrade") || !writer_is(event, "event", "step-progress"))
+    if (!writer_is(event, "step", "upgrade") || !progress_is_own_line(event))
         return;
     if (on_board)
         json_object_set_new(d->lines, member, json_string(strchr(text, ' ') + 1));

@@ -42,6 +42,10 @@ const char *operate_all_hosts(const struct operating *op);
 void operate_say(const struct operating *op, const char *text);
 void operate_show_notes(const struct operating *op);
 
+/* Prints one note of a plan. A dry run says "would" for "will". */
+struct progress;
+void operate_show_note(struct progress *p, const char *note, bool dry_run);
+
 int operate_need_root(const struct call *call, struct err *err);
 
 #endif

@@ -6,10 +6,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/rate.h"
+#include "peer/base/text.h"
 #include "peer/command/folders.h"
 #include "peer/report/advice.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/phrases.h"
+
+#define RATE_MS 10000 /* between two lines about one copy, in a pipe */
 
 /* How an event is told: %n its name or step, %a its address, %x its text, %t how long it took. A part in
  * brackets is left out when what it stands for is empty. `plain` is for whoever waits for the end of it all:
@@ -277,6 +282,7 @@ static void print_above(struct progress *p, enum writer_tint tint, const char *h
     FILE *to = p->out->to;
     char safe[1024];
 
+    p->has_warned |= tint == TINT_WARN || tint == TINT_BAD;
     if (writer_is_data(p->out))
         return;
     writer_safe(safe, sizeof safe, text);
@@ -304,8 +310,11 @@ void progress_report(struct progress *p, const char *phase, const char *detail, 
 
     memcpy(before, p->detail, sizeof before);
     progress_set(p, phase, detail, phase_ms);
-    if (!p->live && *detail && strcmp(before, p->detail) != 0)
-        progress_say(p, TINT_NONE, "%s", detail);
+    bool is_rate = strstr(detail, RATE_UNIT);
+    if (p->live || !*detail || strcmp(before, p->detail) == 0 || (is_rate && p->seen_ms < p->rate_ms))
+        return;
+    p->rate_ms = is_rate ? p->seen_ms + RATE_MS : 0;
+    progress_say(p, TINT_NONE, "%s", detail);
 }
 
 static void put_whole(FILE *to, size_t columns, size_t indent, const char *text)
@@ -351,6 +360,12 @@ int progress_event(struct progress *p, const json_t *event, struct err *err)
     return ferror(p->out->to) ? err_set(err, KPEER_EIO, "writing the output failed") : 0;
 }
 
+bool progress_is_own_line(const json_t *event)
+{
+    return writer_is(event, "event", "step-progress") &&
+           !text_after(writer_text(event, "text"), PHRASE_OUTPUT ": ");
+}
+
 int progress_milestone(struct progress *p, const json_t *event, struct err *err)
 {
     const struct form *known = form_of(event);
@@ -358,7 +373,7 @@ int progress_milestone(struct progress *p, const json_t *event, struct err *err)
 
     if (writer_is_data(p->out))
         return writer_line(p->out, event, err);
-    if (strcmp(writer_text(event, "event"), "step-progress") == 0)
+    if (progress_is_own_line(event))
         progress_event_text(event, p->detail, sizeof p->detail);
     if (!known || !known->plain)
         return 0;

@@ -22,6 +22,8 @@ struct progress {
     char detail[200];
     long long phase_ms; /* how long it lasts, at `seen_ms` */
     long long seen_ms;
+    long long rate_ms; /* when a pipe may get the next rate of a copy */
+    bool has_warned;   /* a warning or an error was printed */
 };
 
 void progress_init(struct progress *p, struct writer *out);
@@ -31,6 +33,9 @@ void progress_set(struct progress *p, const char *phase, const char *detail, lon
 
 /* progress_set for long work. A pipe or a file has no live line, so it gets each new `detail` as a line. */
 void progress_report(struct progress *p, const char *phase, const char *detail, long long phase_ms);
+
+/* Whether an event is the progress of a step, and not the output of a program that the step runs. */
+bool progress_is_own_line(const json_t *event);
 
 /* Draws the live line anew, with the board below it where there is one; nothing where there is no terminal.
  */

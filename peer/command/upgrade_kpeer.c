@@ -57,8 +57,8 @@ static void show_plan(FILE *to, const json_t *hosts)
     json_array_foreach(hosts, i, host)
     {
         if (writer_is(host, "kpeer", WAITS))
-            fprintf(to, "%2zu. %s (%s, now %s)\n", ++n, writer_text(host, "name"), writer_text(host, "role"),
-                    writer_text(host, "before"));
+            fprintf(to, "%2zu. %s (%s, now %s) would be upgraded\n", ++n, writer_text(host, "name"),
+                    writer_text(host, "role"), writer_text(host, "before"));
     }
     if (n)
         fprintf(to, "to do it:\n  sudo kpeer upgrade --kpeer\n");

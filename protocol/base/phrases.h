@@ -11,6 +11,12 @@
 #define PHRASE_RESTORED "reverted "
 #define PHRASE_KEPT     "left unchanged "
 
+/* The phase of a progress line that another program wrote. Only the log and `kpeer events` show it. */
+#define PHRASE_OUTPUT "output"
+
+/* Stands in the notes of a plan, where a dry run prints "would". */
+#define PHRASE_WILL " will "
+
 /* Follows a host name in a download error. */
 #define PHRASE_UNRESOLVED " does not resolve"
 

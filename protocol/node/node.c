@@ -7,6 +7,7 @@
 
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/phrases.h"
 #include "protocol/node/state.h"
 
 void node_config_default(struct node_config *cfg)
@@ -250,6 +251,10 @@ static void take_progress(struct node *n, const struct step_progress *p)
     snprintf(text, sizeof text, "%s%s%s", p->phase, p->phase[0] && p->line[0] ? ": " : "", p->line);
     if (run->kind != STEP_APPS_WATCH) /* that one tells of the cluster, not of itself */
         out_progress(n, step_word(run->kind), text)->took_ms = (uint32_t)(n->now_ms - run->started_ms);
+    if (strcmp(p->phase, PHRASE_OUTPUT) == 0) { /* only shows that the main step moves, and where it stalls */
+        part_work.progress(n, p->id, p->line);
+        return;
+    }
     if (run->by->progress)
         run->by->progress(n, p->id, text);
     if (p->id == n->work.main_step && p->line[0])

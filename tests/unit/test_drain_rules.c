@@ -130,7 +130,7 @@ static void test_budgets_that_an_operator_lifts_do_not_block(void **state)
     add_pod("here", "replica", OPERATOR, "");
     assert_finds(NULL, "operator");
     add_pod("here", "replica", OPERATOR, PINNED);
-    assert_finds("before a switchover", "is down");
+    assert_finds("before a switchover", "will be down");
     view.only_tied = true; /* a move cordons no Node */
     assert_int_equal(rules_judge_budget(&view, json_array_get(view.pods, 0), &(struct budget_use){0}),
                      BUDGET_BLOCKS);
@@ -215,7 +215,7 @@ static void test_a_budget_must_allow_all_tied_pods_at_once(void **state)
 
     for (size_t i = 0; i < COUNT_OF(ties); i++) {
         begin_with_trio(ties[i]);
-        assert_finds("lets only 1 of its pods be down, but 2 cannot", "is down");
+        assert_finds("lets only 1 of its pods be down, but 2 cannot", "will be down");
     }
     begin_with_trio("containers: [{resources: {requests: {cpu: '1'}}}]");
     assert_finds(NULL, "fits no other host");
@@ -224,7 +224,7 @@ static void test_a_budget_must_allow_all_tied_pods_at_once(void **state)
     view.moves_volumes = true;
     assert_finds(NULL, NULL);
     json_object_set(json_array_get(view.nodes, 1), "spec", object_of("unschedulable: true"));
-    assert_finds("lets only 1", "is down");
+    assert_finds("lets only 1", "will be down");
 }
 
 static void test_the_last_room_goes_to_a_pod_with_a_budget(void **state)
@@ -242,7 +242,7 @@ static void test_only_a_move_that_helps_is_suggested(void **state)
     struct err err = {0};
 
     begin_with_trio(CLAIM);
-    assert_finds("lets only 1", "is down");
+    assert_finds("lets only 1", "will be down");
     plan_advise(&view, &err);
     assert_non_null(strstr(err.hint, "no other host"));
     add_node("spare");
@@ -282,7 +282,7 @@ static void test_an_application_that_goes_down_is_stopped_last(void **state)
                  *movable = add_pod("here", "b", SET, "");
 
     add_object(view.budgets, SELECTS, ONE_OF_3);
-    assert_finds(NULL, "is down");
+    assert_finds(NULL, "will be down");
     assert_int_equal(rules_stage(&view, movable), DRAIN_MOVABLE);
     assert_int_equal(rules_stage(&view, replica), DRAIN_PROTECTED);
     assert_int_equal(rules_stage(&view, single), DRAIN_TIED);

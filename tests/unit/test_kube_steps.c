@@ -225,7 +225,7 @@ static void test_init(void **state)
     assert_non_null(strstr(get_file("/documents"), "advertiseAddress: \"192.168.56.11\""));
     assert_int_equal(files_in(FILES_PRIVATE_DIR), 0);
     assert_null(strstr(told, TOKEN)); /* kubeadm told it, kpeer did not */
-    assert_non_null(strstr(told, "[preflight] [preflight] Using token: ******.****************"));
+    assert_non_null(strstr(told, "[output] [preflight] Using token: ******.****************"));
 }
 
 /* The kubelet and the runtime are to have the same; a slow host's crictl needs more than its two seconds. */

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/base/phrases.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -376,6 +377,9 @@ static void test_what_a_step_waits_for(void **state)
     world_start(w, 0);
     until_begun(w);
     struct step_progress p = {.id = w->slow_step, .kind = STEP_INIT, .line = "waiting: etcd", .percent = -1};
+    world_feed(w, 0, &(struct node_event){.kind = EV_STEP_PROGRESS, .progress = &p});
+    assert_string_equal(status_of(w, 0).waiting, "kubeadm-init on this host: waiting: etcd");
+    p = (struct step_progress){w->slow_step, STEP_INIT, PHRASE_OUTPUT, "[certs] Generating", -1};
     world_feed(w, 0, &(struct node_event){.kind = EV_STEP_PROGRESS, .progress = &p});
     assert_string_equal(status_of(w, 0).waiting, "kubeadm-init on this host: waiting: etcd");
     world_free(w);

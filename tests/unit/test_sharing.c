@@ -87,7 +87,7 @@ static void test_each_file_is_fetched_once(void **state)
     for (size_t i = 0; i < hosts; i++) {
         assert_int_equal(count_had(&host[i]), FILES);
         /* One may have fetched all before the others began. */
-        assert_int_equal(strstr(host[i].said, " MB/s") != NULL, fetched_by[i] < FILES);
+        assert_int_equal(strstr(host[i].said, "iB/s") != NULL, fetched_by[i] < FILES);
         snprintf(path, sizeof path, "%s/" CONTENT_INCOMING, host[i].dir);
         assert_int_equal(rmdir(path), 0); /* nothing is left in it */
     }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/rate.h"
 #include "peer/base/text.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/temp_root.h"
@@ -86,11 +87,24 @@ static void test_directory(void **state)
     assert_null(file_text(in_root("/absent"), 4));
 }
 
+static void test_rate(void **state)
+{
+    const uint64_t mib = 1 << 20;
+
+    assert_string_equal(RATE_TEXT(20 * mib, 100 * mib, 2000), "20.0 MiB of 100.0 MiB, 10.0 MiB/s, 8 s left");
+    assert_string_equal(RATE_TEXT(mib, 601 * mib, 1000), "1.0 MiB of 601.0 MiB, 1.0 MiB/s, 10 min left");
+    assert_string_equal(RATE_TEXT(mib, 9001 * mib, 1000), "1.0 MiB of 8.8 GiB, 1.0 MiB/s, 2.5 h left");
+    assert_string_equal(RATE_TEXT(20 * mib, 0, 2000), "20.0 MiB, 10.0 MiB/s");
+    assert_string_equal(RATE_TEXT(20 * mib, mib, 2000), "20.0 MiB, 10.0 MiB/s"); /* the total was too low */
+    assert_string_equal(RATE_TEXT(0, mib, 0), "0 KiB of 1.0 MiB, 0 KiB/s");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_lines),
         cmocka_unit_test(test_words),
+        cmocka_unit_test(test_rate),
         cmocka_unit_test(test_overflow),
         cmocka_unit_test_teardown(test_directory, remove_root),
     };

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "peer/base/rate.h"
 #include "peer/executor/base/shared_state.h"
 #include "protocol/base/mem.h"
 
@@ -14,7 +15,7 @@ struct get {
     struct exec_ctx *ctx;
     const struct shared_run *run;
     enum state *state;
-    uint64_t moved_ms, said_ms;
+    uint64_t began_ms, moved_ms, said_ms;
     uint64_t bytes, done_bytes, partial_bytes;
     size_t taken;
     struct content_note note;
@@ -42,8 +43,8 @@ static void note_partial_files(struct get *g)
         bytes += g->state[i] == OPEN ? store_received_bytes(g->ctx, &g->run->item[i]) : 0;
     if (bytes && bytes != g->partial_bytes) {
         g->moved_ms = clock_ms();
-        exec_say(g->ctx, "download", -1, "received %.1f of %.1f MB", (double)(g->done_bytes + bytes) / 1e6,
-                 (double)g->bytes / 1e6);
+        exec_say(g->ctx, "download", -1, "received %s",
+                 RATE_TEXT(g->done_bytes + bytes, g->bytes, g->moved_ms - g->began_ms));
     }
     g->partial_bytes = bytes;
 }
@@ -101,8 +102,8 @@ static void take_item(struct get *g, size_t i)
     }
     g->taken++;
     settle_item(g, i, DONE);
-    exec_say(g->ctx, "download", percent_done(g), "%s from %s: %.1f MB, %.1f MB/s", name, g->note.from,
-             (double)item->size / 1e6, (double)item->size / 1e3 / (double)ms);
+    exec_say(g->ctx, "download", percent_done(g), "%s from %s: %s", name, g->note.from,
+             RATE_TEXT(item->size, 0, ms));
 }
 
 /* What this host is to fetch; others may have come meanwhile, and are heard of afterwards. */
@@ -177,7 +178,7 @@ static int get_all(struct get *g, struct err *err)
 int shared_get(struct exec_ctx *ctx, const struct shared_run *run, struct err *err)
 {
     cleanup_free enum state *state = calloc(run->count + 1, sizeof *state);
-    struct get g = {.ctx = ctx, .run = run, .state = state};
+    struct get g = {.ctx = ctx, .run = run, .state = state, .began_ms = clock_ms()};
     int rc = 0;
 
     if (!state)

@@ -260,11 +260,11 @@ static void find_data(const struct drain_view *view, const json_t *pod, json_t *
             text_append(local, sizeof local, ", ", "%s", claim);
     }
     if (local[0])
-        add_finding(notes, pod, TEXTF("is down while this host is away: its claim %s is local", local));
+        add_finding(notes, pod, TEXTF("will be down while this host is away: its claim %s is local", local));
     else if (rules_is_tied(view, pod) && !view->only_tied && controller_of(pod))
-        add_finding(notes, pod, "is down while this host is away: it fits no other host");
+        add_finding(notes, pod, "will be down while this host is away: it fits no other host");
     if (lost[0])
-        add_finding(notes, pod, TEXTF("loses its emptyDir or ephemeral data: %s", lost));
+        add_finding(notes, pod, TEXTF("will lose its emptyDir or ephemeral data: %s", lost));
     if (left[0] && !strpbrk(left, "\n\033"))
         add_finding(notes, pod, TEXTF("may move without its hostPath data: %s", left));
 }
@@ -299,7 +299,7 @@ static void find_for_pod(const struct drain_view *view, const json_t *pod, json_
     else if (job && fails_job(view, job, pod))
         add_finding(blockers, pod, TEXTF("runs the Job %s, which would fail permanently", apps_name(job)));
     else if (job)
-        add_finding(notes, pod, TEXTF("runs the Job %s, and has to start again", apps_name(job)));
+        add_finding(notes, pod, TEXTF("runs the Job %s, and will have to start again", apps_name(job)));
     if (verdict != BUDGET_ALLOWS)
         add_finding(verdict >= BUDGET_BLOCKS ? blockers : notes, pod,
                     TEXTF("has the PodDisruptionBudget %s, which %s", apps_name(use.budget), reason));

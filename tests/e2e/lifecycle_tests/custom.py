@@ -159,7 +159,7 @@ def upgrade_once(trial, lab, master):
     wait_until("the scheduler has restarted", lambda: master.pods("kube-scheduler") - before and master.run(
         "bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/10259").status == 0, 120)
     all_ready(lab.hosts, 200)
-    master.kpeer("upgrade", upgrade.NEXT_MINOR, "--dry-run", seconds=120).expect(0, "will not keep: livenessProbe")
+    master.kpeer("upgrade", upgrade.NEXT_MINOR, "--dry-run", seconds=120).expect(0, "would not keep: livenessProbe")
     master.kpeer("upgrade", upgrade.NEXT_MINOR, seconds=upgrade.UPGRADE_SECONDS).expect(0)
     assert upgrade.versions(master) == {f"v{upgrade.NEXT}"}
     master.sh("grep 'failureThreshold: 9' /var/lib/kpeer/edited-manifests/kube-scheduler-*.yaml").expect(0)

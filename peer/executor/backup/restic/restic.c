@@ -6,6 +6,7 @@
 
 #include "peer/base/credentials.h"
 #include "peer/base/file.h"
+#include "peer/base/rate.h"
 #include "peer/base/volumes.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/patience.h"
@@ -15,7 +16,7 @@
 #define ARGV_MAX       (RESTIC_ARGS_MAX + 32)
 #define QUERY_MS       60000
 #define STALL_MS       600000
-#define REPORT_MS      5000
+#define QUIET_MS       5000                 /* a shorter run reports no progress */
 #define PROGRESS_BYTES 65536                /* retries and lock refreshes stay below this */
 #define PRUNE_BYTES    ((uint64_t)32 << 20) /* deleting old backups needs space too */
 #define PROC_BYTES     4096
@@ -29,7 +30,7 @@ struct watch {
     struct exec_ctx *ctx;
     const struct restic_call *call;
     struct space_guard disks[3];
-    uint64_t moved_bytes, moved_ms, reported_ms;
+    uint64_t moved_bytes, moved_ms, began_ms;
     char cause[SPAWN_LINE_BYTES]; /* the first line of its errors */
     pid_t pid;
     bool full;
@@ -128,11 +129,9 @@ static int check_process(void *arg, pid_t pid, uint64_t *end_ms, struct err *err
         w->moved_bytes = read + written;
         w->moved_ms = now_ms;
     }
-    if (w->call->doing && now_ms > w->reported_ms + REPORT_MS) {
-        w->reported_ms = now_ms;
-        exec_say(w->ctx, NULL, -1, "%s: %s read, %s written", w->call->doing, TEXT_SIZE(read),
-                 TEXT_SIZE(written));
-    }
+    if (w->call->doing && now_ms > w->began_ms + QUIET_MS)
+        exec_say(w->ctx, NULL, -1, "%s: %s", w->call->doing,
+                 RATE_TEXT(w->call->target ? written : read, w->call->total_bytes, now_ms - w->began_ms));
     if (w->full || now_ms > w->moved_ms + (w->call->doing ? STALL_MS : QUERY_MS))
         return err_set(err, KPEER_EIO, "the repository does not respond%s%s", w->cause[0] ? ": " : "",
                        w->cause);
@@ -297,7 +296,7 @@ static int spawn_restic(struct watch *w, const json_t *access, json_t *paths, st
 int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_call *call,
                struct spawn_result *res, struct err *err)
 {
-    struct watch w = {ctx, call, .moved_ms = clock_ms(), .reported_ms = clock_ms()};
+    struct watch w = {ctx, call, .moved_ms = clock_ms(), .began_ms = clock_ms()};
     __attribute__((cleanup(remove_files))) struct private_files files = {.paths = json_object()};
     cleanup_result struct spawn_result own = {0};
     int code = file_make_dirs(FILES_STATE(ctx, "repository"), S_IRWXU, err);

@@ -27,6 +27,7 @@ struct restic_call {
     /* Called every SPAWN_LOOK_MS with all that restic has written; may be NULL. An error stops restic. */
     int (*watch)(void *arg, uint64_t written_bytes, struct err *err);
     void *watch_arg;
+    uint64_t total_bytes; /* that it writes to `target`, or else reads; 0: unknown */
 };
 
 /* `access` has location, password, key_id and credentials (settings.h). `res` may be NULL. KPEER_ENOTFOUND:

@@ -143,8 +143,11 @@ int upload_run(struct upload *u, const struct upload_request *request, json_t **
     struct restic_call call = {RESTIC_ARGS("backup", "--json", "--tag", RESTIC_VOLUME_TAG, "--host",
                                            restic_host(u->ctx, u->order), request->view,
                                            reads_all ? "--force" : parent),
-                               .doing = yamljson_text(u->claim, "claim"), .lacks_files = request->live,
-                               .watch = watch_time, .watch_arg = &run};
+                               .doing = yamljson_text(u->claim, "claim"),
+                               .lacks_files = request->live,
+                               .watch = watch_time,
+                               .watch_arg = &run,
+                               .total_bytes = reads_all ? u->disk_bytes : 0};
     run.call = &call;
     forbid_links(request->view);
     int code = restic_read(u->ctx, u->order, &call, summary, err);

@@ -81,10 +81,10 @@ int restore_fetch_volume(struct exec_ctx *ctx, const json_t *order, const json_t
     const char *complete = TEXTF("%s/%s", scratch, yamljson_text(entry, "id")),
                *partial = TEXTF("%s.partial", complete);
     bool keeps_holes = restic_is_from(ctx, SPARSE_MINOR);
-    const struct restic_call call = {RESTIC_ARGS("restore", "--no-lock", "--target", partial,
-                                                 keeps_holes ? "--sparse" : "--quiet", "--",
-                                                 yamljson_text(entry, "snapshot")),
-                                     claim, .target = partial};
+    const struct restic_call call = {
+        RESTIC_ARGS("restore", "--no-lock", "--target", partial, keeps_holes ? "--sparse" : "--quiet", "--",
+                    yamljson_text(entry, "snapshot")),
+        claim, .target = partial, .total_bytes = (uint64_t)yamljson_number(entry, "bytes")};
     cleanup_result struct spawn_result res = {0};
 
     if (access(complete, F_OK) == 0)

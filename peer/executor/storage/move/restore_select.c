@@ -30,7 +30,7 @@ static void describe_snapshot(const struct selection *s, const json_t *saved, bo
 {
     const char *name = yamljson_text(saved, "claim");
 
-    NOTE(s, "claim %s %s the data of %s (%s)", name, exists ? "gets" : "is created again with",
+    NOTE(s, "claim %s will %s the data of %s (%s)", name, exists ? "get" : "be recreated with",
          BACKUP_NAME(yamljson_number(saved, "made_s")), TEXT_SIZE(yamljson_number(saved, "bytes")));
     if (json_object_get(saved, "warning"))
         NOTE(s, "the backup of %s may be inconsistent: %s", name, yamljson_text(saved, "warning"));
@@ -202,7 +202,7 @@ static void find_users(const struct planning *p, const struct selection *s, cons
             continue;
         struct budget_use use;
         (void)rules_judge_budget(&(struct drain_view){.budgets = s->budgets}, pod, &use);
-        NOTE(s, "pod %s/%s stops once all data is fetched%s%s", yamljson_text(pod, "metadata.namespace"),
+        NOTE(s, "pod %s/%s will stop once all data is fetched%s%s", yamljson_text(pod, "metadata.namespace"),
              apps_name(pod), use.budget ? ", regardless of the PodDisruptionBudget " : "",
              apps_name(use.budget));
     }

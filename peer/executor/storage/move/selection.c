@@ -97,7 +97,8 @@ static int add_claim(const struct search *x, const char *name, struct err *err)
         return err_set(err, KPEER_ELIMIT, "more than %d claims would have to move together",
                        MIGRATION_VOLUMES_MAX);
     mem_clip_text(m->volume[m->volume_count++], APPS_VOLUME_BYTES, v.id);
-    json_array_append_new(x->s->notes, json_sprintf("claim %s moves from %s to %s", claim, host, m->target));
+    json_array_append_new(x->s->notes,
+                          json_sprintf("claim %s will move from %s to %s", claim, host, m->target));
     json_t *entry = json_pack("{s:s,s:s,s:s,s:b}", "id", v.id, "claim", claim, "uid", v.uid, "retain",
                               (v.flags & VOLUME_RETAIN) != 0);
     return json_array_append_new(x->s->volumes, entry) ? err_set(err, KPEER_ENOMEM, "out of memory") : 0;
@@ -161,8 +162,8 @@ static int check_placement(const struct search *x, const json_t *pod, struct err
     if (pinned[0] ? strcmp(pinned, x->m->target) != 0 : placement_check(pod, x->s->pods, nodes, &why) != 0)
         json_array_append_new(x->objections, json_sprintf("pod %s/%s cannot run on %s: %s", x->space,
                                                           apps_name(pod), x->m->target, why.text));
-    json_array_append_new(x->s->notes,
-                          json_sprintf("pod %s/%s is stopped for the final copy", x->space, apps_name(pod)));
+    json_array_append_new(
+        x->s->notes, json_sprintf("pod %s/%s will be stopped for the final copy", x->space, apps_name(pod)));
     return code;
 }
 

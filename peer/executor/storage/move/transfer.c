@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/rate.h"
 #include "peer/base/text.h"
 #include "peer/base/volumes.h"
 #include "peer/executor/storage/move/content.h"
@@ -130,6 +131,7 @@ int transfer_serve(const struct transfer *t, struct err *err)
 struct fetch {
     const struct transfer *t;
     struct tunnel tunnel;
+    uint64_t began_ms;
     bool changed; /* a pass has found a difference */
 };
 
@@ -151,14 +153,11 @@ static int send_request(struct fetch *f, const char *request, struct err *err)
 static int report_progress(void *arg, pid_t group, uint64_t *end_ms, struct err *err)
 {
     const struct fetch *f = arg;
-    uint64_t bytes = f->tunnel.received_bytes, total = f->t->total_bytes;
 
     (void)group, (void)end_ms, (void)err;
-    if (!f->t->final && bytes < total)
-        exec_say(f->t->ctx, NULL, (int32_t)(bytes * 100 / total), "copied %s of %s", TEXT_SIZE(bytes),
-                 TEXT_SIZE(total));
-    else if (!f->t->final)
-        exec_say(f->t->ctx, NULL, -1, "copied %s", TEXT_SIZE(bytes));
+    if (!f->t->final)
+        exec_say(f->t->ctx, NULL, -1, "copied %s",
+                 RATE_TEXT(f->tunnel.received_bytes, f->t->total_bytes, clock_ms() - f->began_ms));
     return 0;
 }
 
@@ -230,7 +229,7 @@ static int copy_volumes(struct fetch *f, struct err *err)
 
 int transfer_fetch(const struct transfer *t, struct err *err)
 {
-    struct fetch f = {.t = t};
+    struct fetch f = {.t = t, .began_ms = clock_ms()};
     cleanup_fd int disk = open(t->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int code = disk < 0 ? err_errno(err, errno, "cannot open %s", t->directory) : copy_volumes(&f, err);
 
