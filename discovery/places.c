@@ -1,6 +1,9 @@
 #include "discovery/places.h"
 
+#include <arpa/inet.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "discovery/pin.h"
 
@@ -19,6 +22,39 @@ size_t places_find(const struct nic_table *t, const struct evidence_pin *pin,
         }
     }
     return n;
+}
+
+const struct evidence_place *places_choose(const struct evidence_place *places, size_t n,
+                                           const struct address *routed)
+{
+    const struct evidence_place *first = NULL;
+    struct address nat;
+    bool several = false;
+    (void)address_parse(PLACES_NAT_ADDRESS, &nat);
+    for (size_t i = 0; i < n; i++) {
+        if (n > 1 && address_equal(&places[i].net.address, &nat))
+            continue;
+        if (address_equal(&places[i].net.address, routed))
+            return &places[i];
+        first = first ? first : &places[i];
+        several |= first->index != places[i].index;
+    }
+    return several ? NULL : first;
+}
+
+struct address places_routed_address(void)
+{
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = inet_addr("192.0.2.1")}, from = {0};
+    socklen_t bytes = sizeof from;
+    struct address routed = {0};
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return routed;
+    if (connect(fd, (struct sockaddr *)&to, sizeof to) == 0 &&
+        getsockname(fd, (struct sockaddr *)&from, &bytes) == 0)
+        (void)address_parse(inet_ntoa(from.sin_addr), &routed);
+    close(fd);
+    return routed;
 }
 
 static void add_net(struct host_nets *nets, const struct network *net)

@@ -11,6 +11,17 @@
 size_t places_find(const struct nic_table *t, const struct evidence_pin *pin,
                    struct evidence_place out[static EVIDENCE_PLACES_MAX]);
 
+/* VirtualBox and QEMU give this address to each machine, behind a private NAT. */
+#define PLACES_NAT_ADDRESS "10.0.2.15"
+
+/* The place for a host that has no peer to verify an address: its only interface besides a private NAT, or
+ * else the one with the source address `routed` of the default route. NULL if there is no clear choice. */
+const struct evidence_place *places_choose(const struct evidence_place *places, size_t n,
+                                           const struct address *routed);
+
+/* The source address of the default route; zero if there is none. Sends nothing. */
+struct address places_routed_address(void);
+
 /* The networks of this host and its hardware addresses. */
 void places_networks(const struct nic_table *t, const struct evidence_pin *pin, struct host_nets *out);
 

@@ -31,8 +31,9 @@ the ways to join.
 *The election* starts as soon as the number of hosts in *--expect* see each other. Without that flag, it starts when
 no new host has appeared for three seconds (_settle_ in *kpeer.yaml*(5)). A network partition during that time can
 produce two clusters; they report the conflict when they meet, and are not merged. Hosts that start later join. A
-single host has no peer to verify its address, so it creates a cluster only with *--interface* or *--subnet*: at once
-with *--expect 1*, otherwise after six settle periods.
+single host has no peer to verify its address, so it creates a cluster only with *--expect 1*, or after six settle
+periods with *--interface* or *--subnet*. With *--expect 1* alone and no other group on the network, it uses its only
+interface, or else that of the default route; it avoids the NAT address 10.0.2.15 of VirtualBox and QEMU.
 
 *The host* is first repaired and checked, as by *kpeer preflight --fix*. A failed check blocks it, and is repeated
 every 30 seconds. Images are pulled during the election, as by *kpeer images pull*. *kpeer leave* reverts all changes.

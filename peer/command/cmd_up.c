@@ -15,26 +15,24 @@ static void tell_install_line(struct progress *p, const char *line)
     }
 }
 
-static int invite_hosts(struct up *up, struct err *err)
+int up_invite(struct call *call, struct progress *p, struct err *err)
 {
     json_auto_t *answer = NULL;
-    int code = up_connect(up, err);
+    int code = command_ask(call, "invite", NULL, UP_ANSWER_MS, &answer, err);
 
-    if (!code)
-        code = control_ask(up->status.client, "invite", NULL, UP_ANSWER_MS, &answer, err);
     if (code)
         return code;
-    if (writer_is_data(up->progress.out)) {
+    if (writer_is_data(p->out)) {
         json_auto_t *line = json_pack("{s:O}", "invitation", answer);
 
-        writer_line(up->progress.out, line, NULL);
+        writer_line(p->out, line, NULL);
     }
     if (json_is_true(json_object_get(answer, "replaced")))
-        progress_say(&up->progress, TINT_WARN, "the previous code is no longer valid");
-    progress_say(&up->progress, TINT_GOOD, "on each other host, within %d minutes:",
+        progress_say(p, TINT_NONE, "the previous code is no longer valid");
+    progress_say(p, TINT_GOOD, "on each other host, within %d minutes:",
                  (int)json_integer_value(json_object_get(answer, "seconds")) / 60);
-    progress_type(&up->progress, "sudo kpeer up --code %s", writer_text(answer, "code"));
-    tell_install_line(&up->progress, writer_text(answer, "install"));
+    progress_type(p, "sudo kpeer up --code %s", writer_text(answer, "code"));
+    tell_install_line(p, writer_text(answer, "install"));
     return 0;
 }
 
@@ -74,7 +72,7 @@ int cmd_up(struct call *call, struct err *err)
     if (code && up.before)
         up_go_back(&up);
     if (!code && command_flag(call, "invite") && !command_stopped())
-        code = invite_hosts(&up, err);
+        code = up_invite(call, &up.progress, err);
     command_stop_by_signals();
     if (!code)
         code = command_stopped() ? up_detached(&up) : up_watch(&up, since_ms, err);

@@ -11,7 +11,7 @@ static void show_way(FILE *to, const json_t *answer)
     const json_t *way = json_object_get(answer, "way"), *one;
     size_t i;
 
-    fprintf(to, "Kubernetes %s", writer_text(answer, "version"));
+    fprintf(to, "would upgrade Kubernetes %s", writer_text(answer, "version"));
     json_array_foreach(way, i, one) fprintf(to, " -> %s", json_string_value(one));
     fprintf(to, "\n");
 }

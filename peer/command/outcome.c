@@ -97,10 +97,10 @@ void outcome_tell(struct progress *p, const struct outcome *o)
         writer_duration(took + strlen(took), sizeof took - strlen(took), o->took_ms);
     }
     progress_say(p, TINT_GOOD, "%s: %s is a %s of the cluster at %s (Kubernetes %s)%s",
-                 o->rehearsed                   ? "dry run"
-                 : lacks_network                ? "joined"
-                 : o->took_ms || o->has_problem ? "ready"
-                                                : "all is well",
+                 o->rehearsed                                    ? "dry run"
+                 : lacks_network                                 ? "joined"
+                 : o->took_ms || o->has_problem || p->has_warned ? "ready"
+                                                                 : "all is well",
                  writer_text(s, "name"), writer_text(s, "role"), writer_text(cluster, "endpoint"),
                  writer_text(cluster, "kubernetes"), took);
     if (json_array_size(members) && !lacks_network)
@@ -109,6 +109,6 @@ void outcome_tell(struct progress *p, const struct outcome *o)
         tell_rehearsal(p, o->flags);
     else if (lacks_network)
         tell_install_network(p, cluster, o->flags);
-    else if (o->took_ms)
+    else if (o->took_ms && !o->is_established)
         tell_first_app(p, members, o->flags, o->has_pool);
 }

@@ -14,8 +14,9 @@ struct outcome {
     long long took_ms;              /* how long `up` was at it; 0: it was ready before */
     bool has_problem;               /* the caller prints it afterwards */
     bool rehearsed;
-    bool has_pool;     /* load_balancer_ips is set */
-    const char *flags; /* that every command for this agent needs, each after a blank; "" for none */
+    bool is_established; /* this call did not create the Node, or it has restored a cluster */
+    bool has_pool;       /* load_balancer_ips is set */
+    const char *flags;   /* that every command for this agent needs, each after a blank; "" for none */
 };
 
 void outcome_tell(struct progress *p, const struct outcome *o);

@@ -11,6 +11,7 @@
 #include "peer/command/daemon.h"
 #include "peer/command/local.h"
 #include "peer/command/restore_anew.h"
+#include "peer/command/up.h"
 #include "protocol/base/mem.h"
 
 #define STATUS_MS 5000
@@ -110,15 +111,15 @@ int restore_anew(struct call *call, const uint8_t *digest, const uint8_t *key, b
     if (code)
         return code;
     fputs("The backup is intact. The cluster is recreated from it on this host:\n", stderr);
-    const char *const more[] = {"--invite", "--expect=1",
-                                *interface ? TEXTF("--interface=%s", interface) : NULL, NULL};
+    const char *const more[] = {"--expect=1", *interface ? TEXTF("--interface=%s", interface) : NULL, NULL};
     invites &= call->cfg.trust != TRUST_SUBNET;
-    code = daemon_run_up(call, more + 1, err);
+    code = daemon_run_up(call, more, err);
     if (code && !(code == 1 && is_node_working(call)))
         return code;
     if (invites) { /* only now, or a host would join before the lost Nodes are removed */
         fputs("The cluster is back. Its volumes are restored as the other hosts join.\n", stderr);
-        (void)daemon_run_up(call, more, err);
+        if (up_invite(call, &(struct progress){.out = &call->out}, err))
+            fprintf(stderr, "%s\nTo add the other hosts: sudo kpeer up --invite\n", err->text);
         return 0;
     }
     fputs("The cluster is back. The Nodes of the lost hosts were removed; their pods start again where there "

@@ -1,8 +1,7 @@
 /*
  * The parts of `kpeer up`: cmd_up.c reads its flags and calls the others in their order; up_agent.c sees that
  * an agent runs with the settings and the key of today, which up_check.c looks at first; up_watch.c shows
- * what happens until this host is ready, which up_look.c asks it; up_end.c says how it ended. Nobody else
- * includes this.
+ * what happens until this host is ready, which up_look.c asks it; up_end.c says how it ended.
  */
 #ifndef KPEER_UP_H
 #define KPEER_UP_H
@@ -30,6 +29,7 @@ struct up {
     struct control_client *events;
     struct up_question status, members;
     bool stood;        /* this host was ready before this call */
+    bool established;  /* as in struct outcome */
     bool silent;       /* told that the agent does not answer */
     bool told_invited; /* told that it waits for invited hosts */
     int failed_code;   /* of the last step that failed */
@@ -72,6 +72,9 @@ int up_stop_for_new_key(struct up *up, struct err *err);
 
 /* After a start with new settings that failed: the agent that ended for it runs again, with its old ones. */
 void up_go_back(struct up *up);
+
+/* Opens an invitation, and prints the command for the other hosts. `kpeer restore` uses it too. */
+int up_invite(struct call *call, struct progress *p, struct err *err);
 
 /* Connects for the questions, where that is not done yet, and undoes it. */
 int up_connect(struct up *up, struct err *err);

@@ -166,6 +166,7 @@ int up_resume(struct up *up, struct err *err)
         code = up_timed_out(up, err);
     if (code == 0)
         code = rehearsal_same(&up->call->cfg, up->status.last, err);
+    up->established |= strcmp(up_phase(up), "ready") == 0 && !outcome_lacks_network(up->status.last);
     if (!code)
         code = take_changes(up, err);
     if (code == KPEER_ENOAGENT)
@@ -202,14 +203,19 @@ static int start_agent(struct up *up, struct err *err)
             &up->progress, TINT_NONE,
             "an agent is running here: this dry run uses port %u, and only finds hosts that use it too",
             up->call->cfg.port);
+    up->established |= config_has_state(&up->call->cfg, "agent/cluster") ||
+                       config_has_state(&up->call->cfg, "executor/adopted");
     code = config_check_start(&up->call->cfg, err);
-    if (!code && starts_group(up->call) && up->call->cfg.fix && !up->call->cfg.dry_run)
+    bool is_first = starts_group(up->call);
+    if (!code && is_first && up->call->cfg.fix && !up->call->cfg.dry_run)
         code = sources_check_registries(up->call, false, err);
     if (!code && mirrors[up->call->cfg.mirror].trusts)
         progress_say(&up->progress, TINT_NONE, "packages and images come from mirrors of %s",
                      mirrors[up->call->cfg.mirror].trusts);
     if (!code)
         code = up_key(up->call, &up->progress, err);
+    if (!code)
+        up_choose_interface(up->call, &up->progress, is_first);
     for (size_t i = 0; !code && !up->call->cfg.dry_run && i < up->call->setting_count; i++)
         config_own_forget(&up->call->cfg, up->call->setting[i].key);
     command_stop_by_signals(); /* from here on ^C leaves an agent behind, and says so */

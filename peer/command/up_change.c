@@ -207,7 +207,8 @@ void up_change_find(struct call *call, const json_t *runs, const json_t *members
     }
     if (!now->dry_run)
         compare_credentials(now, runs, out);
-    if (!out->kept[0] && !now->dry_run)
+    /* Loaded again with the settings that stay: they include `trust` and `key_file`. */
+    if (!out->kept[0] && !now->dry_run && load_config(call, runs, now, NULL) == 0)
         compare_key(now, runs, members, out);
 }
 

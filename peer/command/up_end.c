@@ -98,6 +98,7 @@ int up_ready(struct up *up, struct err *err)
                                    .members = members,
                                    .took_ms = up->stood ? 0 : progress_now_ms() - up->started_ms,
                                    .has_problem = json_array_size(causes) > 0 || has_problem(notes),
+                                   .is_established = up->established,
                                    .rehearsed = up->call->cfg.dry_run,
                                    .flags = folders_flags()});
     for (size_t i = 0; i < json_array_size(causes); i++) {

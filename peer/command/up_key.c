@@ -7,6 +7,7 @@
 #include "discovery/listen.h"
 #include "discovery/meet.h"
 #include "discovery/pin.h"
+#include "discovery/places.h"
 #include "peer/command/folders.h"
 #include "peer/command/sources.h"
 #include "peer/config/keyfile.h"
@@ -199,4 +200,30 @@ int up_key(struct call *call, struct progress *p, struct err *err)
     if (heard.group_count || heard.newcomer_count)
         return refuse_keyless(&heard, err);
     return make_key(call, p, err);
+}
+
+/* ---- a single host ---- */
+
+void up_choose_interface(struct call *call, struct progress *p, bool has_listened)
+{
+    static struct evidence_place places[EVIDENCE_PLACES_MAX]; /* the setting points into it */
+    cleanup_free struct nic_table *nics = malloc(sizeof *nics);
+    const struct address routed = places_routed_address();
+    struct listen_result heard = {0};
+    struct evidence_pin pin;
+    struct early_where where;
+
+    if (call->cfg.expect != 1 || config_has_state(&call->cfg, "agent/cluster") || !nics ||
+        call->setting_count == COUNT_OF(call->setting) || find_subnet(&call->cfg, &where, &pin, NULL) ||
+        pin_is_set(&pin) || pin_list(&pin, nics, NULL))
+        return;
+    const struct evidence_place *place = places_choose(places, places_find(nics, &pin, places), &routed);
+    /* A group that is already here may be this host's, on any interface. */
+    if (!place || (!has_listened && discovery_listen(&where, LISTEN_MS, &heard, NULL)) || heard.group_count)
+        return;
+    call->setting[call->setting_count++] =
+        (struct config_setting){.key = config_find_key("interface"), .value = place->name};
+    mem_clip_text(call->cfg.interface, sizeof call->cfg.interface, place->name);
+    progress_say(p, TINT_NONE, "using the interface %s; hosts that join later must be able to reach it",
+                 place->name);
 }

@@ -1,11 +1,10 @@
 /* Causes that lie between the hosts: who hears whom, and on which interface. */
+#include "discovery/places.h"
 #include "peer/command/why_state.h"
 
 /* What multicast does not bring has been tried by datagrams to that very host. */
 #define OPEN_PORT                                                                                            \
     "let UDP 7373 through %s; to see what drops it: `sudo nft list ruleset`, `sudo iptables -S INPUT`"
-
-#define NAT_ADDRESS "10.0.2.15" /* VirtualBox and QEMU give it to each machine, behind a NAT of its own */
 
 /* Whoever is at an address: the members that are known there, else the address alone. */
 static json_t *hosts_at(const struct why *w, const char *address)
@@ -180,7 +179,7 @@ void why_find_too_few(struct why *w)
     char where[WHY_TEXT_BYTES];
     bool inviting = why_flag(w->status, "inviting");
     bool keyed = !inviting && here == 1 && why_is(w->status, "trust", "key");
-    json_auto_t *shared = why_select(w->listens, "address", NAT_ADDRESS, false);
+    json_auto_t *shared = why_select(w->listens, "address", PLACES_NAT_ADDRESS, false);
     const char *own = writer_text(w->status, "address");
 
     /* In a cloud, and wherever multicast and broadcast do not pass, one address is enough for all. */

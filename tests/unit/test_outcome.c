@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "peer/command/operate.h"
 #include "peer/command/outcome.h"
 #include "protocol/wire/step.h"
 
@@ -41,9 +42,76 @@ static void test_long_names(void **state)
     json_decref(members);
 }
 
+static bool prints(struct outcome o, const char *warning, const char *words)
+{
+    json_auto_t *status = json_object();
+    char *text = NULL;
+    size_t n = 0;
+    struct writer out = {.to = open_memstream(&text, &n)};
+    struct progress p;
+
+    o.status = status;
+    o.flags = "";
+    progress_init(&p, &out);
+    if (warning)
+        progress_say(&p, TINT_WARN, "%s", warning);
+    outcome_tell(&p, &o);
+    fclose(out.to);
+    bool found = strstr(text, words);
+    free(text);
+    return found;
+}
+
+static void test_all_is_well_never_follows_a_warning(void **state)
+{
+    assert_true(prints((struct outcome){0}, NULL, "all is well: "));
+    assert_true(prints((struct outcome){0}, "the key file is missing", "\nready: "));
+}
+
+static void test_only_a_new_node_suggests_a_test_app(void **state)
+{
+    assert_true(prints((struct outcome){.took_ms = 1}, NULL, "test app"));
+    assert_false(prints((struct outcome){.took_ms = 1, .is_established = true}, NULL, "test app"));
+}
+
+static void test_a_pipe_gets_few_rates_and_a_dry_run_says_would(void **state)
+{
+    char *text = NULL;
+    size_t n = 0;
+    struct writer out = {.to = open_memstream(&text, &n)};
+    struct progress p;
+
+    progress_init(&p, &out);
+    progress_report(&p, "move", "copied 1.0 MiB, 1.0 MiB/s", 0);
+    progress_report(&p, "move", "copied 2.0 MiB, 1.0 MiB/s", 0);
+    progress_report(&p, "move", "stopping pods", 0);
+    operate_show_note(&p, "pod a/b will stop", true);
+    operate_show_note(&p, "pod a/b will stop", false);
+    fclose(out.to);
+    assert_string_equal(text,
+                        "copied 1.0 MiB, 1.0 MiB/s\nstopping pods\npod a/b would stop\npod a/b will stop\n");
+    free(text);
+}
+
+static void test_output_of_other_programs_is_not_progress(void **state)
+{
+    json_auto_t *own =
+        json_pack("{s:s,s:s}", "event", "step-progress", "text", "packages: installing 2 packages");
+    json_auto_t *apt = json_pack("{s:s,s:s}", "event", "step-progress", "text", "output: Unpacking restic");
+
+    assert_true(progress_is_own_line(own));
+    assert_false(progress_is_own_line(apt));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_long_names)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_long_names),
+        cmocka_unit_test(test_a_pipe_gets_few_rates_and_a_dry_run_says_would),
+        cmocka_unit_test(test_output_of_other_programs_is_not_progress),
+        cmocka_unit_test(test_all_is_well_never_follows_a_warning),
+        cmocka_unit_test(test_only_a_new_node_suggests_a_test_app),
+    };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -227,6 +227,19 @@ static void test_another_key(void **state)
     secret_free(later);
 }
 
+static void test_a_trusted_subnet_needs_no_key_file(void **state)
+{
+    uint8_t raw[GROUP_KEY_BYTES], id[GROUP_ID_BYTES];
+
+    secret_subnet_key(raw);
+    struct secret *subnet = secret_new(raw);
+    secret_group_id(subnet, id);
+    secret_free(subnet);
+    mem_hex(group, id, sizeof id);
+    unlink(strchr(key_file, '/'));
+    nothing(change_of(WORDS("--trust-subnet"), NO_WORDS, true));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -238,6 +251,7 @@ int main(void)
         TEST(test_a_member_may_ask_for_another_version),
         TEST(test_more_masters_in_the_file_need_no_leave),
         TEST(test_another_key),
+        TEST(test_a_trusted_subnet_needs_no_key_file),
     };
     if (sodium_init() < 0)
         return 1;

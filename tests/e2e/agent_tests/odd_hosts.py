@@ -147,3 +147,43 @@ def test_the_master_shows_why_it_cannot_admit_a_host(trial: Trial) -> None:
     host.sh("nft delete table netdev wire").expect(0)
     up.wait(200).expect(0)
     assert master.status()["admission_error"] is None
+
+
+def test_a_second_port_is_not_another_machine(trial: Trial) -> None:
+    """Two macvlans act as two ports on one switch. Linux answers for the first one's address on both."""
+    host = trial.lab(1).hosts[0]
+    host.sh("ip link set eth1 down; ip address flush dev eth1; ip link set eth1 name wire arp off up; "
+            "for port in eth1 eth2; do ip link add link wire $port type macvlan mode bridge; "
+            f"ip link set $port arp on up; done; ip address add {host.address}/24 dev eth1").expect(0)
+    assert_finding(host, "address", "ok")
+
+
+def test_a_host_that_is_its_own_name_server(trial: Trial) -> None:
+    host = trial.lab(1).hosts[0]
+    host.sh("dnsmasq --conf-file=/dev/null --no-resolv --no-hosts --user=root --bind-interfaces --address=/#/ "
+            f"--listen-address=127.0.0.1,{host.address}; echo nameserver 127.0.0.1 >/etc/resolv.conf").expect(0)
+    assert_finding(host, "dns", "warn", "loopback")
+    host.kpeer("preflight", "--fix").expect(0, "dns +ok")
+    assert host.get("/etc/kpeer/resolv.conf").endswith(f"\nnameserver {host.address}\n")
+
+
+@seldom
+def test_a_member_without_a_name_server_keeps_its_warning(trial: Trial) -> None:
+    host = trial.lab(1).hosts[0]
+    host.sh("ln -sf ../run/systemd/resolve/stub-resolv.conf /etc/resolv.conf").expect(0)
+    host.up("--expect", "1", "--interface", "eth1").wait(200).expect(0)
+    assert_finding(host, "dns", "warn", "placeholder")
+    host.kpeer("preflight", "--fix").expect(0, "dns +warn")
+
+
+@seldom
+def test_a_single_host_without_a_default_route(trial: Trial) -> None:
+    """It chooses its interface, prints no output of kubeadm, and can admit a second host."""
+    lab = trial.lab(1)
+    master = lab.hosts[0]
+    master.sh("ip route flush default").expect(0)
+    done = master.up("--expect", "1").wait(200).expect(0, "using the interface eth1", "deploy a test app")
+    assert "[certs]" not in done.text
+    master.kpeer("events", "--no-follow").expect(0, r"output: \[certs\]")
+    assert "test app" not in master.up("--log-level", "debug").wait(100).expect(0, "restarting the agent").text
+    lab.add().up().wait(200).expect(0)
