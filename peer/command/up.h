@@ -30,6 +30,7 @@ struct up {
     struct up_question status, members;
     bool stood;        /* this host was ready before this call */
     bool established;  /* as in struct outcome */
+    bool restores;     /* `kpeer restore` has started this call */
     bool silent;       /* told that the agent does not answer */
     bool told_invited; /* told that it waits for invited hosts */
     int failed_code;   /* of the last step that failed */

@@ -203,8 +203,8 @@ static int start_agent(struct up *up, struct err *err)
             &up->progress, TINT_NONE,
             "an agent is running here: this dry run uses port %u, and only finds hosts that use it too",
             up->call->cfg.port);
-    up->established |= config_has_state(&up->call->cfg, "agent/cluster") ||
-                       config_has_state(&up->call->cfg, "executor/adopted");
+    up->restores = config_has_state(&up->call->cfg, "executor/adopted");
+    up->established |= up->restores || config_has_state(&up->call->cfg, "agent/cluster");
     code = config_check_start(&up->call->cfg, err);
     bool is_first = starts_group(up->call);
     if (!code && is_first && up->call->cfg.fix && !up->call->cfg.dry_run)

@@ -108,8 +108,9 @@ int up_ready(struct up *up, struct err *err)
         progress_say(&up->progress, TINT_WARN, "%s", text);
         progress_advise(&up->progress, "  try: ", writer_text(json_array_get(causes, i), "next"));
     }
-    for (size_t i = 0; i < json_array_size(notes); i++)
-        print_note(up, json_array_get(notes, i));
+    for (size_t i = 0; i < json_array_size(notes); i++) /* a restored cluster has no volumes to back up yet */
+        if (!up->restores || !writer_is(json_array_get(notes, i), "name", "backup-pending"))
+            print_note(up, json_array_get(notes, i));
     return 0;
 }
 

@@ -199,8 +199,8 @@ static bool describe_fixable(const struct resolver *r, char *out, size_t out_byt
         snprintf(out, out_bytes, "%s names %.20s, an address inside the cluster's networks", r->file,
                  in_cluster);
     else if (find_used(r, SERVER_PLACEHOLDER))
-        snprintf(out, out_bytes, "pods cannot resolve external names: %s has a placeholder for a name server",
-                 r->file);
+        snprintf(out, out_bytes,
+                 "%s has a placeholder instead of name servers, so pods resolve no external names", r->file);
     else if (r->conf.server_count == 0)
         snprintf(out, out_bytes, "%s names no name server", r->file);
     else if (!answers && find_server(r, SERVER_ANSWERS, RESOLV_SERVERS_MAX))
