@@ -14,7 +14,7 @@ endfunction()
 
 file(GLOB base_sources CONFIGURE_DEPENDS base/*.c)
 add_library(kpeer_base STATIC ${base_sources})
-target_link_libraries(kpeer_base PUBLIC kpeer_protocol PkgConfig::JANSSON)
+target_link_libraries(kpeer_base PUBLIC kpeer_protocol PkgConfig::JANSSON PkgConfig::YAML)
 
 file(GLOB_RECURSE executor_sources CONFIGURE_DEPENDS executor/*.c)
 foreach(manifest flannel policy probe trial caller claim init join token restore)

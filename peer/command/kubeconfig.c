@@ -3,7 +3,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "peer/executor/formats/yamltree.h"
+#include "peer/executor/formats/yamljson.h"
 #include "protocol/base/mem.h"
 
 #define FETCH_MS 60000
@@ -16,44 +16,37 @@ static bool is_known(const char *key)
         "context",    "user",           "namespace",   "users",           "client-certificate-data",
         "token",      "client-key-data"};
 
-    for (size_t i = 0; key && i < COUNT_OF(keys); i++)
+    for (size_t i = 0; i < COUNT_OF(keys); i++)
         if (strcmp(keys[i], key) == 0)
             return true;
     return false;
 }
 
-static int check_map(yaml_document_t *d, const yaml_node_t *map, struct err *err)
+static int check_keys(json_t *value, struct err *err)
 {
-    for (yaml_node_pair_t *p = map->data.mapping.pairs.start; p < map->data.mapping.pairs.top; p++) {
-        const char *key = yamltree_text(d, p->key);
+    int code = 0;
 
-        if (is_known(key))
-            continue;
-        err_set(err, KPEER_EREFUSED, "line %zu of the kubeconfig differs from kubeadm's format: %.40s",
-                yaml_document_get_node(d, p->key)->start_mark.line + 1, key ? key : "");
-        return err_hint(err,
-                        "it could make kubectl run a program; see /etc/kubernetes/admin.conf on the master");
+    for (size_t i = 0; !code && i < json_array_size(value); i++)
+        code = check_keys(json_array_get(value, i), err);
+    for (void *at = json_object_iter(value); !code && at; at = json_object_iter_next(value, at)) {
+        if (!is_known(json_object_iter_key(at))) {
+            err_set(err, KPEER_EREFUSED, "the kubeconfig differs from kubeadm's format: %.40s",
+                    json_object_iter_key(at));
+            return err_hint(
+                err, "it could make kubectl run a program; see /etc/kubernetes/admin.conf on the master");
+        }
+        code = check_keys(json_object_iter_value(at), err);
     }
-    return 0;
+    return code;
 }
 
 int kubeconfig_check(const char *text, struct err *err)
 {
-    struct err own = {0};
-    struct yamltree tree;
-    int code = yamltree_load(text, strlen(text), &tree, &own);
+    json_auto_t *documents = NULL, *lines = NULL; /* with lines, no duplicate key can hide a value */
 
-    if (code)
-        return err_set(err, code, "the kubeconfig cannot be read: %s", own.text);
-    for (size_t i = 0; !code && i < tree.count; i++) {
-        yaml_document_t *d = &tree.documents[i];
-
-        for (yaml_node_t *node = d->nodes.start; !code && node < d->nodes.top; node++)
-            if (node->type == YAML_MAPPING_NODE)
-                code = check_map(d, node, err);
-    }
-    yamltree_fini(&tree);
-    return code;
+    if (yamljson_load_plain(text, strlen(text), &documents, &lines, err) != 0)
+        return err_wrap(err, "the kubeconfig cannot be read");
+    return check_keys(documents, err);
 }
 
 int kubeconfig_fetch(const struct call *call, json_t **answer, struct err *err)

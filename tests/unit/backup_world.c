@@ -32,7 +32,7 @@ static const char script[] =
     "    case \"$version $*\" in\n"
     "    v1.20.*patches*) patches=${last#*=} ;;\n"
     "    *patches*) echo \"can not mix '--config' with arguments [patches]\" >&2; exit 3 ;;\n"
-    "    *) patches=$(sed -n 's/^  directory: \"\\(.*\\)\"$/\\1/p' \"$config\") ;;\n"
+    "    *) patches=$(sed -n 's/^  directory: \\(.*\\)$/\\1/p' \"$config\") ;;\n"
     "    esac\n"
     "    [ -z \"$patches\" ] || cp \"$patches/etcd~member+json.json\" \"$here/patch\" || exit 1\n"
     "    [ -z \"$patches\" ] || ! grep -q force-new-cluster \"$here/patch\" || { sed -i 1q "

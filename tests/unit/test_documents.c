@@ -9,30 +9,22 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/tls/ca.h"
 #include "peer/executor/cluster/discovery.h"
 #include "peer/executor/kubeadm/documents.h"
 #include "peer/executor/kube/manifest.h"
-#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
+#include "tests/unit/yaml_path.h"
 
 #define TOKEN "abcdef.0123456789abcdef"
 #define HASH  "sha256:e8721b8630d5b562e23c010c70559a6d3084f629abad6a2920e87855f8fb96f3"
-
-static struct yamltree tree;
-
-/* The text at a path such as "discovery/bootstrapToken/caCertHashes/0" of document `i`; NULL: nothing there.
- */
-static const char *at(size_t i, const char *path)
-{
-    return yamltree_text(&tree.documents[i], yamltree_at(&tree.documents[i], 1, path));
-}
 
 static void read_back(char *bytes, size_t n)
 {
     struct err err = {0};
     assert_null(strstr(bytes, " $")); /* a field that was forgotten */
-    int rc = yamltree_load(bytes, n, &tree, &err);
+    int rc = yamljson_load_plain(bytes, n, &documents, NULL, &err);
     mem_free_secret(bytes, n);
     if (rc != 0)
         fail_msg("%s", err.text);
@@ -112,7 +104,7 @@ static void check_init(const char *api_version)
     assert_string_equal(at(0, "bootstrapTokens/0/token"), TOKEN);
     assert_string_equal(at(0, "bootstrapTokens/0/ttl"), "60s");
     assert_string_equal(at(0, "localAPIEndpoint/advertiseAddress"), "192.168.10.210");
-    assert_string_equal(at(0, "localAPIEndpoint/bindPort"), "6443");
+    assert_int_equal(json_integer_value(find(0, "localAPIEndpoint/bindPort")), 6443);
     assert_string_equal(at(0, "nodeRegistration/name"), "node1");
     assert_string_equal(at(1, "apiVersion"), api_version);
     assert_string_equal(at(1, "kind"), "ClusterConfiguration");
@@ -125,27 +117,27 @@ static void check_init(const char *api_version)
 static void test_init(void **state)
 {
     make_init(KUBEADM_V1BETA2, NULL, NULL);
-    assert_int_equal(tree.count, 3);
+    assert_int_equal(json_array_size(documents), 3);
     check_init("kubeadm.k8s.io/v1beta2");
     assert_string_equal(at(0, "nodeRegistration/kubeletExtraArgs/node-ip"), "192.168.10.210");
     assert_string_equal(at(0, "nodeRegistration/kubeletExtraArgs/resolv-conf"), "/etc/kpeer/resolv.conf");
-    assert_null(yamltree_text(&tree.documents[1], yamltree_get(&tree.documents[1], 1, "imageRepository")));
+    assert_null(find(1, "imageRepository"));
     assert_string_equal(at(1, "apiServer/timeoutForControlPlane"), "3600s");
     assert_string_equal(at(1, "controllerManager/extraArgs/kube-api-qps"), "100");
-    yamltree_fini(&tree);
+    json_decref(documents);
 
     make_init(KUBEADM_V1BETA3, "registry.example/k8s", "systemd");
-    assert_int_equal(tree.count, 3);
+    assert_int_equal(json_array_size(documents), 3);
     check_init("kubeadm.k8s.io/v1beta3");
     assert_string_equal(at(1, "imageRepository"), "registry.example/k8s");
-    assert_int_equal(yamltree_get(&tree.documents[1], 1, "encryptionAlgorithm"), 0);
+    assert_null(find(1, "encryptionAlgorithm"));
     assert_string_equal(at(2, "kind"), "KubeletConfiguration");
     assert_string_equal(at(2, "cgroupDriver"), "systemd");
     assert_string_equal(at(2, "nodeStatusUpdateFrequency"), "3s");
-    yamltree_fini(&tree);
+    json_decref(documents);
 
     make_init(KUBEADM_V1BETA4, "", "");
-    assert_int_equal(tree.count, 3);
+    assert_int_equal(json_array_size(documents), 3);
     check_init("kubeadm.k8s.io/v1beta4");
     assert_string_equal(at(0, "nodeRegistration/kubeletExtraArgs/0/name"), "node-ip");
     assert_string_equal(at(0, "nodeRegistration/kubeletExtraArgs/0/value"), "192.168.10.210");
@@ -155,7 +147,7 @@ static void test_init(void **state)
     assert_string_equal(at(1, "encryptionAlgorithm"), "ECDSA-P256");
     assert_string_equal(at(1, "controllerManager/extraArgs/1/name"), "kube-api-burst");
     assert_string_equal(at(1, "controllerManager/extraArgs/1/value"), "200");
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 static void test_patches_lie_in_a_folder_that_is_named(void **state)
@@ -174,13 +166,13 @@ static void test_patches_lie_in_a_folder_that_is_named(void **state)
     assert_string_equal(at(1, "kind"), "ClusterConfiguration");
     assert_string_equal(at(1, "kubernetesVersion"), "v1.36.2");
     assert_null(at(1, "patches"));
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 static void test_join(void **state)
 {
     make_join(KUBEADM_V1BETA2, "node2");
-    assert_int_equal(tree.count, 1);
+    assert_int_equal(json_array_size(documents), 1);
     assert_string_equal(at(0, "kind"), "JoinConfiguration");
     assert_string_equal(at(0, "discovery/bootstrapToken/token"), TOKEN);
     assert_string_equal(at(0, "discovery/bootstrapToken/apiServerEndpoint"), "192.168.10.210:6443");
@@ -188,15 +180,14 @@ static void test_join(void **state)
     assert_string_equal(at(0, "discovery/timeout"), "60s");
     assert_string_equal(at(0, "nodeRegistration/name"), "node2");
     assert_string_equal(at(0, "nodeRegistration/kubeletExtraArgs/node-ip"), "192.168.10.210");
-    yamltree_fini(&tree);
+    json_decref(documents);
 
     make_join(KUBEADM_V1BETA4, "node2");
-    yaml_document_t *d = &tree.documents[0];
-    assert_int_equal(yamltree_get(d, yamltree_get(d, 1, "discovery"), "timeout"), 0);
+    assert_null(find(0, "discovery/timeout"));
     assert_string_equal(at(0, "timeouts/discovery"), "60s");
     assert_string_equal(at(0, "timeouts/tlsBootstrap"), "3600s");
     assert_string_equal(at(0, "timeouts/kubernetesAPICall"), "600s"); /* what is refused is told after it */
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 /* Nothing in a value can become structure, nor change its type. */
@@ -208,7 +199,7 @@ static void test_quoting(void **state)
         make_join(KUBEADM_V1BETA3, names[i]);
         assert_string_equal(at(0, "nodeRegistration/name"), names[i]);
         assert_string_equal(at(0, "kind"), "JoinConfiguration");
-        yamltree_fini(&tree);
+        json_decref(documents);
     }
     struct document_join d = {node_of(KUBEADM_V1BETA3), TOKEN, NULL, "192.168.10.210:6443", HASH, 60, NULL};
     struct err err = {0};
@@ -241,7 +232,7 @@ static void test_join_by_a_known_authority(void **state)
     read_back(bytes, strlen(bytes));
     assert_string_equal(at(0, "clusters/0/cluster/server"), "https://192.168.10.210:6443");
     assert_string_equal(at(0, "clusters/0/cluster/certificate-authority-data"), base64);
-    yamltree_fini(&tree);
+    json_decref(documents);
     assert_int_equal(ca_hash(other.cert, other.cert_bytes, hash, NULL), 0);
     assert_int_equal(discovery_text(answer, strlen(answer), d.endpoint, hash, &bytes, NULL), KPEER_EAUTH);
     assert_int_equal(discovery_text("{}", 2, d.endpoint, hash, &bytes, NULL), KPEER_EINVAL);
@@ -249,8 +240,8 @@ static void test_join_by_a_known_authority(void **state)
     read_back(bytes, n);
     assert_string_equal(at(0, "discovery/file/kubeConfigPath"), "/run/known");
     assert_string_equal(at(0, "discovery/tlsBootstrapToken"), TOKEN);
-    assert_int_equal(yamltree_at(&tree.documents[0], 1, "discovery/bootstrapToken"), 0);
-    yamltree_fini(&tree);
+    assert_null(find(0, "discovery/bootstrapToken"));
+    json_decref(documents);
     ca_fini(&ca);
     ca_fini(&other);
 }
@@ -280,19 +271,19 @@ static void test_restore(void **state)
         snprintf(cluster, sizeof cluster, kept, registries[i]);
         assert_int_equal(documents_restore(&node, "v1.26.1", cluster, &bytes, &n, NULL), 0);
         read_back(bytes, n);
-        assert_int_equal(tree.count, 2);
+        assert_int_equal(json_array_size(documents), 2);
         assert_string_equal(at(0, "kind"), "InitConfiguration");
         assert_string_equal(at(1, "kind"), "ClusterConfiguration");
         assert_string_equal(at(1, "kubernetesVersion"), "v1.26.1");
         /* An empty list of taints: a worker that becomes the master keeps taking pods. */
-        assert_int_not_equal(yamltree_at(&tree.documents[0], 1, "nodeRegistration/taints"), 0);
+        assert_true(json_is_array(find(0, "nodeRegistration/taints")));
         assert_string_equal(at(1, "controlPlaneEndpoint"), "192.168.10.210:6443");
         assert_string_equal(at(1, "networking/podSubnet"), "10.10.0.0/16");
         if (i)
             assert_string_equal(at(1, "imageRepository"), registries[i]);
         else
             assert_null(at(1, "imageRepository"));
-        yamltree_fini(&tree);
+        json_decref(documents);
     }
     char *bytes = NULL;
     size_t n = 0;
@@ -306,14 +297,14 @@ static void test_token(void **state)
     size_t n = 0;
     assert_int_equal(documents_token(KUBEADM_V1BETA2, &token, "v1.20.2", "", &bytes, &n, NULL), 0);
     read_back(bytes, n);
-    assert_int_equal(tree.count, 2);
+    assert_int_equal(json_array_size(documents), 2);
     assert_string_equal(at(0, "bootstrapTokens/0/ttl"), "900s");
     assert_string_equal(at(0, "bootstrapTokens/0/usages/0"), "signing");
     assert_string_equal(at(0, "bootstrapTokens/0/usages/1"), "authentication");
     assert_string_equal(at(0, "bootstrapTokens/0/groups/0"),
                         "system:bootstrappers:kubeadm:default-node-token");
     assert_string_equal(at(1, "kubernetesVersion"), "v1.20.2");
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 static void test_probe(void **state)
@@ -322,14 +313,14 @@ static void test_probe(void **state)
     size_t n = 0;
     assert_int_equal(manifest_probe("k8s.gcr.io/pause:3.2", &bytes, &n, NULL), 0);
     read_back(bytes, n);
-    assert_int_equal(tree.count, 2);
+    assert_int_equal(json_array_size(documents), 2);
     assert_string_equal(at(0, "kind"), "Namespace");
     assert_string_equal(at(1, "metadata/namespace"), "kpeer-system");
     assert_string_equal(at(1, "spec/selector/matchLabels/app"), "kpeer-probe");
     assert_string_equal(at(1, "spec/template/metadata/labels/app"), "kpeer-probe");
     assert_string_equal(at(1, "spec/template/spec/tolerations/0/operator"), "Exists");
     assert_string_equal(at(1, "spec/template/spec/containers/0/image"), "k8s.gcr.io/pause:3.2");
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 int main(void)

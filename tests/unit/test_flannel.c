@@ -9,29 +9,17 @@
 #include <jansson.h>
 #include <cmocka.h>
 
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/network/flannel.h"
-#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
-
-static struct yamltree tree;
+#include "tests/unit/yaml_path.h"
 
 static const struct flannel_wish reach = {
     .pod_cidr = "10.10.0.0/16", .backend = "", .address = "192.168.56.11"};
 
-/* The node at a path in document `i`; 0: nothing there. */
-static int find(size_t i, const char *path)
-{
-    return yamltree_at(&tree.documents[i], 1, path);
-}
-
-static const char *at(size_t i, const char *path)
-{
-    return yamltree_text(&tree.documents[i], find(i, path));
-}
-
 static size_t with_kind(const char *kind)
 {
-    for (size_t i = 0; i < tree.count; i++)
+    for (size_t i = 0; i < json_array_size(documents); i++)
         if (strcmp(at(i, "kind"), kind) == 0)
             return i;
     fail_msg("no %s in the output", kind);
@@ -45,15 +33,13 @@ static void adapt(const char *manifest, const struct flannel_wish *wish)
     size_t n = 0;
     if (flannel_adapt(manifest, strlen(manifest), wish, &bytes, &n, &err) != 0)
         fail_msg("%s", err.text);
-    assert_int_equal(yamltree_load(bytes, n, &tree, &err), 0);
+    assert_int_equal(yamljson_load_plain(bytes, n, &documents, NULL, &err), 0);
     mem_free_secret(bytes, n);
 }
 
 static void check_net_conf(size_t i, const char *network, const char *type)
 {
-    json_t *conf = json_loads(
-        yamltree_text(&tree.documents[i], yamltree_get(&tree.documents[i], find(i, "data"), "net-conf.json")),
-        0, NULL);
+    json_t *conf = json_loads(at(i, "data/net-conf.json"), 0, NULL);
     assert_non_null(conf);
     assert_string_equal(json_string_value(json_object_get(conf, "Network")), network);
     assert_string_equal(json_string_value(json_object_get(json_object_get(conf, "Backend"), "Type")), type);
@@ -92,7 +78,7 @@ static void test_own(void **state)
     assert_string_equal(at(daemon, "spec/template/spec/containers/0/env/3/valueFrom/fieldRef/fieldPath"),
                         "status.hostIP");
     assert_string_equal(at(with_kind("Namespace"), "metadata/name"), "kube-flannel");
-    yamltree_fini(&tree);
+    json_decref(documents);
 
     assert_int_equal(flannel_own("mirror.example/f", "v0.25.5", &own, &n, NULL), 0);
     struct flannel_wish wish = reach;
@@ -104,7 +90,7 @@ static void test_own(void **state)
     assert_string_equal(at(daemon, "spec/template/spec/containers/0/image"),
                         "mirror.example/f/flannel:v0.25.5");
     assert_string_equal(at(daemon, "spec/template/spec/containers/0/args/2"), "--iface=$(KPEER_HOST_IP)");
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 /* All in `command`, as Flannel's manifests had it once, with interface options in several spellings. */
@@ -114,14 +100,13 @@ static void test_old_style(void **state)
               DAEMON("        command: [ \"/opt/bin/flanneld\", \"--iface\", \"eth0\", \"--ip-masq\", "
                      "\"-iface-regex=eth.*\", \"--kube-subnet-mgr\", \"--iface-can-reach=8.8.8.8\" ]\n"),
           &reach);
-    assert_int_equal(yamltree_length(&tree.documents[1], find(1, "spec/template/spec/containers/0/command")),
-                     4);
+    assert_int_equal(json_array_size(find(1, "spec/template/spec/containers/0/command")), 4);
     assert_string_equal(at(1, "spec/template/spec/containers/0/command/1"), "--ip-masq");
     assert_string_equal(at(1, "spec/template/spec/containers/0/command/3"), "--iface=$(KPEER_HOST_IP)");
     assert_string_equal(at(1, "spec/template/spec/containers/0/env/0/name"), "KPEER_HOST_IP");
-    assert_string_equal(at(1, "spec/template/spec/hostNetwork"), "true");
+    assert_true(json_is_true(find(1, "spec/template/spec/hostNetwork")));
     check_net_conf(0, "10.10.0.0/16", "vxlan");
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 /* The backend's own settings stay with their type, and go with it. */
@@ -132,16 +117,16 @@ static void test_backend_settings(void **state)
     wish.backend = "vxlan";
     adapt(manifest, &wish);
     assert_non_null(strstr(at(0, "data/net-conf.json"), "VNI"));
-    yamltree_fini(&tree);
+    json_decref(documents);
     wish.backend = "host-gw";
     adapt(manifest, &wish);
     assert_null(strstr(at(0, "data/net-conf.json"), "VNI"));
     check_net_conf(0, "10.10.0.0/16", "host-gw");
-    yamltree_fini(&tree);
+    json_decref(documents);
     wish.pod_cidr = "fd00:10::/56";
     adapt(manifest, &wish);
     assert_non_null(strstr(at(0, "data/net-conf.json"), "\"IPv6Network\": \"fd00:10::/56\""));
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 /* Flannel moved from Docker Hub to ghcr.io with v0.26.4; older versions are there alone. */
@@ -193,9 +178,7 @@ static void test_tunnel(void **state)
 
 static json_int_t port_in(size_t i, const char *key)
 {
-    json_t *conf = json_loads(
-        yamltree_text(&tree.documents[i], yamltree_get(&tree.documents[i], find(i, "data"), "net-conf.json")),
-        0, NULL);
+    json_t *conf = json_loads(at(i, "data/net-conf.json"), 0, NULL);
     json_int_t port = json_integer_value(json_object_get(json_object_get(conf, "Backend"), key));
     json_decref(conf);
     return port;
@@ -207,16 +190,16 @@ static void test_port(void **state)
     wish.port = 4789;
     adapt(CONFIG_MAP(NET_CONF) DAEMON("        args: [--kube-subnet-mgr]\n"), &wish);
     assert_int_equal(port_in(0, "Port"), 4789);
-    yamltree_fini(&tree);
+    json_decref(documents);
     wish.backend = "wireguard";
     adapt(CONFIG_MAP(NET_CONF) DAEMON("        args: [--kube-subnet-mgr]\n"), &wish);
     assert_int_equal(port_in(0, "ListenPort"), 4789);
     assert_int_equal(port_in(0, "Port"), 0);
-    yamltree_fini(&tree);
+    json_decref(documents);
     wish.backend = "host-gw"; /* has none */
     adapt(CONFIG_MAP(NET_CONF) DAEMON("        args: [--kube-subnet-mgr]\n"), &wish);
     assert_int_equal(port_in(0, "Port"), 0);
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 /* What is not Flannel's, and what is none of kpeer's business in it, passes through. */
@@ -228,12 +211,12 @@ static void test_rest_is_kept(void **state)
             "      - name: other\n        args: [--iface=keep]\n") "---\n---\nkind: Service\nmetadata: "
                                                                    "{name: web, annotations: {a: 'true'}}\n",
         &reach);
-    assert_int_equal(tree.count, 3);
-    assert_string_equal(at(1, "spec/template/spec/containers/0/tty"), "yes");
+    assert_int_equal(json_array_size(documents), 3);
+    assert_true(json_is_true(find(1, "spec/template/spec/containers/0/tty")));
     assert_string_equal(at(1, "spec/template/spec/containers/1/args/0"), "--iface=keep");
     assert_string_equal(at(2, "metadata/annotations/a"), "true");
     assert_string_equal(at(0, "data/cni-conf.json"), "{\"name\": \"cbr0\"}\n");
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 static void test_list(void **state)
@@ -247,7 +230,7 @@ static void test_list(void **state)
                         "--iface=$(KPEER_HOST_IP)");
     assert_string_equal(at(0, "items/1/spec/template/spec/containers/0/command/2"),
                         "--iface-can-reach=192.168.56.11");
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 static void refused(const char *manifest, size_t n, int code, const char *why)
@@ -261,7 +244,7 @@ static void refused(const char *manifest, size_t n, int code, const char *why)
         fail_msg("expected \"%s\" in \"%s\"", why, err.text);
     assert_non_null(strstr(err.hint, "give a manifest as flannel-io/flannel publishes it"));
     adapt(CONFIG_MAP(NET_CONF) DAEMON("        args: [--kube-subnet-mgr]\n"), &reach);
-    yamltree_fini(&tree);
+    json_decref(documents);
 }
 
 static void test_bad(void **state)
@@ -292,7 +275,7 @@ static void test_bad(void **state)
 
 static void test_bounds(void **state)
 {
-    size_t n = YAMLTREE_MAX_BYTES + 1;
+    size_t n = YAMLJSON_MAX_BYTES + 1;
     char *big = malloc(n);
     assert_non_null(big);
     memset(big, '[', n);

@@ -238,7 +238,7 @@ static void test_the_runtimes_cgroup_driver(void **state)
              "#!/bin/sh\n[ $1 = --timeout=15s ] && echo '{\"config\": {\"containerd\": {\"runtimes\": "
              "{\"runc\": {\"options\": {\"SystemdCgroup\": true}}}}}}'\n");
     assert_int_equal(kube_init(&ctx, &step, &result, &err), 0);
-    assert_non_null(strstr(get_file("/documents"), "cgroupDriver: \"systemd\""));
+    assert_non_null(strstr(get_file("/documents"), "cgroupDriver: systemd\n"));
 
     assert_int_equal(unlink(in_root("/calls")), 0);
     put_file("/crictl", "#!/bin/sh\necho 'context deadline exceeded' >&2\nexit 1\n", 0755);
@@ -285,16 +285,16 @@ static void test_init_with_etcd_on_its_own_disk(void **state)
 
 static void test_text_files(void **state)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
     assert_null(files_text(&ctx, "/new/directory/a.yaml", 64));
-    assert_null(yamltree_find(&tree, "a/1"));
+    assert_null(yamljson_at(config, "a.1"));
     assert_int_equal(files_put(&ctx, "/new/directory/a.yaml", "a: [b, c]\n", 0600, &err), 0);
     cleanup_text char *text = files_text(&ctx, "/new/directory/a.yaml", 64);
     assert_string_equal(text, "a: [b, c]\n");
     assert_null(files_text(&ctx, "/new/directory/a.yaml", 4));
-    assert_int_equal(files_load(&ctx, "/new/directory/a.yaml", &tree, &err), 0);
-    assert_string_equal(yamltree_find(&tree, "a/1"), "c");
-    assert_null(yamltree_find(&tree, "a"));
+    assert_int_equal(files_load(&ctx, "/new/directory/a.yaml", &config, &err), 0);
+    assert_string_equal(yamljson_text(config, "a.1"), "c");
+    assert_string_equal(yamljson_text(config, "a"), "");
 }
 
 static void test_init_fails(void **state)
@@ -468,7 +468,7 @@ static void test_rehearsal(void **state)
     assert_int_equal(kube_delete_node(&ctx, &step, &result, &err), 0);
     assert_int_equal(kube_reset(&ctx, &step, &result, &err), 0);
     assert_non_null(strstr(told, "would run: "));
-    assert_non_null(strstr(told, "token: \"******.****************\""));
+    assert_non_null(strstr(told, "token: '******.****************'"));
     assert_null(strstr(told, TOKEN));
     assert_null(strstr(told, result.token));
     assert_string_equal(get_file("/calls"), "");

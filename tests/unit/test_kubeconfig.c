@@ -44,7 +44,8 @@ static void test_what_is_handed_on(void **state)
         {HEAD "    client-key: /etc/kubernetes/pki/ca.key\n", KPEER_EREFUSED},
         {HEAD "    token: &a exec\n    *a : {command: /bin/sh}\n", KPEER_ELIMIT},
         {HEAD "    <<: {exec: {command: /bin/sh}}\n", KPEER_EREFUSED},
-        {HEAD "    ? [a]\n    : b\n", KPEER_EREFUSED},
+        {HEAD "    ? [a]\n    : b\n", KPEER_EINVAL},
+        {HEAD "    exec: {command: /bin/sh}\n  user: {}\n", KPEER_EINVAL},
         {"kind: [", KPEER_EINVAL},
     };
 

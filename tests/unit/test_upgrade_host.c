@@ -199,7 +199,7 @@ static void test_the_kubelet_keeps_to_the_endpoint(void **state)
     assert_false(changed); /* a worker */
     make_master();
     upgrade("systemctl restart kubelet\n");
-    assert_true(has_text(KUBE_KUBELET, "server: \"https://192.168.56.11:6443\"\n"));
+    assert_true(has_text(KUBE_KUBELET, "server: https://192.168.56.11:6443\n"));
     assert_true(has_text(KUBE_KUBELET, "certificate-authority-data: eA==\n"));
     put_program(KUBE_KUBELET, "clusters: []\n");
     assert_int_equal(kubelet_use_endpoint(&ctx, &changed, &err), KPEER_EINVAL);

@@ -8,9 +8,9 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/paths.h"
 #include "peer/executor/tls/x509.h"
-#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/address.h"
 #include "protocol/base/mem.h"
 
@@ -34,32 +34,29 @@ static int send_to(const char *endpoint, struct web_request request, struct web_
     return fd < 0 ? err_set(err, KPEER_EIO, "%s", strerror(-fd)) : web_ask(fd, &request, out, err);
 }
 
-/* A field of the cluster, context or user with this name; without a name, of the first one. */
-static const char *find_field(struct yamltree *config, const char *kind, const char *name, const char *field)
+/* The cluster, context or user with this name; without a name, the first one. */
+static const json_t *find_entry(const json_t *config, const char *kind, const char *name)
 {
-    unsigned i = 0;
-    for (const char *other; name && (other = yamltree_find(config, TEXTF("%ss/%u/name", kind, i))); i++)
-        if (strcmp(other, name) == 0)
-            break;
-    return yamltree_find(config, TEXTF("%ss/%u/%s/%s", kind, i, kind, field));
+    const json_t *list = json_object_get(config, TEXTF("%ss", kind));
+    return json_object_get(name[0] ? yamljson_find(list, "name", name) : json_array_get(list, 0), kind);
 }
 
 /* An administrator may have added other users and clusters to admin.conf. */
-static const char *find_current(struct yamltree *config, const char *kind, const char *field)
+static const char *find_current(const json_t *config, const char *kind, const char *field)
 {
-    const char *context = yamltree_find(config, "current-context");
-    return find_field(config, kind, find_field(config, "context", context, kind), field);
+    const json_t *context = find_entry(config, "context", yamljson_text(config, "current-context"));
+    return json_string_value(json_object_get(find_entry(config, kind, yamljson_text(context, kind)), field));
 }
 
 /* Appends a certificate or key, embedded or in a file, to the memory file `fd`. */
-static bool copy_pem(struct yamltree *config, const char *kind, const char *field, int fd)
+static bool copy_pem(const json_t *config, const char *kind, const char *field, int fd)
 {
     const char *base64 = find_current(config, kind, TEXTF("%s-data", field));
     const char *file = find_current(config, kind, field);
     size_t n = 0;
     char *pem = base64 ? x509_decode(base64, &n) : NULL;
     if (!pem && file)
-        (void)file_read(file[0] == '/' ? file : TEXTF("/etc/kubernetes/%s", file), YAMLTREE_MAX_BYTES, &pem,
+        (void)file_read(file[0] == '/' ? file : TEXTF("/etc/kubernetes/%s", file), YAMLJSON_MAX_BYTES, &pem,
                         &n, NULL);
     bool copied = pem && write(fd, pem, n) == (ssize_t)n && write(fd, "\n", 1) == 1;
 
@@ -68,12 +65,12 @@ static bool copy_pem(struct yamltree *config, const char *kind, const char *fiel
 }
 
 /* Returns the server's ADDRESS:PORT; NULL if the file is unreadable or has a DNS name there. */
-static const char *load_kubeconfig(const char *path, struct yamltree *config)
+static const char *load_kubeconfig(const char *path, json_t **config)
 {
-    cleanup_text char *text = file_text(path, YAMLTREE_MAX_BYTES);
-    if (!text || yamltree_load(text, strlen(text), config, NULL) != 0)
+    cleanup_text char *text = file_text(path, YAMLJSON_MAX_BYTES);
+    if (!text || yamljson_load_first(text, strlen(text), config, NULL) != 0)
         return NULL;
-    const char *url = find_current(config, "cluster", "server");
+    const char *url = find_current(*config, "cluster", "server");
     const char *server = url && strstr(url, "://") ? strstr(url, "://") + strlen("://") : "";
     return address_parse_endpoint(server, &(struct address){0}, &(uint16_t){0}, NULL) == 0 ? server : NULL;
 }
@@ -86,10 +83,10 @@ const char *api_find_kubeconfig(const struct exec_ctx *ctx)
 int api_exchange(const struct exec_ctx *ctx, bool as_kubelet, struct web_request request,
                  struct web_answer *out, struct err *err)
 {
-    cleanup_tree struct yamltree admin = {0}, kubelet = {0};
+    json_auto_t *admin = NULL, *kubelet = NULL;
     const char *path = as_kubelet ? NULL : api_find_kubeconfig(ctx);
     const char *server = path ? load_kubeconfig(path, &admin) : NULL;
-    struct yamltree *source = server ? &admin : &kubelet;
+    bool is_admins = server != NULL;
 
     memset(out, 0, sizeof(*out));
     server = server ? server : load_kubeconfig(exec_at(ctx, KUBE_KUBELET), &kubelet);
@@ -98,12 +95,13 @@ int api_exchange(const struct exec_ctx *ctx, bool as_kubelet, struct web_request
                        path ? path : KUBE_KUBELET);
     cleanup_fd int ca = memfd_create("ca", MFD_CLOEXEC), own = memfd_create("admin", MFD_CLOEXEC);
     const struct web_client client = {
-        .ca = copy_pem(&admin, "cluster", "certificate-authority", ca) ? TEXTF("/proc/self/fd/%d", ca)
-                                                                       : exec_at(ctx, KUBE_CA_CERT),
+        .ca = copy_pem(admin, "cluster", "certificate-authority", ca) ? TEXTF("/proc/self/fd/%d", ca)
+                                                                      : exec_at(ctx, KUBE_CA_CERT),
         .own_file = path ? TEXTF("/proc/self/fd/%d", own) : exec_at(ctx, API_CERTIFICATE)};
-    request.client = text_after(find_current(source, "cluster", "server"), "https:") ? &client : NULL;
+    request.client =
+        text_after(find_current(is_admins ? admin : kubelet, "cluster", "server"), "https:") ? &client : NULL;
     if (path && request.client &&
-        !(copy_pem(&admin, "user", "client-certificate", own) && copy_pem(&admin, "user", "client-key", own)))
+        !(copy_pem(admin, "user", "client-certificate", own) && copy_pem(admin, "user", "client-key", own)))
         return err_set(err, KPEER_EINVAL, "cannot read the client certificate in %s", path);
     server = request.address ? OWN_SERVER : server;
     int code = send_to(server, request, out, err);

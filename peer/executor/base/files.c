@@ -36,12 +36,12 @@ void files_wipe(char **text)
     *text = NULL;
 }
 
-int files_load(const struct exec_ctx *ctx, const char *path, struct yamltree *tree, struct err *err)
+int files_load(const struct exec_ctx *ctx, const char *path, json_t **document, struct err *err)
 {
     cleanup_text char *text = NULL;
     size_t n = 0;
-    int rc = files_read(ctx, path, YAMLTREE_MAX_BYTES, &text, &n, err);
-    return rc ? rc : yamltree_load(text, n, tree, err);
+    int rc = files_read(ctx, path, YAMLJSON_MAX_BYTES, &text, &n, err);
+    return rc ? rc : yamljson_load_first(text, n, document, err);
 }
 
 bool files_exists(const struct exec_ctx *ctx, const char *path)

@@ -14,7 +14,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/base/context.h"
-#include "peer/executor/formats/yamltree.h"
+#include "peer/executor/formats/yamljson.h"
 #include "protocol/base/err.h"
 
 #define FILES_PATH_BYTES  512
@@ -39,8 +39,8 @@ int files_put(const struct exec_ctx *ctx, const char *path, const char *text, mo
 #define cleanup_text __attribute__((cleanup(files_wipe)))
 void files_wipe(char **text);
 
-/* Reads such a file as YAML. */
-int files_load(const struct exec_ctx *ctx, const char *path, struct yamltree *tree, struct err *err);
+/* Reads the first YAML document of such a file. */
+int files_load(const struct exec_ctx *ctx, const char *path, json_t **document, struct err *err);
 
 /* Whether something is at `path` below the context's root. */
 bool files_exists(const struct exec_ctx *ctx, const char *path);

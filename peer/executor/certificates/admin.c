@@ -14,11 +14,11 @@ void admin_fini(struct admin *a)
     a->cert = NULL;
 }
 
-bool admin_read(struct yamltree *tree, size_t i, struct admin *out)
+bool admin_read(const json_t *config, size_t i, struct admin *out)
 {
-    *out =
-        (struct admin){.cert_text = yamltree_find(tree, TEXTF("users/%zu/user/client-certificate-data", i)),
-                       .key_text = yamltree_find(tree, TEXTF("users/%zu/user/client-key-data", i))};
+    const json_t *user = yamljson_at(config, TEXTF("users.%zu.user", i));
+    *out = (struct admin){.cert_text = json_string_value(json_object_get(user, "client-certificate-data")),
+                          .key_text = json_string_value(json_object_get(user, "client-key-data"))};
     if (out->cert_text && out->key_text)
         out->cert = x509_decode(out->cert_text, &out->cert_bytes);
     return out->cert != NULL;
@@ -46,12 +46,12 @@ bool admin_is_of(const char *cert, size_t n, X509 *authority)
 int admin_sign(const char *kubeconfig, size_t kubeconfig_n, const uint8_t *text, size_t n, char **cert,
                size_t *cert_n, uint8_t *proof, size_t *proof_n, struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
     struct admin a;
-    int rc = yamltree_load(kubeconfig, kubeconfig_n, &tree, err);
+    int rc = yamljson_load_first(kubeconfig, kubeconfig_n, &config, err);
     if (rc)
         return rc;
-    (void)admin_read(&tree, 0, &a);
+    (void)admin_read(config, 0, &a);
     cleanup_key EVP_PKEY *key = admin_key(&a);
     if (!x509_sign_text(key, text, n, proof, proof_n)) {
         admin_fini(&a);

@@ -10,8 +10,8 @@
 #include <stdint.h>
 
 #include "peer/executor/base/context.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/tls/x509.h"
-#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/err.h"
 
 /* A client's certificate and key: as a kubeconfig has them, in base64, and read. */
@@ -23,7 +23,7 @@ struct admin {
 
 /* The i-th user of a kubeconfig; false: it has no certificate in the file itself. admin_fini is due in any
  * case. */
-bool admin_read(struct yamltree *tree, size_t i, struct admin *out);
+bool admin_read(const json_t *config, size_t i, struct admin *out);
 void admin_fini(struct admin *a);
 
 /* Its private key; NULL: none that can be read. */

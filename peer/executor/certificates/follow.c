@@ -16,23 +16,17 @@
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 
-#define CONFIG_MAX YAMLTREE_MAX_BYTES
-
-static size_t count_users(struct yamltree *tree)
-{
-    yaml_document_t *d = &tree->documents[0];
-    return yamltree_length(d, yamltree_get(d, 1, "users"));
-}
+#define CONFIG_MAX YAMLJSON_MAX_BYTES
 
 int follow_life(const char *kubeconfig, size_t n, struct x509_life *out, struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
     struct admin c = {0};
-    int rc = yamltree_load(kubeconfig, n, &tree, err);
+    int rc = yamljson_load_first(kubeconfig, n, &config, err);
     if (rc != 0)
         return rc;
-    rc = admin_read(&tree, 0, &c) ? x509_life(c.cert, c.cert_bytes, out, err)
-                                  : err_set(err, KPEER_EINVAL, "it contains no certificate");
+    rc = admin_read(config, 0, &c) ? x509_life(c.cert, c.cert_bytes, out, err)
+                                   : err_set(err, KPEER_EINVAL, "it contains no certificate");
     admin_fini(&c);
     return rc;
 }
@@ -71,12 +65,12 @@ static int read_file(const char *path, char **text, size_t *n, mode_t *mode)
 static void look_at(const char *text, size_t n, X509 *ca, void (*each)(void *, const struct x509_life *),
                     void *arg)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
     struct admin c;
     struct x509_life life;
-    (void)yamltree_load(text, n, &tree, NULL);
-    for (size_t i = 0; i < count_users(&tree); i++) {
-        if (admin_read(&tree, i, &c) && admin_is_of(c.cert, c.cert_bytes, ca) &&
+    (void)yamljson_load_first(text, n, &config, NULL);
+    for (size_t i = 0; i < json_array_size(json_object_get(config, "users")); i++) {
+        if (admin_read(config, i, &c) && admin_is_of(c.cert, c.cert_bytes, ca) &&
             x509_life(c.cert, c.cert_bytes, &life, NULL) == 0)
             each(arg, &life);
         admin_fini(&c);
@@ -126,12 +120,12 @@ static bool ends_earlier(const struct admin *a, const struct admin *b)
 /* True: something in the text is new. */
 static bool renew_text(char **text, size_t *n, const struct admin *new, X509 *ca)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
     struct admin c;
     bool changed = false;
-    (void)yamltree_load(*text, *n, &tree, NULL);
-    for (size_t i = 0; i < count_users(&tree); i++) {
-        if (admin_read(&tree, i, &c) && admin_is_of(c.cert, c.cert_bytes, ca) && ends_earlier(&c, new))
+    (void)yamljson_load_first(*text, *n, &config, NULL);
+    for (size_t i = 0; i < json_array_size(json_object_get(config, "users")); i++) {
+        if (admin_read(config, i, &c) && admin_is_of(c.cert, c.cert_bytes, ca) && ends_earlier(&c, new))
             changed |= replace_value(text, n, c.cert_text, new->cert_text) &&
                        replace_value(text, n, c.key_text, new->key_text);
         admin_fini(&c);
@@ -168,7 +162,7 @@ static int check_new(const struct admin *c, X509 *ca, struct err *err)
 
 int follow_renew(struct exec_ctx *ctx, const char *kubeconfig, size_t n, struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
     cleanup_free struct kubeconfigs *list = calloc(1, sizeof *list);
     cleanup_x509 X509 *ca = x509_load(exec_at(ctx, KUBE_CA_CERT));
     struct admin new = {0};
@@ -178,10 +172,10 @@ int follow_renew(struct exec_ctx *ctx, const char *kubeconfig, size_t n, struct 
         return err_set(err, KPEER_ESTATE, "there is no " KUBE_CA_CERT " on this host");
     int rc = kubeconfigs_read(ctx->cfg->state_dir, list, err);
     if (rc == 0)
-        rc = yamltree_load(kubeconfig, n, &tree, err);
+        rc = yamljson_load_first(kubeconfig, n, &config, err);
     if (rc != 0)
         return rc;
-    (void)admin_read(&tree, 0, &new);
+    (void)admin_read(config, 0, &new);
     rc = check_new(&new, ca, err);
     for (size_t i = 0; rc == 0 && i < list->count; i++)
         renew_file(ctx, &list->file[i], &new, ca);

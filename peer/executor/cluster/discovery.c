@@ -10,7 +10,6 @@
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/tls/ca.h"
 #include "peer/executor/tls/x509.h"
-#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
 
 #define LOOK_MS 250
@@ -20,7 +19,7 @@ static int check_authority(const char *base64, const char *expected, struct err 
 {
     char hash[STEP_HASH_BYTES] = "";
     size_t n = 0;
-    cleanup_free char *pem = base64 ? x509_decode(base64, &n) : NULL;
+    cleanup_free char *pem = base64[0] ? x509_decode(base64, &n) : NULL;
     if (!pem)
         return err_set(err, KPEER_EINVAL, "it does not report its CA");
     int rc = ca_hash(pem, n, hash, err);
@@ -32,11 +31,11 @@ static int check_authority(const char *base64, const char *expected, struct err 
 int discovery_text(const char *answer, size_t n, const char *endpoint, const char *expected, char **out,
                    struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
     json_auto_t *root = json_loadb(answer, n, 0, NULL);
     const char *info = yamljson_text(root, "data.kubeconfig");
-    int rc = yamltree_load(info, strlen(info), &tree, err);
-    const char *base64 = yamltree_find(&tree, "clusters/0/cluster/certificate-authority-data");
+    int rc = yamljson_load_first(info, strlen(info), &config, err);
+    const char *base64 = yamljson_text(config, "clusters.0.cluster.certificate-authority-data");
     if (rc == 0)
         rc = check_authority(base64, expected, err);
     if (rc == 0 && asprintf(out,

@@ -8,9 +8,9 @@
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kube/last_words.h"
-#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
 
 #define AWAIT_MS       300000 /* as long as kubeadm's own upgrade waits */
@@ -26,10 +26,10 @@ struct command_line {
     size_t bytes;
 };
 
-static int add_words(yaml_document_t *d, int list, struct command_line *c, struct err *err)
+static int add_words(const json_t *list, struct command_line *c, struct err *err)
 {
-    for (size_t i = 0; i < yamltree_length(d, list); i++) {
-        const char *word = yamltree_text(d, yamltree_item(d, list, i));
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *word = json_string_value(json_array_get(list, i));
         size_t n = word ? strlen(word) + 1 : 0;
         if (!n || n > sizeof c->text - c->bytes)
             return err_set(err, KPEER_EINVAL, "its command cannot be read");
@@ -43,15 +43,14 @@ static int read_manifest(const struct exec_ctx *ctx, const char *name, struct co
                          struct err *err)
 {
     const char *path = COMPONENT_MANIFEST(name);
-    cleanup_tree struct yamltree tree = {0};
-    yaml_document_t *d = &tree.documents[0];
-    int rc = files_load(ctx, path, &tree, err);
-    int container = yamltree_at(d, 1, "spec/containers/0");
+    json_auto_t *manifest = NULL;
+    int rc = files_load(ctx, path, &manifest, err);
+    const json_t *container = yamljson_at(manifest, "spec.containers.0");
     c->bytes = 0;
     if (rc == 0)
-        rc = add_words(d, yamltree_get(d, container, "command"), c, err);
+        rc = add_words(json_object_get(container, "command"), c, err);
     if (rc == 0)
-        rc = add_words(d, yamltree_get(d, container, "args"), c, err);
+        rc = add_words(json_object_get(container, "args"), c, err);
     if (rc == 0 && !c->bytes)
         rc = err_set(err, KPEER_EINVAL, "it names no command");
     return rc ? err_wrap(err, "%s", path) : 0;

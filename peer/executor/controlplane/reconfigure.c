@@ -184,10 +184,10 @@ static int replace_components(struct exec_ctx *ctx, const char *address, const c
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < PLANE_PODS; i++) {
         const char *name = plane_pods[i].name;
-        cleanup_free char *before = files_text(ctx, COMPONENT_MANIFEST(name), YAMLTREE_MAX_BYTES);
+        cleanup_free char *before = files_text(ctx, COMPONENT_MANIFEST(name), YAMLJSON_MAX_BYTES);
         if (affected[i])
             rc = plane_phase(ctx, &plane_pods[i].phase, "config", document, err);
-        cleanup_free char *after = files_text(ctx, COMPONENT_MANIFEST(name), YAMLTREE_MAX_BYTES);
+        cleanup_free char *after = files_text(ctx, COMPONENT_MANIFEST(name), YAMLJSON_MAX_BYTES);
         if (rc || (!has_worked && before && after && strcmp(before, after) == 0))
             continue;
         exec_say(ctx, "config", -1, "waiting for %s", name);

@@ -42,11 +42,11 @@ int node_reconfigure_kubelet(struct exec_ctx *ctx, struct err *err)
     cleanup_free char *before = NULL, *after = NULL;
     struct err why = {0};
     size_t n = 0;
-    int rc = files_read(ctx, KUBELET_CONFIG, YAMLTREE_MAX_BYTES, &before, &n, err);
+    int rc = files_read(ctx, KUBELET_CONFIG, YAMLJSON_MAX_BYTES, &before, &n, err);
     if (rc == 0)
         rc = kubeadm_run(ctx, argv, 0, err);
     if (rc == 0)
-        rc = files_read(ctx, KUBELET_CONFIG, YAMLTREE_MAX_BYTES, &after, &n, err);
+        rc = files_read(ctx, KUBELET_CONFIG, YAMLJSON_MAX_BYTES, &after, &n, err);
     if (rc || strcmp(before, after) == 0)
         return rc;
     rc = files_put(ctx, KUBELET_CONFIG ".kpeer-old", before, 0644, err); /* it may have hand edits */

@@ -10,10 +10,10 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/images/program.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/planes.h"
 
@@ -28,10 +28,10 @@
 /* That of the etcd that runs here, or that this version of Kubernetes wants. */
 static int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES], struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
-    (void)files_load(ctx, MANIFEST, &tree, NULL);
-    const char *name = yamltree_find(&tree, "spec/containers/0/image");
-    if (name && name[0] && mem_copy_text(image, PARSE_IMAGE_BYTES, name) == 0)
+    json_auto_t *manifest = NULL;
+    (void)files_load(ctx, MANIFEST, &manifest, NULL);
+    const char *name = yamljson_text(manifest, "spec.containers.0.image");
+    if (name[0] && mem_copy_text(image, PARSE_IMAGE_BYTES, name) == 0)
         return 0;
     int rc = kubeadm_image(ctx, "etcd", image, err);
     return rc || image[0] ? rc : err_set(err, KPEER_ENOTFOUND, "kubeadm lists no etcd image");

@@ -1,5 +1,6 @@
 #include "peer/executor/formats/yamljson.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fnmatch.h>
 #include <stdbool.h>
@@ -9,10 +10,13 @@
 #include <yaml.h>
 
 #include "peer/base/text.h"
+#include "peer/base/yamlout.h"
 #include "protocol/base/mem.h"
 
-#define DEPTH_MAX 40
-#define NODES_MAX 50000 /* counted after aliases are expanded */
+#define EMITTED_MAX   ((size_t)4 * YAMLJSON_MAX_BYTES)
+#define DOCUMENTS_MAX 64
+#define DEPTH_MAX     40
+#define NODES_MAX     50000 /* counted after aliases are expanded */
 
 #define NBSP       "\xc2\xa0"
 #define NBSP_FOUND "invalid YAML: a no-break space (U+00A0); replace it with a space"
@@ -23,6 +27,7 @@ struct reader {
     json_t *lines;
     json_t *tags;  /* {POSITION OF A SCALAR: whether its explicit tag is !!str} */
     bool is_typed; /* by a person, who may have pasted a no-break space */
+    bool is_plain; /* aliases are refused, and "<<" is a key like any other */
     size_t nodes;
     char path[YAMLJSON_PATH_BYTES];
     struct err *err;
@@ -124,7 +129,7 @@ static json_t *convert_mapping(struct reader *r, const yaml_node_t *node, size_t
         const char *name = (const char *)key->data.scalar.value;
         if (has_stray_nbsp(r, key))
             return refuse_node(r, key, NBSP_FOUND, "");
-        if (json_object_get(object, name))
+        if (json_object_get(object, name) && (r->is_typed || !r->is_plain))
             return refuse_node(r, key, "duplicate key ", name);
         snprintf(r->path + used, sizeof r->path - used, "%s%s", used ? "." : "", name);
         json_object_set_new(r->lines, r->path, json_integer((json_int_t)key->start_mark.line + 1));
@@ -135,6 +140,8 @@ static json_t *convert_mapping(struct reader *r, const yaml_node_t *node, size_t
             return NULL;
     }
     r->path[used] = '\0';
+    if (r->is_plain)
+        return json_incref(object);
     json_auto_t *merged = json_incref(json_object_get(object, "<<"));
     json_object_del(object, "<<");
     return merge_maps(object, merged) ? json_incref(object) : refuse_node(r, node, "<< needs a map", "");
@@ -177,50 +184,76 @@ static int read_document(struct reader *r, json_t *documents, json_t *all_lines)
 {
     if (!yaml_document_get_root_node(&r->document))
         return 0;
-    json_auto_t *lines = json_object();
+    json_auto_t *lines = r->is_typed ? json_object() : NULL;
     r->lines = lines;
     r->path[0] = '\0';
     json_auto_t *value = convert_node(r, 1, 0, false);
     if (!value)
         return r->err->code ? r->err->code : err_set(r->err, KPEER_ENOMEM, "out of memory");
     if (!json_is_null(value) &&
-        (json_array_append(documents, value) != 0 || json_array_append(all_lines, lines) != 0))
+        (json_array_append(documents, value) != 0 || (lines && json_array_append(all_lines, lines) != 0)))
         return err_set(r->err, KPEER_ENOMEM, "out of memory");
     return 1;
 }
 
-/* In a loaded document, libyaml does not distinguish !!str from no tag. Its events do. */
-static json_t *find_tags(const char *bytes, size_t n)
+struct shape {
+    size_t documents, nodes, depth;
+};
+
+/* Returns why a plain text cannot have this event, or NULL. */
+static const char *count_event(yaml_event_type_t type, struct shape *s)
 {
-    yaml_parser_t parser;
-    yaml_event_t event;
-    if (!memchr(bytes, '!', n) || !yaml_parser_initialize(&parser))
-        return NULL;
-    json_t *tags = json_object();
-    yaml_parser_set_input_string(&parser, (const unsigned char *)bytes, n);
-    while (yaml_parser_parse(&parser, &event) && event.type != YAML_NO_EVENT) {
-        const char *tag = event.type == YAML_SCALAR_EVENT ? (const char *)event.data.scalar.tag : NULL;
-        if (tag && text_after(tag, "tag:yaml.org,2002:"))
-            json_object_set_new(tags, TEXTF("%zu", event.start_mark.index),
-                                json_boolean(strcmp(tag, YAML_STR_TAG) == 0));
-        yaml_event_delete(&event);
-    }
-    yaml_parser_delete(&parser);
-    return tags;
+    if (type == YAML_ALIAS_EVENT)
+        return "an alias (*name), which is not allowed here";
+    if (type == YAML_DOCUMENT_START_EVENT && ++s->documents > DOCUMENTS_MAX)
+        return "too many documents";
+    if ((type == YAML_MAPPING_START_EVENT || type == YAML_SEQUENCE_START_EVENT) && ++s->depth > DEPTH_MAX)
+        return "nested too deep";
+    s->depth -= type == YAML_MAPPING_END_EVENT || type == YAML_SEQUENCE_END_EVENT;
+    return type == YAML_SCALAR_EVENT && ++s->nodes > NODES_MAX ? "too many values" : NULL;
 }
 
-int yamljson_load(const char *name, const char *bytes, size_t n, json_t **documents, json_t **lines,
-                  struct err *err)
+/* Checks the limits of a plain text before anything is built. Also collects the tags: in a loaded document,
+ * libyaml does not distinguish !!str from no tag. */
+static int scan_events(struct reader *r, const char *bytes, size_t n)
+{
+    struct shape shape = {0};
+    yaml_parser_t parser;
+    yaml_event_t event;
+    int rc = 0;
+    if (!yaml_parser_initialize(&parser))
+        return err_set(r->err, KPEER_ENOMEM, "out of memory");
+    yaml_parser_set_input_string(&parser, (const unsigned char *)bytes, n);
+    while (rc == 0 && yaml_parser_parse(&parser, &event) && event.type != YAML_NO_EVENT) {
+        const char *tag = event.type == YAML_SCALAR_EVENT ? (const char *)event.data.scalar.tag : NULL;
+        const char *excess = r->is_plain ? count_event(event.type, &shape) : NULL;
+        if (tag && text_after(tag, "tag:yaml.org,2002:"))
+            json_object_set_new(r->tags, TEXTF("%zu", event.start_mark.index),
+                                json_boolean(strcmp(tag, YAML_STR_TAG) == 0));
+        if (excess)
+            rc = err_set(r->err, KPEER_ELIMIT, "%s, line %zu", excess, event.start_mark.line + 1);
+        yaml_event_delete(&event);
+    }
+    if (r->is_plain && parser.problem)
+        rc = err_set(r->err, KPEER_EINVAL, "not YAML: %s, line %zu, column %zu", parser.problem,
+                     parser.problem_mark.line + 1, parser.problem_mark.column + 1);
+    yaml_parser_delete(&parser);
+    return rc;
+}
+
+static int load_documents(struct reader r, const char *bytes, size_t n, json_t **documents, json_t **lines,
+                          struct err *err)
 {
     struct err why = {0};
-    json_auto_t *tags = find_tags(bytes, n);
-    struct reader r = {.name = name, .tags = tags, .is_typed = lines != NULL, .err = &why};
-    json_auto_t *all = json_array(), *all_lines = json_array();
+    json_auto_t *tags = json_object(), *all = json_array(), *all_lines = json_array();
     yaml_parser_t parser;
-    int rc = 1;
     if (!yaml_parser_initialize(&parser))
         return err_set(err, KPEER_ENOMEM, "out of memory");
     yaml_parser_set_input_string(&parser, (const unsigned char *)bytes, n);
+    r.tags = tags;
+    r.is_typed = lines != NULL;
+    r.err = &why;
+    int rc = scan_events(&r, bytes, n) ? why.code : 1;
     while (rc == 1) {
         if (!yaml_parser_load(&parser, &r.document)) {
             rc = refuse_syntax(&r, &parser, bytes, n);
@@ -237,6 +270,45 @@ int yamljson_load(const char *name, const char *bytes, size_t n, json_t **docume
     if (rc == 0 && lines)
         *lines = json_incref(all_lines);
     return rc;
+}
+
+int yamljson_load(const char *name, const char *bytes, size_t n, json_t **documents, json_t **lines,
+                  struct err *err)
+{
+    return load_documents((struct reader){.name = name}, bytes, n, documents, lines, err);
+}
+
+int yamljson_load_plain(const char *bytes, size_t n, json_t **documents, json_t **lines, struct err *err)
+{
+    if (n > YAMLJSON_MAX_BYTES)
+        return err_set(err, KPEER_ELIMIT, "larger than %d bytes", YAMLJSON_MAX_BYTES);
+    return load_documents((struct reader){.name = "YAML", .is_plain = true}, bytes, n, documents, lines, err);
+}
+
+int yamljson_load_first(const char *bytes, size_t n, json_t **document, struct err *err)
+{
+    json_auto_t *documents = NULL;
+    int rc = yamljson_load_plain(bytes, n, &documents, NULL, err);
+    *document = json_incref(json_array_get(documents, 0));
+    return rc;
+}
+
+int yamljson_emit(const json_t *documents, char **out, size_t *n, struct err *err)
+{
+    char *text = calloc(1, EMITTED_MAX); /* a buffer that grew would leave unwiped copies behind */
+    FILE *f = text ? fmemopen(text, EMITTED_MAX - 1, "w") : NULL;
+    bool written = f && setvbuf(f, NULL, _IONBF, 0) == 0;
+    if (!json_is_array(documents))
+        written = written && yamlout_write(f, documents);
+    for (size_t i = 0; written && i < json_array_size(documents); i++)
+        written = yamlout_write(f, json_array_get(documents, i));
+    char *copy = f && fclose(f) == 0 && written ? strdup(text) : NULL;
+    mem_free_secret(text, text ? strlen(text) : 0);
+    if (!copy)
+        return err_set(err, KPEER_EINVAL, "cannot write YAML: a value is not UTF-8, or too much of it");
+    *out = copy;
+    *n = strlen(copy);
+    return 0;
 }
 
 int yamljson_dump(const json_t *documents, char **out, struct err *err)
@@ -259,7 +331,9 @@ int yamljson_dump(const json_t *documents, char **out, struct err *err)
 json_t *yamljson_at(const json_t *object, const char *path)
 {
     size_t n = strcspn(path, ".");
-    json_t *value = json_object_getn(object, path, n);
+    json_t *value = json_is_array(object) && isdigit((unsigned char)path[0])
+                        ? json_array_get(object, strtoul(path, NULL, 10))
+                        : json_object_getn(object, path, n);
     return path[n] ? yamljson_at(value, path + n + 1) : value;
 }
 

@@ -10,6 +10,7 @@
 #include "protocol/base/err.h"
 
 #define YAMLJSON_PATH_BYTES 512
+#define YAMLJSON_MAX_BYTES  (1024 * 1024)
 
 /* *documents: an array without the empty documents. *lines (may be NULL): for each of them an object of line
  * numbers by path, such as "apiServer.extraArgs[0].name"; "" is the document itself. Arguments and
@@ -17,10 +18,21 @@
 int yamljson_load(const char *name, const char *bytes, size_t n, json_t **documents, json_t **lines,
                   struct err *err);
 
-/* An array of documents as YAML that kubeadm reads. The caller frees *out. */
+/* The same for a text that may come from another host. It is bounded before anything is built, and aliases
+ * are refused, so that a small file cannot become a large one: KPEER_ELIMIT. Without `lines`, the last of
+ * duplicate keys counts, as for kubectl and the kubelet. */
+int yamljson_load_plain(const char *bytes, size_t n, json_t **documents, json_t **lines, struct err *err);
+
+/* The first document of such a text; NULL if there is none, or on failure. */
+int yamljson_load_first(const char *bytes, size_t n, json_t **document, struct err *err);
+
+/* A map, or an array of documents, as YAML. *out is freed by mem_free_secret. */
+int yamljson_emit(const json_t *documents, char **out, size_t *n, struct err *err);
+
+/* An array of documents in JSON's notation, in which patches are stored. The caller frees *out. */
 int yamljson_dump(const json_t *documents, char **out, struct err *err);
 
-/* The value at a path of keys, such as "etcd.local.dataDir"; NULL if there is none. */
+/* The value at a path of keys and indexes, such as "spec.containers.0.image"; NULL if there is none. */
 json_t *yamljson_at(const json_t *object, const char *path);
 
 /* The same as text; "" if it is none. */

@@ -15,13 +15,13 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/node/services.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/tls/x509.h"
-#include "peer/executor/formats/yamltree.h"
 #include "protocol/base/mem.h"
 
 #define BOOTSTRAP "/etc/kubernetes/bootstrap-kubelet.conf" /* where kubeadm's unit has the kubelet look */
@@ -145,19 +145,19 @@ static int write_bootstrap(const struct exec_ctx *ctx, const char *token, struct
 {
     static const char *const old[] = {"client-certificate", "client-key", "client-certificate-data",
                                       "client-key-data"};
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
     cleanup_text char *text = NULL;
-    yaml_document_t *d = &tree.documents[0];
     size_t n = 0;
-    int code = files_load(ctx, KUBE_KUBELET, &tree, err), user = yamltree_at(d, 1, "users/0/user");
+    int code = files_load(ctx, KUBE_KUBELET, &config, err);
+    json_t *user = yamljson_at(config, "users.0.user");
 
     if (code)
         return code;
-    for (size_t i = 0; user && i < COUNT_OF(old); i++)
-        yamltree_drop(d, user, old[i]);
-    if (!user || !yamltree_set(d, user, "token", token, false))
+    for (size_t i = 0; i < COUNT_OF(old); i++)
+        json_object_del(user, old[i]);
+    if (json_object_set_new(user, "token", json_string(token)) != 0)
         return err_set(err, KPEER_EINVAL, KUBE_KUBELET " names no user");
-    code = yamltree_emit(&tree, &text, &n, err);
+    code = yamljson_emit(config, &text, &n, err);
     return code ? code : put_secret(ctx, BOOTSTRAP, text, n, err);
 }
 

@@ -8,7 +8,7 @@
 
 #include <stddef.h>
 
-#include "peer/executor/formats/yamltree.h"
+#include "peer/executor/formats/yamljson.h"
 #include "protocol/base/err.h"
 #include "protocol/wire/step.h"
 
@@ -35,10 +35,12 @@ struct manifest_field {
 };
 
 /* Reads a manifest and sets its fields, always as text. A field that is not given, NULL or empty is left out,
- * and so is a map or list of which nothing is left. 0: yamltree_fini is due. KPEER_EINVAL: a value is not
- * UTF-8. */
-int manifest_load(const char *yaml, const struct manifest_field *fields, struct yamltree *tree,
-                  struct err *err);
+ * and so is a map or list of which nothing is left. */
+int manifest_load(const char *yaml, const struct manifest_field *fields, json_t **documents, struct err *err);
+
+/* The same as YAML, which mem_free_secret frees. KPEER_EINVAL: a value is not UTF-8. */
+int manifest_render(const char *yaml, const struct manifest_field *fields, char **out, size_t *n,
+                    struct err *err);
 
 /* Namespace and DaemonSet of the probe. Freed by mem_free_secret. */
 int manifest_probe(const char *image, char **out, size_t *n, struct err *err);

@@ -36,43 +36,30 @@ int documents_api(const char *version, enum kubeadm_api *api, struct err *err)
 #define API_CALL_S 600
 
 /* From v1beta4 on arguments of a program are no map, but a list of names and values. */
-static bool list_arguments(yaml_document_t *d, const char *parent, const char *key)
+static void list_arguments(json_t *holder, const char *key)
 {
-    int holder = yamltree_at(d, 1, parent), map = yamltree_get(d, holder, key);
-    int list = map ? yamltree_add_seq(d, holder, key) : 0;
-    size_t count = map ? (size_t)(yaml_document_get_node(d, map)->data.mapping.pairs.top -
-                                  yaml_document_get_node(d, map)->data.mapping.pairs.start)
-                       : 0;
-    for (size_t i = 0; list && i < count; i++) {
-        const yaml_node_pair_t pair = yaml_document_get_node(d, map)->data.mapping.pairs.start[i];
-        int argument = yamltree_add_map(d, list, NULL);
-        if (!argument || !yamltree_set(d, argument, "name", yamltree_text(d, pair.key), false) ||
-            !yamltree_set(d, argument, "value", yamltree_text(d, pair.value), false))
-            return false;
-    }
-    return !map || list;
-}
-
-static bool write_arguments(struct yamltree *tree, enum kubeadm_api api)
-{
-    return api != KUBEADM_V1BETA4 ||
-           (list_arguments(&tree->documents[0], "nodeRegistration", "kubeletExtraArgs") &&
-            (tree->count < 2 || list_arguments(&tree->documents[1], "controllerManager", "extraArgs")));
+    json_t *map = json_object_get(holder, key);
+    json_t *list = map ? json_array() : NULL;
+    for (void *at = json_object_iter(map); at; at = json_object_iter_next(map, at))
+        json_array_append_new(list, json_pack("{s:s, s:O}", "name", json_object_iter_key(at), "value",
+                                              json_object_iter_value(at)));
+    json_object_set_new(holder, key, list);
 }
 
 static int make_document(const char *yaml, enum kubeadm_api api, const struct manifest_field *fields,
                          bool runs_pods, char **out, size_t *n, struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
-    int rc = manifest_load(yaml, fields, &tree, err);
-    if (rc != 0)
-        return rc;
-    yaml_document_t *d = &tree.documents[0];
+    json_auto_t *documents = NULL;
+    int rc = manifest_load(yaml, fields, &documents, err);
+    json_t *node = yamljson_at(documents, "0.nodeRegistration");
+    if (api == KUBEADM_V1BETA4) {
+        list_arguments(node, "kubeletExtraArgs");
+        list_arguments(yamljson_at(documents, "1.controllerManager"), "extraArgs");
+    }
     /* kubeadm keeps the users' pods away from a master, unless it is told of no taint: an empty list. */
-    if (!write_arguments(&tree, api) ||
-        (runs_pods && !yamltree_add_seq(d, yamltree_at(d, 1, "nodeRegistration"), "taints")))
-        return err_set(err, KPEER_ENOMEM, "out of memory");
-    return yamltree_emit(&tree, out, n, err);
+    if (runs_pods)
+        json_object_set_new(node, "taints", json_array());
+    return rc ? rc : yamljson_emit(documents, out, n, err);
 }
 
 int documents_init(const struct document_init *d, char **out, size_t *n, struct err *err)
@@ -108,21 +95,20 @@ int documents_init(const struct document_init *d, char **out, size_t *n, struct 
 /* kubeadm fills in its own registry, and later versions have another one: it is left to them. */
 static bool is_default_registry(const char *name)
 {
-    return name && (strcmp(name, "k8s.gcr.io") == 0 || strcmp(name, "registry.k8s.io") == 0);
+    return strcmp(name, "k8s.gcr.io") == 0 || strcmp(name, "registry.k8s.io") == 0;
 }
 
 /* The cluster's configuration for another version of kubeadm than that which wrote it. */
 static int renew_cluster(const char *cluster, const char *version, char **out, size_t *n, struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
-    yaml_document_t *d = &tree.documents[0];
-    if (yamltree_load(cluster, strlen(cluster), &tree, err) != 0)
+    json_auto_t *config = NULL;
+    if (yamljson_load_first(cluster, strlen(cluster), &config, err) != 0)
         return err_wrap(err, "the cluster's configuration");
-    if (is_default_registry(yamltree_text(d, yamltree_get(d, 1, "imageRepository"))))
-        yamltree_drop(d, 1, "imageRepository");
-    if (!tree.count || !yamltree_set(d, 1, "kubernetesVersion", version, false))
+    if (is_default_registry(yamljson_text(config, "imageRepository")))
+        json_object_del(config, "imageRepository");
+    if (json_object_set_new(config, "kubernetesVersion", json_string(version)) != 0)
         return err_set(err, KPEER_EINVAL, "the cluster's configuration is empty");
-    return yamltree_emit(&tree, out, n, err);
+    return yamljson_emit(config, out, n, err);
 }
 
 int documents_restore(const struct document_node *node, const char *version, const char *cluster, char **out,
@@ -152,15 +138,12 @@ int documents_restore(const struct document_node *node, const char *version, con
 int documents_patched(const char *document, size_t document_bytes, const char *folder, char **out, size_t *n,
                       struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
-    int rc = yamltree_load(document, document_bytes, &tree, err);
-    if (rc)
-        return rc;
-    yaml_document_t *d = &tree.documents[0]; /* the InitConfiguration */
-    int patches = tree.count ? yamltree_add_map(d, 1, "patches") : 0;
-    return patches && yamltree_set(d, patches, "directory", folder, false)
-               ? yamltree_emit(&tree, out, n, err)
-               : err_set(err, KPEER_ENOMEM, "out of memory");
+    json_auto_t *documents = NULL;
+    int rc = yamljson_load_plain(document, document_bytes, &documents, NULL, err);
+    json_t *init = json_array_get(documents, 0);
+    if (rc == 0 && json_object_set_new(init, "patches", json_pack("{s:s}", "directory", folder)) != 0)
+        rc = err_set(err, KPEER_ENOMEM, "out of memory");
+    return rc ? rc : yamljson_emit(documents, out, n, err);
 }
 
 int documents_join(const struct document_join *d, char **out, size_t *n, struct err *err)

@@ -15,7 +15,7 @@ static json_t *load_documents(const struct exec_ctx *ctx)
     json_t *documents = NULL;
     size_t n = 0;
 
-    (void)file_read(FILES_STATE(ctx, CUSTOM_CLUSTER_NAME), YAMLTREE_MAX_BYTES, &text, &n, NULL);
+    (void)file_read(FILES_STATE(ctx, CUSTOM_CLUSTER_NAME), YAMLJSON_MAX_BYTES, &text, &n, NULL);
     if (!text && files_exists(ctx, KUBE_KUBELET)) {
         json_auto_t *map = api_read(ctx, API_SYSTEM "/configmaps/kubeadm-config");
 

@@ -11,14 +11,14 @@
 
 bool shutdown_is_graceful(const struct exec_ctx *ctx, enum kubeadm_api api)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
 
     if (ctx->kind == STEP_INIT)
         return api != KUBEADM_V1BETA2;
-    if (files_load(ctx, "/var/lib/kubelet/config.yaml", &tree, NULL) != 0)
+    if (files_load(ctx, "/var/lib/kubelet/config.yaml", &config, NULL) != 0)
         return false;
-    const char *period = yamltree_find(&tree, "shutdownGracePeriod");
-    return period && strcmp(period, "0s") != 0;
+    const char *period = yamljson_text(config, "shutdownGracePeriod");
+    return period[0] && strcmp(period, "0s") != 0;
 }
 
 int shutdown_allow_delay(struct exec_ctx *ctx, struct err *err)

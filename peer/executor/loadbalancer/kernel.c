@@ -125,11 +125,10 @@ static uint32_t read_flow_status(const struct sockaddr_in *from, const struct so
 
 static uint32_t read_cluster_dns(const struct exec_ctx *ctx)
 {
-    cleanup_tree struct yamltree tree = {0};
-    const char *text =
-        files_load(ctx, KUBELET_CONFIG, &tree, NULL) == 0 ? yamltree_find(&tree, "clusterDNS/0") : NULL;
+    json_auto_t *config = NULL;
 
-    return text ? ipset_parse_address(text) : 0;
+    (void)files_load(ctx, KUBELET_CONFIG, &config, NULL);
+    return ipset_parse_address(yamljson_text(config, "clusterDNS.0"));
 }
 
 bool kernel_has_service_rules(const struct exec_ctx *ctx)

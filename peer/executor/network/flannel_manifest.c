@@ -40,47 +40,50 @@ int flannel_own(const char *repository, const char *version, char **out, size_t 
         {"flanneld", TEXTF("%s/flannel:%s", from, tag)},
         {"plugin", TEXTF("%s/flannel-cni-plugin:%s", from, homes[home].plugin)},
         {0}};
-    struct yamltree tree;
-    int rc = manifest_load(flannel_yaml, fields, &tree, err);
-    return rc == 0 ? yamltree_emit(&tree, out, n, err) : rc;
+    return manifest_render(flannel_yaml, fields, out, n, err);
 }
 
 int flannel_manifest(const struct executor_config *cfg, char **out, size_t *n, struct err *err)
 {
     if (!cfg->flannel_manifest[0])
         return flannel_own(cfg->flannel_images, cfg->flannel_version, out, n, err);
-    int rc = file_read(cfg->flannel_manifest, YAMLTREE_MAX_BYTES, out, n, err);
+    int rc = file_read(cfg->flannel_manifest, YAMLJSON_MAX_BYTES, out, n, err);
     return rc == 0 ? 0 : err_wrap(err, "Flannel's manifest");
 }
 
 /* ---- reading ---- */
 
-typedef int object_visitor(yaml_document_t *d, int object, void *arg, struct err *err);
+typedef int object_visitor(json_t *object, void *arg, struct err *err);
 
-static bool is_kind(yaml_document_t *d, int object, const char *wanted)
-{
-    const char *kind = yamltree_text(d, yamltree_get(d, object, "kind"));
-    return kind && strcmp(kind, wanted) == 0;
-}
-
-/* Loads a manifest, and visits the root of each document and the items of each List. */
-static int visit_objects(const char *manifest, size_t manifest_bytes, struct yamltree *tree,
+/* Loads a manifest, and visits each document and the items of each List. */
+static int visit_objects(const char *manifest, size_t manifest_bytes, json_t **documents,
                          object_visitor *visit, void *arg, struct err *err)
 {
-    int rc = yamltree_load(manifest, manifest_bytes, tree, err);
-    for (size_t i = 0; rc == 0 && i < tree->count; i++) {
-        yaml_document_t *d = &tree->documents[i];
-        int items = is_kind(d, 1, "List") ? yamltree_get(d, 1, "items") : 0; /* the root is node 1 */
-        rc = visit(d, 1, arg, err);
-        for (size_t k = 0; rc == 0 && k < yamltree_length(d, items); k++)
-            rc = visit(d, yamltree_item(d, items, k), arg, err);
+    int rc = yamljson_load_plain(manifest, manifest_bytes, documents, NULL, err);
+    for (size_t i = 0; rc == 0 && i < json_array_size(*documents); i++) {
+        json_t *document = json_array_get(*documents, i);
+        json_t *items = yamljson_is(document, "kind", "List") ? json_object_get(document, "items") : NULL;
+        rc = visit(document, arg, err);
+        for (size_t k = 0; rc == 0 && k < json_array_size(items); k++)
+            rc = visit(json_array_get(items, k), arg, err);
     }
     return rc;
 }
 
+/* NULL unless the object is a DaemonSet. */
+static json_t *pod_spec(const json_t *object)
+{
+    return yamljson_is(object, "kind", "DaemonSet") ? yamljson_at(object, "spec.template.spec") : NULL;
+}
+
+static const char *net_conf_text(const json_t *object)
+{
+    return json_string_value(json_object_get(json_object_get(object, "data"), NET_CONF));
+}
+
 static void add_image(struct parse_images *out, const char *image)
 {
-    if (!image || !image[0])
+    if (!image[0])
         return;
     for (size_t i = 0; i < out->count; i++)
         if (strcmp(out->names[i], image) == 0)
@@ -89,15 +92,14 @@ static void add_image(struct parse_images *out, const char *image)
         out->count++;
 }
 
-static int collect_images(yaml_document_t *d, int object, void *out, struct err *err)
+static int collect_images(json_t *object, void *out, struct err *err)
 {
     static const char *const lists[] = {"initContainers", "containers"};
-    int spec = is_kind(d, object, "DaemonSet") ? yamltree_at(d, object, "spec/template/spec") : 0;
     (void)err;
     for (size_t k = 0; k < COUNT_OF(lists); k++) {
-        int list = yamltree_get(d, spec, lists[k]);
-        for (size_t i = 0; i < yamltree_length(d, list); i++)
-            add_image(out, yamltree_text(d, yamltree_get(d, yamltree_item(d, list, i), "image")));
+        const json_t *list = json_object_get(pod_spec(object), lists[k]);
+        for (size_t i = 0; i < json_array_size(list); i++)
+            add_image(out, yamljson_text(json_array_get(list, i), "image"));
     }
     return 0;
 }
@@ -105,9 +107,9 @@ static int collect_images(yaml_document_t *d, int object, void *out, struct err 
 int flannel_read_images(const char *manifest, size_t manifest_bytes, struct parse_images *out,
                         struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *documents = NULL;
     out->count = 0;
-    int rc = visit_objects(manifest, manifest_bytes, &tree, collect_images, out, err);
+    int rc = visit_objects(manifest, manifest_bytes, &documents, collect_images, out, err);
     return rc == 0 ? 0 : err_wrap(err, "Flannel's manifest");
 }
 
@@ -138,10 +140,10 @@ static json_t *find_key(json_t *object, const char *key)
     return NULL;
 }
 
-static int collect_tunnel(yaml_document_t *d, int object, void *arg, struct err *err)
+static int collect_tunnel(json_t *object, void *arg, struct err *err)
 {
     struct cni_tunnel *out = arg;
-    const char *text = yamltree_text(d, yamltree_get(d, yamltree_get(d, object, "data"), NET_CONF));
+    const char *text = net_conf_text(object);
     json_auto_t *conf = text ? json_loads(text, 0, NULL) : NULL;
     json_t *backend = find_key(conf, "Backend");
     const char *type = json_string_value(find_key(backend, "Type"));
@@ -155,9 +157,9 @@ static int collect_tunnel(yaml_document_t *d, int object, void *arg, struct err 
 
 int flannel_read_tunnel(const char *manifest, size_t manifest_bytes, struct cni_tunnel *out)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *documents = NULL;
     *out = (struct cni_tunnel){.backend = "vxlan", .port = CNI_VXLAN_PORT};
-    return visit_objects(manifest, manifest_bytes, &tree, collect_tunnel, out, NULL);
+    return visit_objects(manifest, manifest_bytes, &documents, collect_tunnel, out, NULL);
 }
 
 /* ---- adapting ---- */
@@ -216,17 +218,16 @@ static int edit_net_conf(const char *text, const struct flannel_wish *wish, char
     return *out ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
 }
 
-static int adapt_config_map(struct adaptation *a, yaml_document_t *d, int object, struct err *err)
+static int adapt_config_map(struct adaptation *a, json_t *object, struct err *err)
 {
-    int data = yamltree_get(d, object, "data");
-    const char *text = yamltree_text(d, yamltree_get(d, data, NET_CONF));
+    const char *text = net_conf_text(object);
     if (!text)
         return 0; /* another ConfigMap */
     cleanup_free char *edited = NULL;
     int rc = edit_net_conf(text, a->wish, &edited, err);
     if (rc != 0)
         return rc;
-    if (!yamltree_set(d, data, NET_CONF, edited, true))
+    if (json_object_set_new(json_object_get(object, "data"), NET_CONF, json_string(edited)) != 0)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     a->config_maps++;
     return 0;
@@ -250,24 +251,24 @@ static bool is_interface_option(const char *text, bool *takes_next)
     return false;
 }
 
-static void drop_interface_options(yaml_document_t *d, int seq)
+static void drop_interface_options(json_t *seq)
 {
-    for (size_t i = 0; i < yamltree_length(d, seq);) {
+    for (size_t i = 0; i < json_array_size(seq);) {
         bool takes_next = false;
-        if (!is_interface_option(yamltree_text(d, yamltree_item(d, seq, i)), &takes_next)) {
+        if (!is_interface_option(json_string_value(json_array_get(seq, i)), &takes_next)) {
             i++;
             continue;
         }
-        yamltree_remove(d, seq, i);
+        json_array_remove(seq, i);
         if (takes_next)
-            yamltree_remove(d, seq, i);
+            json_array_remove(seq, i);
     }
 }
 
-static bool mentions_flanneld(yaml_document_t *d, int seq)
+static bool mentions_flanneld(json_t *seq)
 {
-    for (size_t i = 0; i < yamltree_length(d, seq); i++) {
-        const char *text = yamltree_text(d, yamltree_item(d, seq, i));
+    for (size_t i = 0; i < json_array_size(seq); i++) {
+        const char *text = json_string_value(json_array_get(seq, i));
         const char *last = text ? strrchr(text, '/') : NULL;
         if (text &&
             (strcmp(last ? last + 1 : text, "flanneld") == 0 || strcmp(text, "--kube-subnet-mgr") == 0))
@@ -279,8 +280,8 @@ static bool mentions_flanneld(yaml_document_t *d, int seq)
 /* --iface-can-reach came with v0.18. An image without a version in its tag is taken to be newer. */
 static bool knows_can_reach(const char *image)
 {
-    const char *last = image ? strrchr(image, '/') : NULL;
-    const char *tag = image ? strchr(last ? last : image, ':') : NULL;
+    const char *last = strrchr(image, '/');
+    const char *tag = strchr(last ? last : image, ':');
     unsigned major = 0;
     unsigned minor = 0;
     if (!tag || sscanf(tag + 1, "v%3u.%4u", &major, &minor) != 2)
@@ -290,89 +291,74 @@ static bool knows_can_reach(const char *image)
 
 /* A variable of the container, which arguments can name: `field` of its pod where there is no value. What the
  * manifest sets itself stays. */
-static bool add_variable(yaml_document_t *d, int container, const char *name, const char *value,
-                         const char *field)
+static bool add_variable(json_t *container, const char *name, const char *value, const char *field)
 {
-    int env = yamltree_get(d, container, "env");
-    for (size_t i = 0; i < yamltree_length(d, env); i++) {
-        const char *there = yamltree_text(d, yamltree_get(d, yamltree_item(d, env, i), "name"));
-        if (there && strcmp(there, name) == 0)
-            return true;
-    }
-    if (!env)
-        env = yamltree_add_seq(d, container, "env");
-    int variable = yamltree_add_map(d, env, NULL);
-    if (!variable || !yamltree_set(d, variable, "name", name, false))
-        return false;
-    if (value)
-        return yamltree_set(d, variable, "value", value, false);
-    int from = yamltree_add_map(d, variable, "valueFrom");
-    int of = from ? yamltree_add_map(d, from, "fieldRef") : 0;
-    return of && yamltree_set(d, of, "fieldPath", field, false);
+    json_t *env = yamljson_array(container, "env");
+    if (yamljson_find(env, "name", name))
+        return true;
+    json_t *from = value ? NULL : json_pack("{s:{s:s}}", "fieldRef", "fieldPath", field);
+    json_t *variable = json_pack("{s:s, s:s*, s:o*}", "name", name, "value", value, "valueFrom", from);
+    return json_array_append_new(env, variable) == 0;
 }
 
 /* By the cluster's endpoint, which each host leads to a master that lives: the Service of the API server is
  * not reached before kube-proxy runs, and flanneld ends where it is not. */
-static bool add_endpoint(yaml_document_t *d, int container, const char *address)
+static bool add_endpoint(json_t *container, const char *address)
 {
-    return !address || (add_variable(d, container, "KUBERNETES_SERVICE_HOST", address, NULL) &&
-                        add_variable(d, container, "KUBERNETES_SERVICE_PORT", API_PORT, NULL));
+    return !address || (add_variable(container, "KUBERNETES_SERVICE_HOST", address, NULL) &&
+                        add_variable(container, "KUBERNETES_SERVICE_PORT", API_PORT, NULL));
 }
 
 /* The kubelet fills in the Node's InternalIP, so one manifest fits every host. --iface-can-reach alone would
  * not do: on the control plane, the route to its own address leads to the loopback interface. */
-static bool add_interface(yaml_document_t *d, int container, int seq, const struct flannel_wish *wish)
+static bool add_interface(json_t *container, json_t *seq, const struct flannel_wish *wish)
 {
-    char option[128];
-    if (!yamltree_append(d, seq, "--iface=$(" HOST_IP ")") ||
-        !add_variable(d, container, HOST_IP, NULL, "status.hostIP"))
+    if (json_array_append_new(seq, json_string("--iface=$(" HOST_IP ")")) != 0 ||
+        !add_variable(container, HOST_IP, NULL, "status.hostIP"))
         return false;
-    snprintf(option, sizeof option, "--iface-can-reach=%s", wish->address);
-    const char *image = yamltree_text(d, yamltree_get(d, container, "image"));
-    return !knows_can_reach(image) || yamltree_append(d, seq, option);
+    return !knows_can_reach(yamljson_text(container, "image")) ||
+           json_array_append_new(seq, json_sprintf("--iface-can-reach=%s", wish->address)) == 0;
 }
 
-static int adapt_container(struct adaptation *a, yaml_document_t *d, int container, struct err *err)
+static int adapt_container(struct adaptation *a, json_t *container, struct err *err)
 {
-    int command = yamltree_get(d, container, "command");
-    int args = yamltree_get(d, container, "args");
-    if (!mentions_flanneld(d, command) && !mentions_flanneld(d, args))
+    json_t *command = json_object_get(container, "command");
+    json_t *args = json_object_get(container, "args");
+    const json_t *env = json_object_get(container, "env");
+    if (!mentions_flanneld(command) && !mentions_flanneld(args))
         return 0;
-    drop_interface_options(d, command);
-    drop_interface_options(d, args);
-    int seq = args                              ? args
-              : yamltree_length(d, command) > 0 ? command
-                                                : yamltree_add_seq(d, container, "args");
-    if (!add_interface(d, container, seq, a->wish) || !add_endpoint(d, container, a->wish->address))
+    drop_interface_options(command);
+    drop_interface_options(args);
+    if ((env && !json_is_array(env)) || !add_interface(container, args ? args : command, a->wish) ||
+        !add_endpoint(container, a->wish->address))
         return err_set(err, KPEER_EINVAL, "the arguments or the environment of flanneld are not a list");
     a->daemons++;
     return 0;
 }
 
-static int adapt_object(yaml_document_t *d, int object, void *adaptation, struct err *err)
+static int adapt_object(json_t *object, void *adaptation, struct err *err)
 {
-    int containers =
-        is_kind(d, object, "DaemonSet") ? yamltree_at(d, object, "spec/template/spec/containers") : 0;
-    if (!yamltree_text(d, yamltree_get(d, 1, "kind")))
+    const json_t *containers = json_object_get(pod_spec(object), "containers");
+    if (!yamljson_text(object, "kind")[0])
         return err_set(err, KPEER_EINVAL, "a document without a kind: not a Kubernetes manifest");
-    int rc = is_kind(d, object, "ConfigMap") ? adapt_config_map(adaptation, d, object, err) : 0;
-    for (size_t i = 0; rc == 0 && i < yamltree_length(d, containers); i++)
-        rc = adapt_container(adaptation, d, yamltree_item(d, containers, i), err);
+    int rc = yamljson_is(object, "kind", "ConfigMap") ? adapt_config_map(adaptation, object, err) : 0;
+    for (size_t i = 0; rc == 0 && i < json_array_size(containers); i++)
+        rc = adapt_container(adaptation, json_array_get(containers, i), err);
     return rc;
 }
 
 int flannel_adapt(const char *manifest, size_t manifest_bytes, const struct flannel_wish *wish, char **out,
                   size_t *n, struct err *err)
 {
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *documents = NULL;
     struct adaptation a = {.wish = wish};
-    int rc = visit_objects(manifest, manifest_bytes, &tree, adapt_object, &a, err);
+    int rc = visit_objects(manifest, manifest_bytes, &documents, adapt_object, &a, err);
     if (rc == 0 && a.config_maps == 0)
         rc = err_set(err, KPEER_EINVAL, "no ConfigMap with " NET_CONF " in it");
     if (rc == 0 && a.daemons == 0)
         rc = err_set(err, KPEER_EINVAL, "no DaemonSet that runs flanneld in it");
     if (rc == 0)
-        rc = yamltree_emit(&tree, out, n, err);
+        rc = yamljson_emit(documents, out, n, err);
     if (rc != 0) {
         err_wrap(err, "Flannel's manifest");
         err_hint(err, "give a manifest as flannel-io/flannel publishes it (kube-flannel.yml)");

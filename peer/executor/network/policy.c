@@ -100,12 +100,11 @@ void policy_apply_for_probes(struct exec_ctx *ctx)
 static int render_manifest(const struct exec_ctx *ctx, char **out, struct err *err)
 {
     char image[REFERENCE_BYTES];
-    struct yamltree tree;
+
     size_t n = 0;
 
     policy_image(ctx->cfg, image);
-    int rc = manifest_load(policy_yaml, (const struct manifest_field[]){{"image", image}, {0}}, &tree, err);
-    return rc == 0 ? yamltree_emit(&tree, out, &n, err) : rc;
+    return manifest_render(policy_yaml, (const struct manifest_field[]){{"image", image}, {0}}, out, &n, err);
 }
 
 int policy_initial_manifest(const struct exec_ctx *ctx, char **out, struct err *err)

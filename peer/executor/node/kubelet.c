@@ -4,25 +4,26 @@
 #include <string.h>
 
 #include "peer/executor/base/files.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/formats/yamltree.h"
 #include "peer/executor/base/web.h"
 
-#define CLUSTER      "clusters/0/cluster"
-#define SERVER       CLUSTER "/server"
+#define CLUSTER      "clusters.0.cluster"
+#define SERVER       CLUSTER ".server"
 #define HEALTHZ_PORT 10248 /* the kubelet's default, which kubeadm leaves */
 
 /* kubeadm's kubeconfigs have one cluster. */
-static int load_kubeconfig(struct exec_ctx *ctx, const char *path, struct yamltree *tree, struct err *err)
+static int load_kubeconfig(struct exec_ctx *ctx, const char *path, json_t **config, struct err *err)
 {
-    int rc = files_load(ctx, path, tree, err);
-    return rc || yamltree_find(tree, SERVER) ? rc
-                                             : err_set(err, KPEER_EINVAL, "%s names no API server", path);
+    int rc = files_load(ctx, path, config, err);
+    return rc || yamljson_text(*config, SERVER)[0]
+               ? rc
+               : err_set(err, KPEER_EINVAL, "%s names no API server", path);
 }
 
 int kubelet_use_endpoint(struct exec_ctx *ctx, bool *changed, struct err *err)
 {
-    cleanup_tree struct yamltree admin = {0}, own = {0};
+    json_auto_t *admin = NULL, *own = NULL;
     cleanup_text char *text = NULL;
     size_t n = 0;
     *changed = false;
@@ -31,14 +32,13 @@ int kubelet_use_endpoint(struct exec_ctx *ctx, bool *changed, struct err *err)
     if (load_kubeconfig(ctx, KUBE_ADMIN, &admin, err) != 0 ||
         load_kubeconfig(ctx, KUBE_KUBELET, &own, err) != 0)
         return err_wrap(err, "the kubelet's API endpoint");
-    const char *endpoint = yamltree_find(&admin, SERVER);
-    *changed = strcmp(yamltree_find(&own, SERVER), endpoint) != 0;
+    const char *endpoint = yamljson_text(admin, SERVER);
+    *changed = !yamljson_is(own, SERVER, endpoint);
     if (!*changed)
         return 0;
-    if (!yamltree_set(&own.documents[0], yamltree_at(&own.documents[0], 1, CLUSTER), "server", endpoint,
-                      false))
+    if (json_object_set_new(yamljson_at(own, CLUSTER), "server", json_string(endpoint)) != 0)
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    int rc = yamltree_emit(&own, &text, &n, err);
+    int rc = yamljson_emit(own, &text, &n, err);
     return rc ? rc : files_put(ctx, KUBE_KUBELET, text, 0600, err);
 }
 

@@ -42,14 +42,7 @@ static int add_manifest(json_t *objects, const char *yaml, const struct manifest
                         struct err *err)
 {
     json_auto_t *documents = NULL;
-    cleanup_text char *text = NULL;
-    struct yamltree tree;
-    size_t n = 0;
-    int rc = manifest_load(yaml, fields, &tree, err);
-    if (rc == 0)
-        rc = yamltree_emit(&tree, &text, &n, err);
-    if (rc == 0)
-        rc = yamljson_load(TRIAL_NAME, text, n, &documents, NULL, err);
+    int rc = manifest_load(yaml, fields, &documents, err);
     return rc || json_array_extend(objects, documents) == 0 ? rc
                                                             : err_set(err, KPEER_ENOMEM, "out of memory");
 }

@@ -22,7 +22,6 @@
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/storage/volumes.h"
-#include "peer/executor/formats/yamltree.h"
 #include "peer/executor/backup/restic/ledger.h"
 #include "protocol/base/mem.h"
 
@@ -54,21 +53,21 @@ static int read_settings(const struct parts_folder *f, struct step_result *resul
 {
     char *line = NULL;
     cleanup_free char *text = NULL;
-    cleanup_tree struct yamltree tree = {0};
+    json_auto_t *config = NULL;
     size_t n = 0;
     int rc = file_read(PARTS_PATH(f, PARTS_CONFIG), CONFIG_MAX, &text, &n, err);
     if (rc == 0)
-        rc = yamltree_load(text, n, &tree, err);
+        rc = yamljson_load_first(text, n, &config, err);
     if (rc)
         return rc;
-    const char *version = yamltree_find(&tree, "kubernetesVersion");
-    const char *pods = yamltree_find(&tree, "networking/podSubnet");
-    const char *services = yamltree_find(&tree, "networking/serviceSubnet");
-    const char *endpoint = yamltree_find(&tree, "controlPlaneEndpoint");
-    int length = !version || !pods || !services
+    const char *version = yamljson_text(config, "kubernetesVersion");
+    const char *pods = yamljson_text(config, "networking.podSubnet");
+    const char *services = yamljson_text(config, "networking.serviceSubnet");
+    const char *endpoint = yamljson_text(config, "controlPlaneEndpoint");
+    int length = !version[0] || !pods[0] || !services[0]
                      ? -1
                      : asprintf(&line, "%s %s %s %s", version[0] == 'v' ? version + 1 : version, pods,
-                                services, endpoint ? endpoint : "");
+                                services, endpoint);
     if (length < 0)
         return err_set(err, KPEER_EINVAL, "the cluster's configuration in the backup lacks its networks");
     result->blob = (uint8_t *)line;

@@ -90,7 +90,7 @@ static int start_api(struct exec_ctx *ctx, const struct parts_folder *parts, pid
     const char *words[WORDS_MAX + 1] = {
         COMPONENT_API, ("--etcd-servers=" ETCD), "--watch-cache=false",
         "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook"};
-    cleanup_tree struct yamltree manifest = {0};
+    json_auto_t *manifest = NULL;
     json_auto_t *custom = NULL;
     size_t count = 4, bytes = 0;
     const char *flag;
@@ -103,7 +103,7 @@ static int start_api(struct exec_ctx *ctx, const struct parts_folder *parts, pid
         return err->code;
     if (bytes)
         words[count++] = "--" ENCRYPT_FLAG "=" ENCRYPTION;
-    for (int i = 0; (flag = yamltree_find(&manifest, TEXTF("spec/containers/0/command/%d", i))) != NULL; i++)
+    for (int i = 0; (flag = yamljson_text(manifest, TEXTF("spec.containers.0.command.%d", i)))[0]; i++)
         if (count < WORDS_MAX && fnmatch(INHERITED_FLAGS, flag, FNM_EXTMATCH) == 0)
             words[count++] = flag;
     return start_program(parts, words, pid, err);

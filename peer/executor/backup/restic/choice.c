@@ -1,4 +1,6 @@
 /* Which backup a name stands for, and whether the newest one is a safe default. */
+#include <string.h>
+
 #include "peer/executor/backup/archive/retention.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/history.h"

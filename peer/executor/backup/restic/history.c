@@ -1,5 +1,6 @@
 #include "peer/executor/backup/restic/history.h"
 
+#include <string.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/mman.h>

@@ -124,7 +124,7 @@ int custom_cluster_document(struct exec_ctx *ctx, const char *name, const char *
     size_t n = 0;
     int rc = kubeadm_at_hand(ctx, &k, err);
     if (rc == 0)
-        rc = file_read(FILES_STATE(ctx, CUSTOM_CLUSTER_NAME), YAMLTREE_MAX_BYTES, &cluster, &n, err);
+        rc = file_read(FILES_STATE(ctx, CUSTOM_CLUSTER_NAME), YAMLJSON_MAX_BYTES, &cluster, &n, err);
     if (rc)
         return rc;
     const struct document_node node = {
