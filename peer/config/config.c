@@ -220,3 +220,11 @@ int config_socket_path(const struct config *cfg, char out[static 108], struct er
         return err_set(err, KPEER_EINVAL, "run_dir %s: too long for a socket's address", cfg->run_dir);
     return 0;
 }
+
+const struct config_key *config_find_key(const char *key)
+{
+    for (size_t i = 0; i < config_schema_count; i++)
+        if (strcmp(config_schema[i].key, key) == 0)
+            return &config_schema[i];
+    return NULL;
+}

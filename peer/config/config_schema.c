@@ -2,8 +2,6 @@
  */
 #include "peer/config/config.h"
 
-#include <string.h>
-
 #include "peer/config/mirror.h"
 #include "protocol/base/mem.h"
 
@@ -26,10 +24,12 @@ static const char *const backend_words[] = {"vxlan", "host-gw", "udp", "wireguar
     .count_offset = offsetof(struct config, count)
 #define TOOL(tool, word)                                                                                     \
     {                                                                                                        \
-        .key = "tools." word, .doc = "path of " word, .type = CONFIG_PATH,                                   \
+        .key = "tools." word,                                                                                \
+        .doc = "path of " word,                                                                              \
+        .type = CONFIG_PATH,                                                                                 \
         .offset = offsetof(struct config, executor.tools) + (size_t)(tool)*CONFIG_PATH_BYTES,                \
         .size = CONFIG_PATH_BYTES,                                                                           \
-    }
+    },
 
 const struct config_key config_schema[] = {
     {.key = "state_dir",
@@ -586,42 +586,10 @@ const struct config_key config_schema[] = {
      .max = 100000,
      .type = CONFIG_UINT,
      FIELD(share_rate_mb)},
-    TOOL(TOOL_KUBEADM, "kubeadm"),
-    TOOL(TOOL_KUBECTL, "kubectl"),
-    TOOL(TOOL_KUBELET, "kubelet"),
-    TOOL(TOOL_SYSTEMCTL, "systemctl"),
-    TOOL(TOOL_CRICTL, "crictl"),
-    TOOL(TOOL_CTR, "ctr"),
-    TOOL(TOOL_IP, "ip"),
-    TOOL(TOOL_IPTABLES_SAVE, "iptables-save"),
-    TOOL(TOOL_IPTABLES_RESTORE, "iptables-restore"),
-    TOOL(TOOL_PING, "ping"),
-    TOOL(TOOL_MODPROBE, "modprobe"),
-    TOOL(TOOL_DOCKER, "docker"),
-    TOOL(TOOL_TAR, "tar"),
-    TOOL(TOOL_APT_GET, "apt-get"),
-    TOOL(TOOL_APT_CACHE, "apt-cache"),
-    TOOL(TOOL_APT_MARK, "apt-mark"),
-    TOOL(TOOL_APT_HELPER, "apt-helper"),
-    TOOL(TOOL_DPKG, "dpkg"),
-    TOOL(TOOL_DPKG_DEB, "dpkg-deb"),
-    TOOL(TOOL_DPKG_QUERY, "dpkg-query"),
-    TOOL(TOOL_SWAPON, "swapon"),
-    TOOL(TOOL_SWAPOFF, "swapoff"),
-    TOOL(TOOL_UFW, "ufw"),
-    TOOL(TOOL_FIREWALL_CMD, "firewall-cmd"),
-    TOOL(TOOL_NFT, "nft"),
-    TOOL(TOOL_JOURNALCTL, "journalctl"),
+#include "peer/executor/base/tools.def"
+#undef TOOL
 };
 
 _Static_assert(COUNT_OF(config_schema) <= CONFIG_KEYS_MAX, "struct config holds an origin for each key");
 
 const size_t config_schema_count = COUNT_OF(config_schema);
-
-const struct config_key *config_find_key(const char *key)
-{
-    for (size_t i = 0; i < config_schema_count; i++)
-        if (strcmp(config_schema[i].key, key) == 0)
-            return &config_schema[i];
-    return NULL;
-}

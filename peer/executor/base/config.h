@@ -28,32 +28,9 @@
 
 /* The programs that steps may run; an empty path means: by its name on SPAWN_PATH. */
 enum executor_tool {
-    TOOL_KUBEADM,
-    TOOL_KUBECTL,
-    TOOL_KUBELET,
-    TOOL_SYSTEMCTL,
-    TOOL_CRICTL,
-    TOOL_CTR,
-    TOOL_IP,
-    TOOL_IPTABLES_SAVE,
-    TOOL_IPTABLES_RESTORE,
-    TOOL_PING,
-    TOOL_MODPROBE,
-    TOOL_DOCKER,
-    TOOL_TAR,
-    TOOL_APT_GET,
-    TOOL_APT_CACHE,
-    TOOL_APT_MARK,
-    TOOL_APT_HELPER,
-    TOOL_DPKG,
-    TOOL_DPKG_DEB,
-    TOOL_DPKG_QUERY,
-    TOOL_SWAPON,
-    TOOL_SWAPOFF,
-    TOOL_UFW,
-    TOOL_FIREWALL_CMD,
-    TOOL_NFT,
-    TOOL_JOURNALCTL,
+#define TOOL(tool, name) tool,
+#include "peer/executor/base/tools.def"
+#undef TOOL
     TOOL_COUNT
 };
 

@@ -25,32 +25,9 @@
 #define CGROUP_V2    "/sys/fs/cgroup/cgroup.controllers"
 
 static const char *const tool_names[TOOL_COUNT] = {
-    [TOOL_KUBEADM] = "kubeadm",
-    [TOOL_KUBECTL] = "kubectl",
-    [TOOL_KUBELET] = "kubelet",
-    [TOOL_SYSTEMCTL] = "systemctl",
-    [TOOL_CRICTL] = "crictl",
-    [TOOL_CTR] = "ctr",
-    [TOOL_IP] = "ip",
-    [TOOL_IPTABLES_SAVE] = "iptables-save",
-    [TOOL_IPTABLES_RESTORE] = "iptables-restore",
-    [TOOL_PING] = "ping",
-    [TOOL_MODPROBE] = "modprobe",
-    [TOOL_DOCKER] = "docker",
-    [TOOL_TAR] = "tar",
-    [TOOL_APT_GET] = "apt-get",
-    [TOOL_APT_CACHE] = "apt-cache",
-    [TOOL_APT_MARK] = "apt-mark",
-    [TOOL_APT_HELPER] = "apt-helper",
-    [TOOL_DPKG] = "dpkg",
-    [TOOL_DPKG_DEB] = "dpkg-deb",
-    [TOOL_DPKG_QUERY] = "dpkg-query",
-    [TOOL_SWAPON] = "swapon",
-    [TOOL_SWAPOFF] = "swapoff",
-    [TOOL_UFW] = "ufw",
-    [TOOL_FIREWALL_CMD] = "firewall-cmd",
-    [TOOL_NFT] = "nft",
-    [TOOL_JOURNALCTL] = "journalctl",
+#define TOOL(tool, name) [tool] = (name),
+#include "peer/executor/base/tools.def"
+#undef TOOL
 };
 
 /* What keeps files of root's home, and of other programs, from changing what a tool does: kubectl's own
