@@ -16,6 +16,7 @@
 
 #include "peer/executor/health/inside.h"
 #include "peer/executor/system/dial.h"
+#include "peer/executor/system/dns_query.h"
 
 #define MTU 1400
 
@@ -102,7 +103,7 @@ static int ask_server(struct name_server *s, const struct dial *d, const char *n
 
     s->fd = bind_port(SOCK_DGRAM, 53);
     assert_int_equal(pthread_create(&thread, NULL, serve_names, s), 0);
-    int code = dial_name(d, name, expected);
+    int code = dns_query_repeat(d, name, expected);
     shutdown(s->fd, SHUT_RDWR);
     pthread_join(thread, NULL);
     close(s->fd);
@@ -116,7 +117,7 @@ static void test_names(void **state)
 
     if (!isolated)
         skip();
-    assert_int_equal(dial_name(&brief, NULL, NULL), -ECONNREFUSED);
+    assert_int_equal(dns_query_repeat(&brief, NULL, NULL), -ECONNREFUSED);
     assert_int_equal(ask_server(&s, &patient, "a.svc.", "10.96.0.1"), 0);
     assert_memory_equal(s.query + 2, "\1\0\0\1\0\0\0\0\0\0\1a\3svc\0\0\1\0\1", 21);
     assert_int_equal(ask_server(&s, &second, "a.svc", "10.96.0.2"), -ENOENT);

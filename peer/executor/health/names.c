@@ -5,6 +5,7 @@
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/inside.h"
 #include "peer/executor/system/dial.h"
+#include "peer/executor/system/dns_query.h"
 
 #define WAIT_MS 1500
 
@@ -17,7 +18,8 @@ void health_names(struct health *h)
     if (!r.servers)
         return;
     for (size_t i = 0; i < r.servers && !answered; i++)
-        answered = dial_name(&(struct dial){DIAL_HOST, r.server[i], WAIT_MS, WAIT_MS}, NULL, NULL) == 0;
+        answered =
+            dns_query_repeat(&(struct dial){DIAL_HOST, r.server[i], WAIT_MS, WAIT_MS}, NULL, NULL) == 0;
     const char *detail =
         TEXTF(r.servers == 1 ? "the name server %s does not answer" : "no name server answers: %s and others",
               r.server[0]);

@@ -9,6 +9,7 @@
 #include "peer/executor/system/dial.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/objects.h"
+#include "peer/executor/system/dns_query.h"
 #include "protocol/base/mem.h"
 
 #define HEALTH_WAIT_MS  3000
@@ -53,7 +54,7 @@ static enum outcome probe_cluster_dns(struct probing *p)
                              "the resolv.conf of pods does not name the cluster's DNS");
     snprintf(name, sizeof name, "kubernetes.default.%s", r.services);
     for (size_t i = 0; i < r.servers; i++) {
-        code = dial_name(&(struct dial){p->pod.netns, r.server[i], p->wait_ms, 0}, name, p->api);
+        code = dns_query_repeat(&(struct dial){p->pod.netns, r.server[i], p->wait_ms, 0}, name, p->api);
         if (code == 0)
             return OUTCOME_PASSED;
     }
@@ -70,8 +71,8 @@ static enum outcome probe_outside_name(struct probing *p)
 
     inside_read_resolver(inside_file(&p->pod, "etc", "resolv.conf", O_RDONLY), &r);
     for (size_t i = 0; i < r.servers; i++)
-        if (dial_name(&(struct dial){p->pod.netns, r.server[i], OUTSIDE_WAIT_MS, OUTSIDE_WAIT_MS / 2}, NULL,
-                      NULL) == 0)
+        if (dns_query_repeat(&(struct dial){p->pod.netns, r.server[i], OUTSIDE_WAIT_MS, OUTSIDE_WAIT_MS / 2},
+                             NULL, NULL) == 0)
             return OUTCOME_PASSED;
     return probes_report(p, OUTCOME_FAILED, NULL,
                          "pods cannot resolve names outside the cluster: no upstream name server responds");

@@ -19,20 +19,7 @@
 #define PACKET_MAX   65535
 #define DISCARD_PORT 9
 #define DNS_PORT     53
-#define DNS_HEADER   12
-#define DNS_NAME_MAX 253
 #define ECHO_HEADER  8
-
-struct request {
-    int type, protocol;
-    uint16_t port;
-    const uint8_t *packet; /* sent by each attempt; NULL: connecting is enough */
-    size_t bytes;
-    /* 0: this is the answer; -EAGAIN: it belongs to something else. */
-    int (*judge)(const struct request *r, const uint8_t *answer, size_t n);
-    struct address expected;
-    bool wants_refusal;
-};
 
 /* A socket stays in the namespace in which it was opened. */
 static int open_in(int netns, int family, int type, int protocol)
@@ -55,7 +42,7 @@ bool dial_can_enter(int netns)
     return fd >= 0;
 }
 
-static int start_attempt(const struct dial *d, const struct request *r)
+int dial_start(const struct dial *d, const struct dial_request *r)
 {
     struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(r->port)};
     struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(r->port)};
@@ -81,7 +68,7 @@ static int start_attempt(const struct dial *d, const struct request *r)
     return -why;
 }
 
-static int read_attempt(int fd, const struct request *r)
+static int read_attempt(int fd, const struct dial_request *r)
 {
     static uint8_t answer[PACKET_MAX];
     int why = 0;
@@ -94,7 +81,7 @@ static int read_attempt(int fd, const struct request *r)
 }
 
 /* The socket of an attempt that has succeeded, or -1. Closes those that have failed. */
-static int collect_attempts(struct pollfd *fds, size_t count, const struct request *r, int *failure)
+static int collect_attempts(struct pollfd *fds, size_t count, const struct dial_request *r, int *failure)
 {
     for (struct pollfd *p = fds; p < fds + count; p++) {
         int fd = p->fd, code = fd >= 0 && p->revents ? read_attempt(fd, r) : -EAGAIN;
@@ -110,7 +97,7 @@ static int collect_attempts(struct pollfd *fds, size_t count, const struct reque
     return -1;
 }
 
-static int repeat_request(const struct dial *d, const struct request *r)
+static int repeat_request(const struct dial *d, const struct dial_request *r)
 {
     struct pollfd fds[ATTEMPTS_MAX];
     size_t count = 0;
@@ -119,7 +106,7 @@ static int repeat_request(const struct dial *d, const struct request *r)
 
     for (; fd < 0 && now < until && !spawn_canceled(); now = clock_ms()) {
         if (now >= next) {
-            int started = start_attempt(d, r);
+            int started = dial_start(d, r);
 
             failure = started < 0 ? started : failure;
             fds[count++] = (struct pollfd){.fd = started, .events = r->packet ? POLLIN : POLLOUT};
@@ -134,7 +121,7 @@ static int repeat_request(const struct dial *d, const struct request *r)
     return fd < 0 ? failure : fd;
 }
 
-static int exchange_packets(const struct dial *d, const struct request *r)
+int dial_exchange(const struct dial *d, const struct dial_request *r)
 {
     cleanup_fd int fd = repeat_request(d, r);
 
@@ -143,14 +130,14 @@ static int exchange_packets(const struct dial *d, const struct request *r)
 
 int dial_tcp(const struct dial *d, uint16_t port)
 {
-    int fd = repeat_request(d, &(struct request){.type = SOCK_STREAM, .port = port});
+    int fd = repeat_request(d, &(struct dial_request){.type = SOCK_STREAM, .port = port});
 
     if (fd >= 0)
         fcntl(fd, F_SETFL, 0);
     return fd;
 }
 
-static int judge_any(const struct request *r, const uint8_t *answer, size_t n)
+static int judge_any(const struct dial_request *r, const uint8_t *answer, size_t n)
 {
     (void)r, (void)answer, (void)n;
     return 0;
@@ -158,17 +145,17 @@ static int judge_any(const struct request *r, const uint8_t *answer, size_t n)
 
 int dial_closed_port(const struct dial *d, int type)
 {
-    return exchange_packets(d, &(struct request){.type = type,
-                                                 .port = DISCARD_PORT,
-                                                 .packet = type == SOCK_DGRAM ? (const uint8_t *)"" : NULL,
-                                                 .bytes = 1,
-                                                 .judge = judge_any,
-                                                 .wants_refusal = true});
+    return dial_exchange(d, &(struct dial_request){.type = type,
+                                                   .port = DISCARD_PORT,
+                                                   .packet = type == SOCK_DGRAM ? (const uint8_t *)"" : NULL,
+                                                   .bytes = 1,
+                                                   .judge = judge_any,
+                                                   .wants_refusal = true});
 }
 
 int dial_mtu(const struct dial *d)
 {
-    cleanup_fd int fd = start_attempt(d, &(struct request){.type = SOCK_DGRAM, .port = DNS_PORT});
+    cleanup_fd int fd = dial_start(d, &(struct dial_request){.type = SOCK_DGRAM, .port = DNS_PORT});
     bool is_v6 = strchr(d->to, ':') != NULL;
     int mtu = 0;
     socklen_t size = sizeof mtu;
@@ -179,53 +166,12 @@ int dial_mtu(const struct dial *d)
                                                                                                      : mtu;
 }
 
-/* ---- DNS (RFC 1035) ---- */
-
-enum { TYPE_A = 1, TYPE_NS = 2, TYPE_AAAA = 28, RCODE_SERVER_FAILURE = 2 };
-
-static int judge_name(const struct request *r, const uint8_t *answer, size_t n)
-{
-    uint8_t data[2 + sizeof r->expected.b] = {0, r->expected.n}; /* a record ends with length and data */
-
-    if (n < DNS_HEADER || memcmp(answer, r->packet, 2) != 0)
-        return -EAGAIN;
-    if ((answer[3] & 15) == RCODE_SERVER_FAILURE)
-        return -EREMOTEIO;
-    if (!r->expected.n)
-        return 0;
-    memcpy(data + 2, r->expected.b, r->expected.n);
-    return n > r->bytes && memmem(answer + r->bytes, n - r->bytes, data, 2U + r->expected.n) ? 0 : -ENOENT;
-}
-
-int dial_name(const struct dial *d, const char *name, const char *expected)
-{
-    uint8_t query[DNS_HEADER + DNS_NAME_MAX + 6] = {[2] = 1, [5] = 1}; /* recursion desired, one question */
-    struct request r = {.type = SOCK_DGRAM, .port = DNS_PORT, .packet = query, .judge = judge_name};
-    size_t n = DNS_HEADER;
-
-    if (name && (strlen(name) > DNS_NAME_MAX || address_parse(expected, &r.expected) != 0))
-        return -EINVAL;
-    randombytes_buf(query, 2);
-    for (const char *label = name; label && *label; label += *label == '.') {
-        size_t length = strcspn(label, ".");
-
-        query[n++] = (uint8_t)length;
-        memcpy(query + n, label, length);
-        n += length;
-        label += length;
-    }
-    query[n + 2] = !name ? TYPE_NS : r.expected.n == 4 ? TYPE_A : TYPE_AAAA;
-    query[n + 4] = 1; /* class IN */
-    r.bytes = n + 5;
-    return exchange_packets(d, &r);
-}
-
 /* ---- ICMP echo (RFC 792, RFC 4443) ---- */
 
 enum { ECHO_REPLY = 0, ECHO = 8, ECHO6 = 128, ECHO6_REPLY = 129 };
 
 /* With IPv4, the IP header comes first. */
-static int judge_echo(const struct request *r, const uint8_t *answer, size_t n)
+static int judge_echo(const struct dial_request *r, const uint8_t *answer, size_t n)
 {
     const uint8_t *reply = n >= r->bytes ? answer + n - r->bytes : NULL;
 
@@ -248,9 +194,9 @@ int dial_echo(const struct dial *d, unsigned bytes)
            (const uint8_t[]){is_v6 ? ECHO6 : ECHO, 0, (uint8_t)(sum >> 8), (uint8_t)sum,
                              (uint8_t)(identifier >> 8), (uint8_t)identifier},
            6);
-    return exchange_packets(d, &(struct request){.type = SOCK_RAW,
-                                                 .protocol = is_v6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
-                                                 .packet = packet,
-                                                 .bytes = bytes - header,
-                                                 .judge = judge_echo});
+    return dial_exchange(d, &(struct dial_request){.type = SOCK_RAW,
+                                                   .protocol = is_v6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
+                                                   .packet = packet,
+                                                   .bytes = bytes - header,
+                                                   .judge = judge_echo});
 }

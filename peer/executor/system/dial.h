@@ -8,6 +8,7 @@
 #ifndef KPEER_SYSTEM_DIAL_H
 #define KPEER_SYSTEM_DIAL_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 #include "protocol/base/address.h"
@@ -21,14 +22,27 @@ struct dial {
     uint32_t every_ms; /* between two attempts; 0: 200 */
 };
 
+struct dial_request {
+    int type, protocol;
+    uint16_t port;
+    const uint8_t *packet; /* sent by each attempt; NULL: connecting is enough */
+    size_t bytes;
+    /* 0: this is the answer; -EAGAIN: it belongs to something else. */
+    int (*judge)(const struct dial_request *r, const uint8_t *answer, size_t n);
+    struct address expected;
+    bool wants_refusal;
+};
+
 /* All functions return a negative errno on failure: that of the last attempt that failed, or -ETIMEDOUT. */
 
 /* A connected, blocking TCP socket, which the caller closes. */
 int dial_tcp(const struct dial *d, uint16_t port);
 
-/* 0 if the name server resolves `name` to `expected`; -ENOENT if it answers otherwise. `name` NULL: 0 if it
- * can tell who serves the root zone, or that it will not. -EREMOTEIO: it reports a server failure. */
-int dial_name(const struct dial *d, const char *name, const char *expected);
+/* 0 as soon as an attempt has an answer that r->judge accepts. */
+int dial_exchange(const struct dial *d, const struct dial_request *r);
+
+/* Starts a single attempt. Returns its socket, which does not block and which the caller closes. */
+int dial_start(const struct dial *d, const struct dial_request *r);
 
 /* 0 if an echo request of `bytes`, IP header included, is answered. It is not fragmented. */
 int dial_echo(const struct dial *d, unsigned bytes);

@@ -1,8 +1,8 @@
 #include "peer/executor/system/dns_query.h"
 
-#include <arpa/inet.h>
 #include <arpa/nameser.h>
 #include <errno.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <sodium.h>
 #include <string.h>
@@ -15,12 +15,12 @@
 #define ROUNDS   2
 #define ROUND_MS 500
 
-/* Returns its length; 0: the name is not valid. The query for no name is not recursive, so a server replies
- * to it even if it has no upstream. */
-static size_t encode_query(const char *name, uint16_t id, uint8_t out[static NS_PACKETSZ])
+/* Returns its length; 0: the name is not valid. */
+static size_t encode_query(const char *name, uint8_t type, bool is_recursive, uint16_t id,
+                           uint8_t out[static NS_PACKETSZ])
 {
-    const uint8_t header[NS_HFIXEDSZ] = {(uint8_t)(id >> 8), (uint8_t)id, name[0] ? 1 : 0, 0, 0, 1};
-    const uint8_t end[] = {0, 0, name[0] ? ns_t_a : ns_t_ns, 0, ns_c_in};
+    const uint8_t header[NS_HFIXEDSZ] = {(uint8_t)(id >> 8), (uint8_t)id, is_recursive, 0, 0, 1};
+    const uint8_t end[] = {0, 0, name[0] ? type : ns_t_ns, 0, ns_c_in};
     size_t used = sizeof(header);
 
     if (strlen(name) > NS_MAXCDNAME - 2)
@@ -38,21 +38,44 @@ static size_t encode_query(const char *name, uint16_t id, uint8_t out[static NS_
     return used + sizeof(end);
 }
 
+static int judge_reply(const struct dial_request *r, const uint8_t *answer, size_t n)
+{
+    uint8_t data[2 + sizeof r->expected.b] = {0, r->expected.n}; /* a record ends with length and data */
+
+    if (n < NS_HFIXEDSZ || memcmp(answer, r->packet, 2) != 0)
+        return -EAGAIN;
+    if ((answer[3] & 0x0f) == ns_r_servfail)
+        return -EREMOTEIO;
+    if (!r->expected.n)
+        return 0;
+    memcpy(data + 2, r->expected.b, r->expected.n);
+    return n > r->bytes && memmem(answer + r->bytes, n - r->bytes, data, 2U + r->expected.n) ? 0 : -ENOENT;
+}
+
+int dns_query_repeat(const struct dial *d, const char *name, const char *expected)
+{
+    uint8_t query[NS_PACKETSZ];
+    struct dial_request r = {
+        .type = SOCK_DGRAM, .port = NS_DEFAULTPORT, .packet = query, .judge = judge_reply};
+
+    if (name && address_parse(expected, &r.expected) != 0)
+        return -EINVAL;
+    r.bytes = encode_query(name ? name : "", r.expected.n == 4 ? ns_t_a : ns_t_aaaa, true,
+                           (uint16_t)randombytes_random(), query);
+    return r.bytes ? dial_exchange(d, &r) : -EINVAL;
+}
+
 /* -1: the server is unreachable. Without IP_RECVERR, UDP hides a router's "no route". */
 static int open_socket(const char *server, int type)
 {
-    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(NS_DEFAULTPORT)};
     const int on = 1;
-    int fd = socket(AF_INET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int fd = dial_start(&(struct dial){.netns = DIAL_HOST, .to = server},
+                        &(struct dial_request){.type = type, .port = NS_DEFAULTPORT});
 
     if (fd < 0)
         return -1;
     (void)setsockopt(fd, IPPROTO_IP, IP_RECVERR, &on, sizeof(on));
-    if (inet_pton(AF_INET, server, &to.sin_addr) == 1 &&
-        (connect(fd, (const struct sockaddr *)&to, sizeof(to)) == 0 || errno == EINPROGRESS))
-        return fd;
-    close(fd);
-    return -1;
+    return fd;
 }
 
 static enum dns_outcome read_reply(int fd, uint16_t id)
@@ -91,7 +114,8 @@ static void run_round(struct dns_query *queries, struct pollfd *sockets, size_t 
     uint8_t packet[NS_PACKETSZ];
 
     for (size_t i = 0; i < count; i++) {
-        size_t n = encode_query(queries[i].name, id, packet);
+        /* The query for no name is not recursive, so a server replies to it even if it has no upstream. */
+        size_t n = encode_query(queries[i].name, ns_t_a, queries[i].name[0], id, packet);
 
         if (sockets[i].fd >= 0 && (n == 0 || send(sockets[i].fd, packet, n, 0) < 0))
             finish_query(&queries[i], &sockets[i], n ? DNS_UNREACHABLE : DNS_NOT_FOUND);

@@ -1,12 +1,13 @@
 /*
- * Sends several DNS queries at once, over UDP. The C library's resolver asks one server after the other and
- * does not report which of them answered. Used by the check "dns".
+ * The DNS client, over UDP. The C library's resolver asks one server after the other, does not report which
+ * of them answered, and cannot ask from a pod's network.
  */
 #ifndef KPEER_SYSTEM_DNS_QUERY_H
 #define KPEER_SYSTEM_DNS_QUERY_H
 
-#include <stdbool.h>
 #include <stddef.h>
+
+#include "peer/executor/system/dial.h"
 
 #define DNS_QUERIES_MAX 128
 
@@ -24,7 +25,11 @@ struct dns_query {
     enum dns_outcome outcome;
 };
 
-/* Sets each outcome. Returns as soon as all are known, after a second at most. */
+/* 0 if the name server resolves `name` to `expected`; -ENOENT if it answers otherwise. `name` NULL: 0 if it
+ * can tell who serves the root zone, or that it will not. -EREMOTEIO: it reports a server failure. */
+int dns_query_repeat(const struct dial *d, const char *name, const char *expected);
+
+/* Sends all at once, and sets each outcome. Returns as soon as all are known, after a second at most. */
 void dns_query_all(struct dns_query *queries, size_t count);
 
 #endif
