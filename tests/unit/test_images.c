@@ -346,6 +346,8 @@ static void test_archive(void **state)
         "\",\"annotations\":{\"io.containerd.image.name\":\"k8s.gcr.io/pause:3.2\","
         "\"org.opencontainers.image.ref.name\":\"3.2\"}},{\"digest\":\"bad\",\"annotations\":{"
         "\"org.opencontainers.image.ref.name\":\"a:1\"}},{\"digest\":\"" B "\"}]}";
+    static const char pinned[] =
+        "[{\"Config\":\"c\",\"RepoTags\":[\"example.org/app:1@" A "\",\"example.org/tool\"]}]";
     struct archive_entries *e = calloc(1, sizeof *e);
     struct err err = {0};
     assert_non_null(e);
@@ -360,6 +362,10 @@ static void test_archive(void **state)
     assert_string_equal(e->entry[0].member,
                         "blobs/sha256/a123456789abcdef0123456789abcdef0123456789abcdef0123456789"
                         "abcdef");
+    assert_int_equal(parse_images_archive(pinned, strlen(pinned), e, &err), 0);
+    assert_int_equal(e->count, 2);
+    assert_string_equal(e->entry[0].name, "example.org/app:1");
+    assert_string_equal(e->entry[1].name, "example.org/tool:latest");
     assert_int_equal(parse_images_archive("{}", 2, e, &err), KPEER_EINVAL);
     assert_int_equal(parse_images_archive("\"x\"", 3, e, &err), KPEER_EINVAL);
     free(e);

@@ -8,7 +8,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/formats/parse_toml.h"
+#include "peer/executor/formats/yamljson.h"
 #include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/typed.h"
@@ -224,18 +226,13 @@ static bool is_plain(json_t *value)
     return true;
 }
 
-static const char *platform_word(const json_t *entry, const char *key)
-{
-    const char *word = json_string_value(json_object_get(json_object_get(entry, "platform"), key));
-    return word ? word : "";
-}
-
 /* By any name that containerd has for it; where no system is named it is this one. */
 static bool may_be_for(const json_t *entry, const char *architecture)
 {
     static const char *const others[][2] = {
         {"x86_64", "amd64"}, {"x86-64", "amd64"}, {"aarch64", "arm64"}, {"armhf", "arm"}, {"armel", "arm"}};
-    const char *os = platform_word(entry, "os"), *word = platform_word(entry, "architecture");
+    const char *os = yamljson_text(entry, "platform.os"),
+               *word = yamljson_text(entry, "platform.architecture");
     for (size_t i = 0; i < COUNT_OF(others); i++)
         if (strcasecmp(word, others[i][0]) == 0)
             word = others[i][1];
@@ -245,9 +242,9 @@ static bool may_be_for(const json_t *entry, const char *architecture)
 /* So that containerd takes it before any other architecture that this host could run. */
 static bool is_for(const json_t *entry, const char *architecture)
 {
-    const char *variant = platform_word(entry, "variant");
-    return strcmp(platform_word(entry, "os"), "linux") == 0 &&
-           strcmp(platform_word(entry, "architecture"), architecture) == 0 &&
+    const char *variant = yamljson_text(entry, "platform.variant");
+    return strcmp(yamljson_text(entry, "platform.os"), "linux") == 0 &&
+           strcmp(yamljson_text(entry, "platform.architecture"), architecture) == 0 &&
            (!variant[0] || strcmp(architecture, "arm") == 0 ||
             (strcmp(architecture, "arm64") == 0 && strcmp(variant, "v8") == 0));
 }
@@ -320,36 +317,45 @@ static bool is_member(const char *text)
            strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789./_-") == n;
 }
 
-static void add_entry(struct archive_entries *out, const char *name, const char *member, bool is_manifest)
+/* A digest after the tag is dropped. A name without a tag needs a slash, or it may be a tag itself. */
+bool parse_images_add_name(json_t *named, const char *name, json_t *image)
 {
-    struct archive_entry *entry = &out->entry[out->count];
-    if (out->count == COUNT_OF(out->entry) || !name || !reference_full(name, entry->name))
-        return;
-    mem_copy_text(entry->member, sizeof entry->member, member);
-    entry->is_manifest = is_manifest;
-    out->count++;
+    char full[REFERENCE_BYTES];
+    bool is_valid = name && (reference_full(TEXTF("%.*s", (int)strcspn(name, "@"), name), full) ||
+                             (strchr(name, '/') && reference_full(TEXTF("%s:latest", name), full)));
+
+    return is_valid && json_array_append(yamljson_array(named, full), image) == 0;
 }
 
-static void add_docker(struct archive_entries *out, const json_t *image)
+bool parse_images_add_names(json_t *named, json_t *image)
 {
-    const char *config = json_string_value(json_object_get(image, "Config"));
-    const json_t *tags = json_object_get(image, "RepoTags");
-    for (size_t i = 0; config && is_member(config) && i < json_array_size(tags); i++)
-        add_entry(out, json_string_value(json_array_get(tags, i)), config, false);
+    const json_t *notes = json_object_get(image, "annotations"), *tags = json_object_get(image, "RepoTags");
+    bool has_name =
+        parse_images_add_name(named, json_string_value(json_object_get(notes, "io.containerd.image.name")),
+                              image) ||
+        parse_images_add_name(
+            named, json_string_value(json_object_get(notes, "org.opencontainers.image.ref.name")), image);
+
+    for (size_t i = 0; i < json_array_size(tags); i++)
+        has_name |= parse_images_add_name(named, json_string_value(json_array_get(tags, i)), image);
+    return has_name;
 }
 
-static void add_oci(struct archive_entries *out, const json_t *entry)
+static void add_entries(struct archive_entries *out, json_t *image, bool is_oci)
 {
-    const json_t *notes = json_object_get(entry, "annotations");
-    const char *digest = json_string_value(json_object_get(entry, "digest"));
-    const char *name = json_string_value(json_object_get(notes, "io.containerd.image.name"));
-    char member[PARSE_MEMBER_BYTES];
-    if (!name)
-        name = json_string_value(json_object_get(notes, "org.opencontainers.image.ref.name"));
-    if (!digest || !reference_is_digest(digest))
-        return;
-    parse_images_blob(digest, member);
-    add_entry(out, name, member, true);
+    const char *target = yamljson_text(image, is_oci ? "digest" : "Config");
+    json_auto_t *named = json_object();
+    if (is_oci ? reference_is_digest(target) : is_member(target))
+        parse_images_add_names(named, image);
+    for (void *at = json_object_iter(named); at && out->count < COUNT_OF(out->entry);
+         at = json_object_iter_next(named, at)) {
+        struct archive_entry *entry = &out->entry[out->count++];
+        mem_copy_text(entry->name, sizeof entry->name, json_object_iter_key(at));
+        mem_copy_text(entry->member, sizeof entry->member, target);
+        entry->is_manifest = is_oci;
+        if (is_oci)
+            parse_images_blob(target, entry->member);
+    }
 }
 
 int parse_images_archive(const char *text, size_t n, struct archive_entries *out, struct err *err)
@@ -357,14 +363,12 @@ int parse_images_archive(const char *text, size_t n, struct archive_entries *out
     json_auto_t *root = load_json(text, n, "the archive's list of images", err);
     if (!root)
         return KPEER_EINVAL;
-    const json_t *manifests = json_object_get(root, "manifests");
-    if (!json_is_array(root) && !json_is_array(manifests))
+    const json_t *list = json_is_array(root) ? root : json_object_get(root, "manifests");
+    if (!json_is_array(list))
         return err_set(err, KPEER_EINVAL, "the archive's list of images is neither Docker's nor OCI's");
     memset(out, 0, sizeof *out);
-    for (size_t i = 0; i < json_array_size(root); i++)
-        add_docker(out, json_array_get(root, i));
-    for (size_t i = 0; i < json_array_size(manifests); i++)
-        add_oci(out, json_array_get(manifests, i));
+    for (size_t i = 0; i < json_array_size(list); i++)
+        add_entries(out, json_array_get(list, i), list != root);
     return 0;
 }
 

@@ -9,6 +9,7 @@
 #ifndef KPEER_PARSE_IMAGES_H
 #define KPEER_PARSE_IMAGES_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -85,6 +86,11 @@ struct archive_entries {
     size_t count;
 };
 int parse_images_archive(const char *text, size_t n, struct archive_entries *out, struct err *err);
+
+/* Appends an element of either list to named[NAME], for each of its names in full, or for `name`. False:
+ * there is no valid name. */
+bool parse_images_add_names(json_t *named, json_t *image);
+bool parse_images_add_name(json_t *named, const char *name, json_t *image);
 
 /* "blobs/sha256/…" of a digest. */
 void parse_images_blob(const char *digest, char member[static PARSE_MEMBER_BYTES]);

@@ -244,36 +244,16 @@ static int read_docker(struct search *s, const json_t *image, struct err *err)
 
 /* ---- both ---- */
 
-/* A digest after the tag is dropped. A name without a tag needs a slash, or it may be a tag itself. */
-static bool add_named(json_t *named, const char *name, json_t *image)
-{
-    char full[REFERENCE_BYTES];
-    bool is_valid = reference_full(TEXTF("%.*s", (int)strcspn(name, "@"), name), full) ||
-                    (strchr(name, '/') && reference_full(TEXTF("%s:latest", name), full));
-
-    return is_valid && json_array_append(yamljson_array(named, full), image) == 0;
-}
-
-static const char *annotation_of(const json_t *image, const char *key)
-{
-    const char *text = json_string_value(json_object_get(json_object_get(image, "annotations"), key));
-    return text ? text : "";
-}
-
 /* Fills `named` with an array of the list's elements for each name. */
 static void group_by_name(const struct layout *in, const json_t *list, json_t *named)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *image = json_array_get(list, i);
-        const json_t *tags = in->name ? NULL : json_object_get(image, "RepoTags");
-        bool is_referrer = annotation_of(image, "io.containerd.manifest.subject")[0];
-        bool has_name =
-            in->name ? !is_referrer && add_named(named, in->name, image)
-                     : add_named(named, annotation_of(image, "io.containerd.image.name"), image) ||
-                           add_named(named, annotation_of(image, "org.opencontainers.image.ref.name"), image);
+        bool is_referrer = json_string_length(
+            json_object_get(json_object_get(image, "annotations"), "io.containerd.manifest.subject"));
+        bool has_name = in->name ? !is_referrer && parse_images_add_name(named, in->name, image)
+                                 : parse_images_add_names(named, image);
 
-        for (size_t k = 0; k < json_array_size(tags); k++)
-            has_name |= add_named(named, text_at(tags, k), image);
         if (!has_name && json_array_size(list) > 1 && !is_referrer)
             exec_say(in->ctx, "warning", -1, "skipping image %zu of the archive: it has no name and tag",
                      i + 1);
