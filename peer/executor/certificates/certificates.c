@@ -12,6 +12,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/context.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/certificates/certificates.h"
 #include "peer/executor/etcd/aside.h"
 #include "peer/executor/base/files.h"
@@ -124,17 +125,12 @@ static int restart_reader(struct exec_ctx *ctx, const struct reader *r, struct e
     exec_say(ctx, "certificates", -1, "%s starts again, to read its new certificate", r->program);
     if (kill(pid, SIGTERM))
         return 0; /* it has just ended by itself */
-    for (uint32_t waited = 0; waited < BACK_MS; waited += LOOK_MS) {
-        int rc = exec_pause(ctx, LOOK_MS, err);
-        if (rc != 0)
-            return rc;
-        now = find_reader(ctx, r, &own, &began);
-        if (now && now != pid)
-            return 0;
-    }
-    err_set(err, KPEER_ETIMEOUT, "%s was stopped to read its new certificate, and %s", r->program,
-            now ? "does not exit" : "is not back");
-    return err_hint(err, "to see why: `sudo journalctl -u kubelet -n 50`");
+    int rc = 0;
+    for (struct waiting wait = waiting_quietly(BACK_MS, LOOK_MS, WAITING_KUBELET_HINT);
+         rc == 0 && (!now || now == pid); now = find_reader(ctx, r, &own, &began))
+        rc = waiting_pause(ctx, &wait, err, "%s was stopped to read its new certificate, and %s", r->program,
+                           now ? "does not exit" : "is not back");
+    return rc;
 }
 
 /* Ends those, one after the other, and waits until each is back. KPEER_ETIMEOUT names the one that is not. */

@@ -6,6 +6,7 @@
 
 #include "peer/base/file.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/cluster/kube.h"
@@ -50,17 +51,15 @@ static int move_network(struct exec_ctx *ctx, const char *name, const char *addr
 {
     struct node_gone gone = {.since_ms = !anew}; /* 1: for long enough */
     struct err last = {0};
-    for (uint32_t waited = 0; waited < API_MS; waited += LOOK_MS) {
-        if (cni_of(ctx)->move_node(ctx, name, address, &last) == 0)
-            return 0;
+    struct waiting wait = waiting_quietly(API_MS, LOOK_MS, NULL);
+    int rc = 0;
+    while (rc == 0 && cni_of(ctx)->move_node(ctx, name, address, &last) != 0) {
         if (last.code == KPEER_ENOTFOUND) /* it went back to a backup meanwhile */
             node_gone(ctx, name, &gone);
-        int rc = exec_pause(ctx, LOOK_MS, err);
-        if (rc)
-            return rc;
+        rc = waiting_pause(ctx, &wait, err, "%s still has this host's old address: %.200s",
+                           cni_of(ctx)->managed ? cni_of(ctx)->name : "the Node", last.text);
     }
-    return err_set(err, KPEER_ETIMEOUT, "%s still has this host's old address: %.200s",
-                   cni_of(ctx)->managed ? cni_of(ctx)->name : "the Node", last.text);
+    return rc;
 }
 
 int kube_move_kubelet(struct exec_ctx *ctx, const char *address, bool *changed, struct err *err)
@@ -83,17 +82,14 @@ int kube_move_kubelet(struct exec_ctx *ctx, const char *address, bool *changed, 
  */
 static int await_api(struct exec_ctx *ctx, const char *name, struct err *err)
 {
+    struct waiting wait =
+        waiting_quietly(API_MS, POLL_MS, "kpeer retries; check the master: `sudo kpeer members`");
     struct err last = {0};
-    for (uint64_t until_ms = clock_ms() + API_MS; clock_ms() < until_ms;) {
-        int rc = api_get(ctx, API_QUICK | API_KUBELET, API_NODE(name), NULL, &last);
-        if (ctx->api_status || rc == KPEER_EAUTH)
-            return 0;
-        rc = exec_pause(ctx, POLL_MS, err);
-        if (rc)
-            return rc;
-    }
-    err_set(err, KPEER_ETIMEOUT, "the Node still has this host's old address: %.200s", last.text);
-    return err_hint(err, "kpeer retries; check the master: `sudo kpeer members`");
+    int rc = 0;
+    while (rc == 0 && api_get(ctx, API_QUICK | API_KUBELET, API_NODE(name), NULL, &last) != KPEER_EAUTH &&
+           !ctx->api_status)
+        rc = waiting_pause(ctx, &wait, err, "the Node still has this host's old address: %.200s", last.text);
+    return rc;
 }
 
 int kube_move(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)

@@ -8,6 +8,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kube/last_words.h"
@@ -110,17 +111,12 @@ static int stir_kubelet(struct exec_ctx *ctx, struct err *err)
 int component_await(struct exec_ctx *ctx, const char *name, struct err *err)
 {
     struct command_line c;
-    uint64_t until_ms = clock_ms() + AWAIT_MS;
+    struct waiting wait = waiting_quietly(AWAIT_MS, LOOK_MS, WAITING_KUBELET_HINT);
     int rc = read_manifest(ctx, name, &c, err);
     if (rc == 0 && !is_running(ctx, &c, false))
         rc = stir_kubelet(ctx, err);
-    while (rc == 0 && !is_running(ctx, &c, false)) {
-        if (clock_ms() >= until_ms) {
-            err_set(err, KPEER_ETIMEOUT, "the kubelet has not started %s from its new manifest", name);
-            return err_hint(err, "to see why: `sudo journalctl -u kubelet -n 50`");
-        }
-        rc = exec_pause(ctx, LOOK_MS, err);
-    }
+    while (rc == 0 && !is_running(ctx, &c, false))
+        rc = waiting_pause(ctx, &wait, err, "the kubelet has not started %s from its new manifest", name);
     return rc;
 }
 
@@ -128,11 +124,12 @@ int component_await_stable(struct exec_ctx *ctx, const char *name, const char *a
 {
     struct command_line c;
     char said[LAST_WORDS_BYTES] = "";
-    uint64_t until_ms = clock_ms() + AWAIT_MS, stable_ms = clock_ms() + STABLE_MS;
+    struct waiting wait = waiting_quietly(AWAIT_MS, STABLE_LOOK_MS, NULL);
+    uint64_t stable_ms = clock_ms() + STABLE_MS;
     time_t since = time(NULL);
     bool serves = strcmp(name, COMPONENT_API) == 0 || strcmp(name, COMPONENT_ETCD) == 0;
     int rc = read_manifest(ctx, name, &c, err);
-    for (; rc == 0; rc = exec_pause(ctx, STABLE_LOOK_MS, err)) {
+    while (rc == 0) {
         bool runs = is_running(ctx, &c, false);
         if (!runs) {
             stable_ms = clock_ms() + STABLE_MS;
@@ -142,8 +139,7 @@ int component_await_stable(struct exec_ctx *ctx, const char *name, const char *a
             return 0;
         if (said[0] && !runs)
             return err_set(err, KPEER_EIO, "%s", said);
-        if (clock_ms() >= until_ms)
-            return err_set(err, KPEER_ETIMEOUT, "%s does not %s", name, runs ? "become ready" : "start");
+        rc = waiting_pause(ctx, &wait, err, "%s does not %s", name, runs ? "become ready" : "start");
     }
     return rc;
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/etcd/etcd.h"
 #include "peer/executor/controlplane/plane.h"
@@ -108,15 +109,13 @@ static int restart_etcd(struct move *m, bool alone, struct etcd_member list[stat
     static const char *const forget[] = {"--force-new-cluster=true", NULL};
     struct err last = {0};
     int rc = run_etcd(m, alone ? forget : NULL, err);
-    for (uint64_t until_ms = clock_ms() + ETCD_MS; rc == 0; rc = rc ? rc : exec_pause(m->ctx, LOOK_MS, err)) {
-        if (etcd_members(m->ctx, &here, list, count, &last) == 0)
-            return 0;
-        if (clock_ms() >= until_ms)
-            return err_set(err, KPEER_ETIMEOUT, "etcd does not answer at %s: %.200s", m->step->address,
-                           last.text);
+    struct waiting wait = waiting_quietly(ETCD_MS, LOOK_MS, NULL);
+    while (rc == 0 && etcd_members(m->ctx, &here, list, count, &last) != 0) {
         rc = etcd_local_members(m->ctx, m->step->address, list, count, err);
-        if (rc == 0 && !alone && *count > 1)
-            return 0;
+        if (rc || (!alone && *count > 1))
+            return rc;
+        rc = waiting_pause(m->ctx, &wait, err, "etcd does not answer at %s: %.200s", m->step->address,
+                           last.text);
     }
     return rc;
 }

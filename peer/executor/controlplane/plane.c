@@ -7,6 +7,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/etcd/etcd.h"
 #include "peer/executor/kubeadm/config/custom.h"
@@ -194,16 +195,12 @@ int plane_etcd(struct exec_ctx *ctx, const char *const *flags, const char *step,
 
 int plane_await_api(struct exec_ctx *ctx, const char *address, struct err *err)
 {
+    struct waiting wait = waiting_quietly(API_MS, LOOK_MS, WAITING_KUBELET_HINT);
     struct err last = {0};
-    for (uint64_t until_ms = clock_ms() + API_MS; clock_ms() < until_ms;) {
-        if (api_check_ready(ctx, address, QUERY_MS, &last) == 0)
-            return 0;
-        int rc = exec_pause(ctx, LOOK_MS, err);
-        if (rc)
-            return rc;
-    }
-    err_set(err, KPEER_ETIMEOUT, "the new control plane does not answer: %.200s", last.text);
-    return err_hint(err, "to see why: `sudo journalctl -u kubelet -n 50`");
+    int rc = 0;
+    while (rc == 0 && api_check_ready(ctx, address, QUERY_MS, &last) != 0)
+        rc = waiting_pause(ctx, &wait, err, "the new control plane does not answer: %.200s", last.text);
+    return rc;
 }
 
 static void remove_file(const struct exec_ctx *ctx, const char *path)

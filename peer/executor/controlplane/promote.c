@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/etcd/etcd.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/kubeadm/config/custom.h"
@@ -89,12 +90,10 @@ static int await_vote(struct promotion *p, struct err *err)
     const struct etcd_member *own = rc == 0 ? find_member(p, m, count) : NULL;
     if (rc == 0 && !own)
         rc = err_set(err, KPEER_ESTATE, "this host was removed from etcd again");
-    for (uint64_t until_ms = clock_ms() + VOTE_MS; rc == 0 && clock_ms() < until_ms;) {
-        if (etcd_give_vote(p->ctx, &p->planes, own->id, &last) == 0)
-            return 0;
-        rc = exec_pause(p->ctx, LOOK_MS, err);
-    }
-    return rc ? rc : err_set(err, KPEER_ETIMEOUT, "etcd on this host does not catch up: %.200s", last.text);
+    struct waiting wait = waiting_quietly(VOTE_MS, LOOK_MS, NULL);
+    while (rc == 0 && etcd_give_vote(p->ctx, &p->planes, own->id, &last) != 0)
+        rc = waiting_pause(p->ctx, &wait, err, "etcd on this host does not catch up: %.200s", last.text);
+    return rc;
 }
 
 /* ---- all of it ---- */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "peer/executor/base/files.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/kube/last_words.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -16,7 +17,8 @@
 
 static int restart_and_await(struct exec_ctx *ctx, struct err *err)
 {
-    uint64_t until_ms = clock_ms() + START_MS, stable_ms = UINT64_MAX;
+    struct waiting wait = waiting_quietly(START_MS, LOOK_MS, NULL);
+    uint64_t stable_ms = UINT64_MAX;
     struct kubelet_watch watch;
     kubelet_watch_begin(&watch, ctx);
     int rc = maintenance_restart_kubelet(ctx, err);
@@ -27,11 +29,9 @@ static int restart_and_await(struct exec_ctx *ctx, struct err *err)
             stable_ms = UINT64_MAX;
         else if (stable_ms == UINT64_MAX)
             stable_ms = clock_ms() + STABLE_MS;
-        if (clock_ms() >= until_ms)
-            return err_set(err, KPEER_ETIMEOUT, "the kubelet does not start: %s", watch.said);
         rc = kubelet_watch_look(&watch, err);
         if (rc == 0)
-            rc = exec_pause(ctx, LOOK_MS, err);
+            rc = waiting_pause(ctx, &wait, err, "the kubelet does not start: %s", watch.said);
     }
     return rc;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
@@ -138,18 +139,15 @@ static int update_entry(struct rejoin *r, struct err *err)
 
 static int await_entry(struct rejoin *r, struct err *err)
 {
+    struct waiting wait = waiting_quietly(
+        QUORUM_MS, RETRY_MS, "a majority of the masters must be running; to check them: `kpeer masters`");
     struct err last = {0};
-    for (uint64_t until_ms = clock_ms() + QUORUM_MS; clock_ms() < until_ms;) {
-        int rc = redirect_peers(r, err);
-        if (rc || update_entry(r, &last) == 0)
-            return rc;
-        rc = exec_pause(r->ctx, RETRY_MS, err);
-        if (rc)
-            return rc;
-    }
-    err_set(err, KPEER_ETIMEOUT, "cannot change this host's address in etcd to %s: %.200s", r->step->address,
-            last.text);
-    return err_hint(err, "a majority of the masters must be running; to check them: `kpeer masters`");
+    int rc = 0;
+
+    while (rc == 0 && (rc = redirect_peers(r, err)) == 0 && update_entry(r, &last) != 0)
+        rc = waiting_pause(r->ctx, &wait, err, "cannot change this host's address in etcd to %s: %.200s",
+                           r->step->address, last.text);
+    return rc;
 }
 
 int rejoin_etcd(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/base/web.h"
 #include "peer/executor/etcd/etcd.h"
 #include "protocol/base/mem.h"
@@ -107,19 +108,18 @@ int etcd_local_members(struct exec_ctx *ctx, const char *address,
                        struct etcd_member out[static ETCD_MEMBERS_MAX], size_t *count, struct err *err)
 {
     struct err last = {.text = "it lists no members"};
-    for (uint64_t until_ms = clock_ms() + START_MS; clock_ms() < until_ms;) {
+    int rc = 0;
+
+    for (struct waiting wait = waiting_quietly(START_MS, POLL_MS, WAITING_KUBELET_HINT); rc == 0;) {
         struct web_answer answer = {0};
-        int rc = get_from_etcd(ctx, address, ETCD_PEER_PORT, "/members", &answer, &last);
+        rc = get_from_etcd(ctx, address, ETCD_PEER_PORT, "/members", &answer, &last);
         *count = rc ? 0 : parse_local_members(answer.body, out);
         free(answer.body);
         if (*count)
             return 0;
-        rc = exec_pause(ctx, POLL_MS, err);
-        if (rc)
-            return rc;
+        rc = waiting_pause(ctx, &wait, err, "etcd does not answer at %s: %.200s", address, last.text);
     }
-    err_set(err, KPEER_ETIMEOUT, "etcd does not answer at %s: %.200s", address, last.text);
-    return err_hint(err, "to see why: `sudo journalctl -u kubelet -n 50`");
+    return rc;
 }
 
 int etcd_members(struct exec_ctx *ctx, const struct planes *planes,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/system/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
@@ -212,6 +213,6 @@ enum outcome verify_policy(struct probing *p)
         outcome = judge_now(p);
         runs = outcome == OUTCOME_PASSED;
         outcome = runs ? try_policy(p) : outcome;
-    } while (outcome == OUTCOME_FAILED && trial_pause(p->ctx, until_ms));
+    } while (outcome == OUTCOME_FAILED && waiting_until(p->ctx, until_ms, TRIAL_LOOK_MS));
     return outcome == OUTCOME_FAILED && !runs ? OUTCOME_WARNED : outcome;
 }

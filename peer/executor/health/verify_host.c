@@ -7,6 +7,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/system/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
@@ -101,7 +102,7 @@ enum outcome verify_load_balancer(struct probing *p)
             return call_test_pod(p, "a LoadBalancer Service", address, probes_port(service, "port"));
         if (text_after(note, SERVICES_REFUSED))
             return probes_report(p, OUTCOME_SKIPPED, NULL, "skipped: %s", text_after(note, SERVICES_REFUSED));
-    } while (trial_pause(p->ctx, p->targets->until_ms));
+    } while (waiting_until(p->ctx, p->targets->until_ms, TRIAL_LOOK_MS));
     return probes_report(p, OUTCOME_FAILED,
                          "on the master: `sudo kpeer events`; check any other load balancer",
                          "a LoadBalancer Service gets no address");
@@ -137,7 +138,7 @@ enum outcome verify_volume(struct probing *p)
         if (parse_pod_named(pods, p->targets->claim, &pod) && pod.running &&
             inside_open(p->ctx, pod.uid, &in))
             break;
-        if (!trial_pause(p->ctx, p->targets->until_ms))
+        if (!waiting_until(p->ctx, p->targets->until_ms, TRIAL_LOOK_MS))
             return pod.found ? probes_report(p, OUTCOME_FAILED, NULL, "a pod with a claim does not start: %s",
                                              pod.state)
                              : probes_report(p, OUTCOME_FAILED, NULL, "a claim gets no volume");

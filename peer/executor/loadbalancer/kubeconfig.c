@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/loadbalancer/floating.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/kube/objects.h"
@@ -21,7 +22,7 @@ static bool await_api(struct exec_ctx *ctx, const char *address)
 
         if (fd >= 0 && api_check_socket(ctx, fd, address, NULL) == 0)
             return true;
-    } while (clock_ms() < until_ms && exec_pause(ctx, PAUSE_MS, NULL) == 0);
+    } while (waiting_until(ctx, until_ms, PAUSE_MS));
     return false;
 }
 

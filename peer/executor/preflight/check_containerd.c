@@ -8,6 +8,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/base/context.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/containerd/containerd.h"
 #include "peer/executor/containerd/registries.h"
 #include "peer/executor/formats/parse.h"
@@ -374,16 +375,11 @@ void host_sandbox_read(struct exec_ctx *ctx, struct host_sandbox *out)
 static int await_cri(struct exec_ctx *ctx, struct err *err)
 {
     const char *const argv[] = {"", "--runtime-endpoint", look_runtime_endpoint(ctx), "images", "-q", NULL};
-    uint64_t until_ms = clock_ms() + START_MS;
+    struct waiting wait = waiting_quietly(START_MS, CHECK_MS, "see why: `sudo journalctl -u " UNIT "`");
     int code = 0;
 
-    while (code == 0 && mend_do(ctx, TOOL_CRICTL, argv, NULL) == KPEER_EIO) {
-        if (clock_ms() > until_ms) {
-            err_set(err, KPEER_ETIMEOUT, "containerd does not answer after its restart");
-            return err_hint(err, "see why: `sudo journalctl -u %s`", UNIT);
-        }
-        code = exec_pause(ctx, CHECK_MS, err);
-    }
+    while (code == 0 && mend_do(ctx, TOOL_CRICTL, argv, NULL) == KPEER_EIO)
+        code = waiting_pause(ctx, &wait, err, "containerd does not answer after its restart");
     return code;
 }
 

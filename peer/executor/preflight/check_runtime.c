@@ -1,4 +1,6 @@
 /* The container runtime and the kubelet: there, running, started at boot. */
+#include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/preflight/cri.h"
 #include "peer/executor/system/look.h"
@@ -54,13 +56,10 @@ static int fix_container_runtime(struct check_run *s, struct err *err)
     }
     if (code == KPEER_ENOTFOUND)
         return err_set(err, code, "there is no container runtime to start");
-    for (unsigned waited = 0; code == 0 && !look_runtime(s->ctx) && waited < START_MS; waited += LOOK_MS)
-        code = exec_pause(s->ctx, LOOK_MS, err);
+    struct waiting wait = waiting_quietly(START_MS, LOOK_MS, TEXTF("see why: `sudo journalctl -u %s`", name));
+    while (code == 0 && !look_runtime(s->ctx))
+        code = waiting_pause(s->ctx, &wait, err, "%s runs, but does not answer", name);
     s->stale = true;
-    if (code == 0 && !look_runtime(s->ctx)) {
-        err_set(err, KPEER_ETIMEOUT, "%s runs, but does not answer", name);
-        return err_hint(err, "see why: `sudo journalctl -u %s`", name);
-    }
     return code;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/preflight/runtime.h"
 #include "peer/executor/system/look.h"
 #include "peer/executor/system/mend.h"
@@ -72,7 +73,7 @@ void cri_await(const struct check_run *s, struct cri_status *out)
 
     do
         cri_ask(s, out);
-    while (out->state == CRI_SILENT && clock_ms() < until_ms && exec_pause(s->ctx, POLL_MS, NULL) == 0);
+    while (out->state == CRI_SILENT && waiting_until(s->ctx, until_ms, POLL_MS));
 }
 
 bool cri_read_config(const struct check_run *s, struct cri_config *out)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
+#include "peer/executor/base/waiting.h"
 #include "protocol/base/mem.h"
 
 static struct finding *find_room(struct step_result *r, enum finding_level level)
@@ -52,17 +53,12 @@ void trial_say(struct trial *t, const char *phase, const char *text)
     exec_say(t->ctx, phase, -1, "%s", text);
 }
 
-bool trial_pause(struct exec_ctx *ctx, uint64_t until_ms)
-{
-    return clock_ms() < until_ms && exec_pause(ctx, TRIAL_LOOK_MS, NULL) == 0;
-}
-
 int trial_await(struct trial *t, bool (*done)(struct trial *t, void *arg), void *arg, uint32_t ms,
                 struct err *err)
 {
     uint64_t until = clock_ms() + ms;
     do
         look_at_pods(t);
-    while (!done(t, arg) && !spawn_canceled() && trial_pause(t->ctx, until));
+    while (!done(t, arg) && !spawn_canceled() && waiting_until(t->ctx, until, TRIAL_LOOK_MS));
     return spawn_canceled() ? err_set(err, KPEER_ECANCELED, "stopped on request") : 0;
 }

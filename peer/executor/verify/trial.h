@@ -45,9 +45,6 @@ void trial_note(struct trial *t, enum finding_level level, enum probe_id id, con
 /* Reports progress, unless it is the same as last time. */
 void trial_say(struct trial *t, const char *phase, const char *text);
 
-/* Waits before the next attempt. False: `until_ms` or the step's deadline has passed, or it is canceled. */
-bool trial_pause(struct exec_ctx *ctx, uint64_t until_ms);
-
 /* Reads t->pods until `done` returns true or `ms` have passed. 0 either way; KPEER_ECANCELED. */
 int trial_await(struct trial *t, bool (*done)(struct trial *t, void *arg), void *arg, uint32_t ms,
                 struct err *err);

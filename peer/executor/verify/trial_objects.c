@@ -2,6 +2,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/kube/apps_look.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -141,7 +142,7 @@ static int delete_all(struct exec_ctx *ctx, bool force, struct err *err)
         rc = api_list(ctx, how, TEXTF("%s%s", kinds[k].path, TRIAL_SELECTOR), left, err);
         if (json_array_size(left) == 0)
             k++;
-        else if (!trial_pause(ctx, until_ms))
+        else if (!waiting_until(ctx, until_ms, TRIAL_LOOK_MS))
             rc = err_set(err, KPEER_EIO, "timed out waiting for the %s %s", kinds[k].kind,
                          apps_name(json_array_get(left, 0)));
     }
@@ -185,7 +186,7 @@ bool trial_await_volumes(struct exec_ctx *ctx)
 {
     uint64_t until = clock_ms() + VOLUMES_MS;
     while (ctx->cfg->volumes && !are_volumes_gone(ctx))
-        if (!trial_pause(ctx, until))
+        if (!waiting_until(ctx, until, TRIAL_LOOK_MS))
             return false;
     return true;
 }
