@@ -41,9 +41,6 @@ extern const size_t filter_allowed_count;
 extern const struct filter_call filter_deadly[];
 extern const size_t filter_deadly_count;
 
-/* "a thread of this process"; empty for FILTER_ALWAYS. Never NULL. */
-const char *filter_when_text(enum filter_when when);
-
 /* Puts the filter on, on every thread of the process and on those to come; needs no_new_privs. `executor` is
  * the one process that may be signalled, or 0. *on says whether it is: false where this kernel has no
  * seccomp, or this build no filter (a sanitizer, valgrind and coverage need calls of their own; a list for 64

@@ -140,19 +140,3 @@ const struct filter_call filter_deadly[] = {
 };
 const size_t filter_deadly_count = sizeof filter_deadly / sizeof filter_deadly[0];
 /* clang-format on */
-
-const char *filter_when_text(enum filter_when when)
-{
-    static const char *const texts[] = {
-        [FILTER_ALWAYS] = "",
-        [FILTER_NO_EXEC] = "not executable",
-        [FILTER_THREAD] = "threads only",
-        [FILTER_NAME] = "PR_SET_NAME only",
-        [FILTER_EXECUTOR] = "the executor only",
-        [FILTER_SELF] = "itself only",
-        [FILTER_OURSELVES] = "itself only",
-        [FILTER_SOCKET] = "IPv4 and routing netlink only",
-        [FILTER_IOCTL] = "SIOCGIFMTU and TCGETS only",
-    };
-    return (size_t)when < sizeof texts / sizeof texts[0] ? texts[when] : "";
-}

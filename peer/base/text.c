@@ -28,6 +28,13 @@ void text_append(char *out, size_t out_bytes, const char *separator, const char 
     va_end(ap);
 }
 
+bool text_is_one_of(const char *word, const char *const *list)
+{
+    while (*list && strcmp(*list, word) != 0)
+        list++;
+    return *list != NULL;
+}
+
 const char *text_after(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;

@@ -30,6 +30,9 @@ char *text_size(char out[static TEXT_SIZE_BYTES], double bytes);
 /* What follows `prefix`; NULL if the text does not start with it. */
 const char *text_after(const char *text, const char *prefix);
 
+/* `list` ends with NULL. */
+bool text_is_one_of(const char *word, const char *const *list);
+
 /* "a tab" if that line (from 1) is indented with one, "a no-break space (U+00A0)" if it has one before any
  * comment, else NULL. */
 const char *text_odd_blank(const char *bytes, size_t n, size_t line);

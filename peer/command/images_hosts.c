@@ -5,14 +5,9 @@
 #include "peer/base/text.h"
 #include "peer/report/writer.h"
 
-static bool has_text(const json_t *object, const char *key, const char *text)
-{
-    return strcmp(writer_text(object, key), text) == 0;
-}
-
 static bool is_running(const json_t *member)
 {
-    return has_text(member, "state", "alive") || has_text(member, "state", "suspect");
+    return writer_is(member, "state", "alive") || writer_is(member, "state", "suspect");
 }
 
 /* A lost machine stays a member when a new one takes its name. */
@@ -20,7 +15,7 @@ static const json_t *find_member(const json_t *members, const char *name)
 {
     const json_t *found = NULL;
     for (size_t i = 0; i < json_array_size(members) && !is_running(found); i++)
-        if (has_text(json_array_get(members, i), "name", name))
+        if (writer_is(json_array_get(members, i), "name", name))
             found = json_array_get(members, i);
     return found;
 }
@@ -56,8 +51,8 @@ static bool has_variant(json_t *catalog, const json_t *entry, const char *archit
 {
     for (void *at = json_object_iter(catalog); at; at = json_object_iter_next(catalog, at)) {
         const json_t *other = json_object_iter_value(at);
-        if (has_text(other, "image", writer_text(entry, "image")) &&
-            has_text(other, "architecture", architecture) && !json_object_get(other, "removed"))
+        if (writer_is(other, "image", writer_text(entry, "image")) &&
+            writer_is(other, "architecture", architecture) && !json_object_get(other, "removed"))
             return true;
     }
     return false;
@@ -77,13 +72,13 @@ static json_t *describe_image(const json_t *list, const json_t *members, const c
         const json_t *host = json_array_get(hosts, i);
         const json_t *report = json_object_get(host, "report");
         const char *architecture = writer_text(host, "architecture");
-        bool is_current = has_text(report, "revision", writer_text(list, "revision"));
+        bool is_current = writer_is(report, "revision", writer_text(list, "revision"));
         const json_t *failure = is_current ? json_object_get(json_object_get(report, "failed"), key) : NULL;
-        bool has_it = has_text(json_object_get(report, "have"), key, writer_text(entry, "id"));
+        bool has_it = writer_is(json_object_get(report, "have"), key, writer_text(entry, "id"));
 
         if (is_removed && !report)
             continue;
-        if (!has_text(entry, "architecture", architecture)) {
+        if (!writer_is(entry, "architecture", architecture)) {
             if (!is_removed && !has_variant(catalog, entry, architecture))
                 json_array_append_new(missing, describe_gap(host, "skipped",
                                                             TEXTF("%s is not loaded for its architecture, %s",

@@ -7,16 +7,10 @@
 #include "peer/base/text.h"
 #include "peer/config/config_cluster.h"
 #include "peer/config/config_report.h"
+#include "peer/report/writer.h"
 #include "protocol/base/mem.h"
 
 #define RECORD(cfg) TEXTF("%s/" EXECUTOR_SETTINGS "/own.json", (cfg)->state_dir)
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-
-    return text ? text : "";
-}
 
 static bool has_lapsed(const json_t *entry)
 {
@@ -68,7 +62,7 @@ static void add_value(struct config_own *own, const struct config_key *key, cons
     struct err why = {0};
     json_auto_t *exported = config_cluster_export(cfg, key, &why);
     const char *value = json_string_value(exported),
-               *before = text_of(json_object_get(record, key->key), "value");
+               *before = writer_text(json_object_get(record, key->key), "value");
 
     if (!value && !key->stays_local)
         json_object_set_new(own->values, key->key, json_pack("{s:s}", "error", why.text));
@@ -99,8 +93,8 @@ static void take_lapsed(struct config_own *own, const json_t *record)
     {
         const json_t *before = json_object_get(record, key);
 
-        if (has_lapsed(before) && strcmp(text_of(before, "value"), text_of(entry, "value")) == 0 &&
-            strcmp(text_of(before, "origin"), text_of(entry, "origin")) == 0)
+        if (has_lapsed(before) && strcmp(writer_text(before, "value"), writer_text(entry, "value")) == 0 &&
+            strcmp(writer_text(before, "origin"), writer_text(entry, "origin")) == 0)
             json_object_set_new(entry, "lapsed", json_true());
     }
 }
@@ -119,8 +113,8 @@ void config_own_init(struct config_own *own, struct config *cfg)
 
         if (config_is_shared(key) && cfg->origin[key - config_schema] > CONFIG_FROM_CLUSTER)
             add_value(own, key, record);
-        else if (key->scope == CONFIG_CLUSTER && strcmp(text_of(before, "origin"), "file") == 0)
-            (void)settings_add(own->edits, SETTINGS_WITHDRAW, key->key, text_of(before, "value"));
+        else if (key->scope == CONFIG_CLUSTER && strcmp(writer_text(before, "origin"), "file") == 0)
+            (void)settings_add(own->edits, SETTINGS_WITHDRAW, key->key, writer_text(before, "value"));
     }
     struct settings_line found;
     for (struct settings_line line = {.rest = recovered}; settings_next(&line);)
@@ -142,7 +136,7 @@ void config_own_follow(struct config_own *own, const char *text)
     json_object_foreach(own->values, name, entry)
     {
         const struct config_key *key = config_find_key(name);
-        const char *value = text_of(entry, "value");
+        const char *value = writer_text(entry, "value");
 
         if (own->cfg->origin[key - config_schema] >= CONFIG_FROM_ENVIRONMENT &&
             key->content != CONFIG_SECRET_FILE && key->type != CONFIG_REGISTRIES && !text_after(text, "#0") &&
@@ -231,7 +225,7 @@ static bool contradicts(const struct config_key *key, const char *value, const c
 static json_t *report_conflict(const struct config_own *own, const struct config_key *key,
                                const json_t *entry)
 {
-    const char *origin = text_of(entry, "origin"), *place = origin;
+    const char *origin = writer_text(entry, "origin"), *place = origin;
     json_auto_t *value = config_report_value(own->cfg, key);
     char typed[CONFIG_PATH_BYTES];
 
@@ -257,16 +251,16 @@ json_t *config_own_conflicts(const struct config_own *own, const char *text)
 
     json_object_foreach(own->values, name, entry)
     {
-        if (*text_of(entry, "error"))
+        if (*writer_text(entry, "error"))
             json_array_append_new(
                 all,
                 json_pack(
                     "{s:s,s:o,s:s}", "key", name, "text",
                     json_sprintf("the other hosts do not get this host's %s: %s", name,
-                                 text_of(entry, "error")),
+                                 writer_text(entry, "error")),
                     "next",
                     "correct the file, then: `sudo systemctl restart kpeer`; or give each host its own"));
-        else if (!has_lapsed(entry) && contradicts(config_find_key(name), text_of(entry, "value"), text))
+        else if (!has_lapsed(entry) && contradicts(config_find_key(name), writer_text(entry, "value"), text))
             json_array_append_new(all, report_conflict(own, config_find_key(name), entry));
     }
     return all;

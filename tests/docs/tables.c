@@ -59,6 +59,22 @@ static void put_key(const struct config_key *key)
         printf("%s %s\n", key->common ? "shared" : "agent", key->flag);
 }
 
+static const char *filter_when_text(enum filter_when when)
+{
+    static const char *const texts[] = {
+        [FILTER_ALWAYS] = "",
+        [FILTER_NO_EXEC] = "not executable",
+        [FILTER_THREAD] = "threads only",
+        [FILTER_NAME] = "PR_SET_NAME only",
+        [FILTER_EXECUTOR] = "the executor only",
+        [FILTER_SELF] = "itself only",
+        [FILTER_OURSELVES] = "itself only",
+        [FILTER_SOCKET] = "IPv4 and routing netlink only",
+        [FILTER_IOCTL] = "SIOCGIFMTU and TCGETS only",
+    };
+    return (size_t)when < sizeof texts / sizeof texts[0] ? texts[when] : "";
+}
+
 static void put_calls(const struct filter_call *call, size_t n, const char *what)
 {
     for (size_t i = 0; i < n; i++) {

@@ -33,13 +33,6 @@ bool parse_nets_overlap(const struct parse_net *a, const struct parse_net *b)
     return (a->address & mask) == (b->address & mask);
 }
 
-static bool is_one_of(const char *name, const char *const *names)
-{
-    while (*names && strcmp(*names, name) != 0)
-        names++;
-    return *names != NULL;
-}
-
 bool parse_next_clash(const char **text, const struct parse_net *net, const char *const *own,
                       struct parse_route *out)
 {
@@ -54,7 +47,7 @@ bool parse_next_clash(const char **text, const struct parse_net *net, const char
             continue;
         r.mask = ntohl(mask); /* the kernel prints the bytes as they lie in memory */
         r.address = ntohl(destination) & r.mask;
-        if (r.mask < mask_of(8) || is_one_of(name, own) || !parse_nets_overlap(&r, net))
+        if (r.mask < mask_of(8) || text_is_one_of(name, own) || !parse_nets_overlap(&r, net))
             continue;
         *out = (struct parse_route){.net = r, .has_gateway = gateway != 0};
         text_escape(out->interface, sizeof(out->interface), name, strlen(name));

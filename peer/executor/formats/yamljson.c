@@ -39,13 +39,6 @@ static json_t *refuse_node(struct reader *r, const yaml_node_t *node, const char
     return NULL;
 }
 
-static bool is_one_of(const char *word, const char *const *list)
-{
-    while (*list && strcmp(*list, word) != 0)
-        list++;
-    return *list != NULL;
-}
-
 static json_t *convert_number(const char *text)
 {
     char *end = NULL;
@@ -81,12 +74,12 @@ static json_t *convert_scalar(struct reader *r, const yaml_node_t *node, bool as
     bool plain = tag ? json_is_false(tag) : node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
     if (has_stray_nbsp(r, node))
         return refuse_node(r, node, NBSP_FOUND, "");
-    if (plain && is_one_of(text, nulls))
+    if (plain && text_is_one_of(text, nulls))
         return json_null();
     if (!plain || as_text)
         return json_stringn(text, node->data.scalar.length);
-    if (is_one_of(text, trues) || is_one_of(text, falses))
-        return json_boolean(is_one_of(text, trues));
+    if (text_is_one_of(text, trues) || text_is_one_of(text, falses))
+        return json_boolean(text_is_one_of(text, trues));
     json_t *number = convert_number(text);
     return number ? number : json_string(text);
 }
@@ -134,7 +127,7 @@ static json_t *convert_mapping(struct reader *r, const yaml_node_t *node, size_t
         snprintf(r->path + used, sizeof r->path - used, "%s%s", used ? "." : "", name);
         json_object_set_new(r->lines, r->path, json_integer((json_int_t)key->start_mark.line + 1));
         /* In an EnvVar, only valueFrom.*.optional is not a string. */
-        bool is_text = is_one_of(name, texts) || (as_text && strcmp(name, "optional") != 0);
+        bool is_text = text_is_one_of(name, texts) || (as_text && strcmp(name, "optional") != 0);
         json_t *value = convert_node(r, p->value, depth + 1, is_text);
         if (json_object_set_new(object, name, value) != 0)
             return NULL;

@@ -51,11 +51,6 @@ bool parse_listens_on_host(const json_t *spec)
     return json_is_true(json_object_get(spec, "hostNetwork"));
 }
 
-static bool has_text(const json_t *object, const char *path, const char *wanted)
-{
-    return strcmp(yamljson_text(object, path), wanted) == 0;
-}
-
 time_t parse_age(const char *text, time_t now)
 {
     struct tm tm = {0};
@@ -65,14 +60,14 @@ time_t parse_age(const char *text, time_t now)
 
 bool parse_has_condition(const json_t *object, const char *type, const char *status)
 {
-    return has_text(parse_find_condition(object, type), "status", status);
+    return yamljson_is(parse_find_condition(object, type), "status", status);
 }
 
 const json_t *parse_find_controller(const json_t *object, const char *kind)
 {
     const json_t *owner = yamljson_find(yamljson_at(object, "metadata.ownerReferences"), "kind", kind);
 
-    return json_is_true(json_object_get(owner, "controller")) && has_text(owner, "apiVersion", "apps/v1")
+    return json_is_true(json_object_get(owner, "controller")) && yamljson_is(owner, "apiVersion", "apps/v1")
                ? owner
                : NULL;
 }
@@ -149,14 +144,14 @@ bool parse_has_claim(const json_t *pod)
 
 static bool is_true(const json_t *condition)
 {
-    return has_text(condition, "status", "True");
+    return yamljson_is(condition, "status", "True");
 }
 
 static void read_addresses(const json_t *addresses, struct parse_node *node)
 {
     for (size_t i = 0; i < json_array_size(addresses); i++) {
         const json_t *one = json_array_get(addresses, i);
-        if (has_text(one, "type", "InternalIP") && node->internal_ips++ == 0)
+        if (yamljson_is(one, "type", "InternalIP") && node->internal_ips++ == 0)
             take_text(node->internal_ip, sizeof node->internal_ip, json_object_get(one, "address"));
     }
 }
@@ -167,8 +162,8 @@ static void read_taints(const json_t *taints, struct parse_node *node)
         const json_t *taint = json_array_get(taints, i);
         if (text_after(yamljson_text(taint, "key"), "node-role.kubernetes.io/"))
             take_text(node->role_taint, sizeof node->role_taint, json_object_get(taint, "key"));
-        if (has_text(taint, "key", "node.cilium.io/agent-not-ready") ||
-            has_text(taint, "key", "node.kubernetes.io/network-unavailable"))
+        if (yamljson_is(taint, "key", "node.cilium.io/agent-not-ready") ||
+            yamljson_is(taint, "key", "node.kubernetes.io/network-unavailable"))
             take_text(node->network_taint, sizeof node->network_taint, json_object_get(taint, "key"));
     }
 }
@@ -226,7 +221,7 @@ static void read_pod(const json_t *item, struct parse_pod *pod)
     take_text(pod->name, sizeof pod->name, yamljson_at(item, "metadata.name"));
     take_text(pod->uid, sizeof pod->uid, yamljson_at(item, "metadata.uid"));
     take_text(pod->node, sizeof pod->node, yamljson_at(item, "spec.nodeName"));
-    pod->started = has_text(status, "phase", "Running");
+    pod->started = yamljson_is(status, "phase", "Running");
     pod->running = pod->started && is_true(parse_find_condition(item, "Ready"));
     take_text(pod->ip, sizeof pod->ip, json_object_get(status, "podIP"));
     read_pod_state(item, pod);

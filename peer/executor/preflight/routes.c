@@ -5,6 +5,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/formats/parse_net.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/system/mend.h"
 #include "protocol/base/mem.h"
@@ -23,23 +24,16 @@ static json_t *ask_ip(struct exec_ctx *ctx, const char *const *argv)
     return text ? json_loads(text, 0, NULL) : NULL;
 }
 
-static const char *text_of(const json_t *entry, const char *key)
-{
-    const char *text = json_string_value(json_object_get(entry, key));
-
-    return text ? text : "";
-}
-
 static bool has_value(const json_t *entry, const char *key, const char *value)
 {
-    return strcmp(text_of(entry, key), value) == 0;
+    return strcmp(yamljson_text(entry, key), value) == 0;
 }
 
 /* A rule has the prefix length in a field of its own. "all", "default" and no value mean 0.0.0.0/0. */
 static struct parse_net net_of(const json_t *entry, const char *key)
 {
     const json_t *bits = json_object_get(entry, TEXTF("%slen", key));
-    const char *text = text_of(entry, key);
+    const char *text = yamljson_text(entry, key);
     struct parse_net net = {0};
 
     if (!parse_cidr(text, &net))
@@ -76,9 +70,9 @@ static const json_t *find_route(const struct search *q, const json_t *rule)
     for (size_t i = 0; i < json_array_size(q->routes); i++) {
         const json_t *route = json_array_get(q->routes, i);
         struct parse_net to = net_of(route, "dst");
-        const char *link = text_of(route, "dev");
+        const char *link = yamljson_text(route, "dev");
 
-        if (!has_value(route, "table", text_of(rule, "table")) || strcmp(link, CNI_BRIDGE) == 0 ||
+        if (!has_value(route, "table", yamljson_text(rule, "table")) || strcmp(link, CNI_BRIDGE) == 0 ||
             strcmp(link, "kube-ipvs0") == 0 || cni_builtin.owns_link(link) ||
             (suppress && __builtin_popcount(to.mask) <= json_integer_value(suppress)))
             continue;
@@ -98,13 +92,14 @@ static void report_route(struct check_run *s, const struct search *q, const json
     const char *bypass = TEXTF("`sudo ip rule add to %s lookup main pref %lld`  # and again at each boot; "
                                "or use other networks (pod_cidr, service_cidr)",
                                q->cidr, priority - 1);
-    const char *link = text_of(route, *text_of(route, "dev") ? "dev" : "type");
+    const char *link = yamljson_text(route, *yamljson_text(route, "dev") ? "dev" : "type");
 
-    check_tell(
-        s, is_certain ? FINDING_RED : FINDING_WARN,
-        priority ? bypass : "remove that address, or choose another pod_cidr or service_cidr on all hosts",
-        "the route to %s by %s in table %s overlaps the %s network %s", text_of(route, "dst"),
-        *link ? link : "several interfaces", text_of(rule, "table"), q->is_pods ? "pod" : "Service", q->cidr);
+    check_tell(s, is_certain ? FINDING_RED : FINDING_WARN,
+               priority ? bypass
+                        : "remove that address, or choose another pod_cidr or service_cidr on all hosts",
+               "the route to %s by %s in table %s overlaps the %s network %s", yamljson_text(route, "dst"),
+               *link ? link : "several interfaces", yamljson_text(rule, "table"),
+               q->is_pods ? "pod" : "Service", q->cidr);
 }
 
 static bool check_network(struct check_run *s, struct search *q, const char *cidr)
@@ -117,7 +112,7 @@ static bool check_network(struct check_run *s, struct search *q, const char *cid
         const json_t *rule = json_array_get(q->rules, i);
         bool is_own = (s->member || s->own_half) && has_value(rule, "table", "local"); /* a DNS cache, say */
 
-        if (is_own || !*text_of(rule, "table") || !rule_applies(q, rule))
+        if (is_own || !*yamljson_text(rule, "table") || !rule_applies(q, rule))
             continue;
         if (has_value(rule, "table", "main") && net_covers(net_of(rule, "dst"), q->net))
             break;

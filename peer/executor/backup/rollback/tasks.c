@@ -86,11 +86,6 @@ static int move_data(const struct exec_ctx *ctx, const char *from, const char *t
 
 /* ---- the tasks, in their order ---- */
 
-static json_int_t order_number(const json_t *order, const char *key)
-{
-    return json_integer_value(json_object_get(order, key));
-}
-
 static int check_host(struct rollback *r, struct err *err)
 {
     return maintenance_admit(r->ctx, STEP_CONFIGURE, err); /* which restarts the kubelet too */
@@ -110,7 +105,7 @@ static int begin_work(struct rollback *r, struct err *err)
     if (etcd_get(r->ctx, ROLLBACK_ORDER_KEY, &text, &(size_t){0}, err))
         return err->code;
     json_auto_t *order = json_loads(text, 0, NULL);
-    if (order_number(order, "ordered_s") + ORDER_VALID_S < time(NULL))
+    if (yamljson_number(order, "ordered_s") + ORDER_VALID_S < time(NULL))
         return err_set(err, KPEER_EREFUSED, "no administrator has ordered a rollback in the last 30 minutes");
     const struct step_backup backup = keep_backup_of(json_object_get(order, "backup"));
     if (remove_work(r->ctx, err) || files_put(r->ctx, ORDER, text, S_IRUSR | S_IWUSR, err))
@@ -126,7 +121,7 @@ static int report_backups(struct rollback *r, struct err *err)
 
     /* Another master may have taken over before it had its copy. Clocks may differ a little. */
     if (!strptime(newest, "%Y-%m-%dT%H:%M:%SZ", &made) ||
-        timegm(&made) + 60 < order_number(r->order, "ordered_s"))
+        timegm(&made) + 60 < yamljson_number(r->order, "ordered_s"))
         return err_set(err, KPEER_ESTATE, "this master lacks the backup of the current state");
     exec_say(r->ctx, "restore", -1, "the current state is in the backup %s", newest);
     (void)snprintf(r->answer, STEP_BLOB_MAX, "%s %s", yamljson_text(r->order, "backup.made"), newest);
@@ -141,8 +136,8 @@ static int unpack_backup(struct rollback *r, struct err *err)
     const struct etcd_target target = {.name = r->step->node_name,
                                        .address = r->step->address,
                                        .members = yamljson_text(r->order, "members"),
-                                       .token = TEXTF("kpeer-%lld", order_number(r->order, "ordered_s")),
-                                       .bump = order_number(r->order, "bump"),
+                                       .token = TEXTF("kpeer-%lld", yamljson_number(r->order, "ordered_s")),
+                                       .bump = yamljson_number(r->order, "bump"),
                                        .path = UNPACKED};
     bool bumped = false;
 
