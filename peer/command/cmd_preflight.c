@@ -61,7 +61,7 @@ static json_t *make_report(const struct preflight *f, enum step_role role, const
 {
     const char *name = f->in.call->cfg.name;
 
-    return json_pack("{s:s, s:s, s:b, s:o}", "host", name[0] ? name : res->facts.hostname, "role",
+    return json_pack("{s:s, s:s, s:b, s:o}", "host", name[0] ? name : res->host.facts.hostname, "role",
                      role == STEP_ROLE_MASTER ? "master" : "worker", "fit", res->code == 0, "checks",
                      report_checks(res->findings, res->finding_count));
 }

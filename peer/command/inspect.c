@@ -57,7 +57,7 @@ int inspect_role(struct inspect *in, enum step_role *role, struct err *err)
     if (code == 0)
         code = local_outcome(&res, err);
     if (code == 0 &&
-        !check_fit_for_master(&(struct profile){.has_facts = res.have_facts, .facts = res.facts}))
+        !check_fit_for_master(&(struct profile){.has_facts = res.host.have_facts, .facts = res.host.facts}))
         *role = STEP_ROLE_WORKER;
     return code;
 }

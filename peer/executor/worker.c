@@ -78,10 +78,10 @@ uint32_t worker_limit_ms(const struct step *step)
 static int run_inspect(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                        struct err *err)
 {
-    int code = host_facts(ctx, &result->facts, err);
+    int code = host_facts(ctx, &result->host.facts, err);
 
     (void)step;
-    result->have_facts = code == 0;
+    result->host.have_facts = code == 0;
     result->floating = floating_is_published(ctx, false); /* other hosts wait only briefly for a restart */
     if (files_has_entry(ctx, CNI_FOLDER, cni_is_read))
         result->network = STEP_NETWORK_OTHER;
@@ -154,12 +154,13 @@ static int run_preflight(struct exec_ctx *ctx, const struct step *step, struct s
                          struct err *err)
 {
     size_t red = 0;
-    int code = host_facts(ctx, &result->facts, err);
+    int code = host_facts(ctx, &result->host.facts, err);
 
     if (code)
         return code;
-    result->have_facts = true;
-    code = host_checks(ctx, step->role, &result->facts, result->findings, &result->finding_count, &red, err);
+    result->host.have_facts = true;
+    code = host_checks(ctx, step->role, &result->host.facts, result->findings, &result->finding_count, &red,
+                       err);
     if (code || red == 0)
         return code;
     return refuse_unfit(result, err);
@@ -372,10 +373,12 @@ static void plain_result(struct step_result *r)
         plain_text(r->findings[i].detail, sizeof(r->findings[i].detail));
         plain_text(r->findings[i].next, sizeof(r->findings[i].next));
     }
-    plain_text(r->facts.hostname, sizeof(r->facts.hostname));
-    plain_text(r->facts.kubernetes_version, sizeof(r->facts.kubernetes_version));
-    plain_text(r->facts.runtime, sizeof(r->facts.runtime));
-    plain_text(r->facts.os, sizeof(r->facts.os));
+    if (step_family(r->kind) != STEP_FAMILY_HOST)
+        return;
+    plain_text(r->host.facts.hostname, sizeof(r->host.facts.hostname));
+    plain_text(r->host.facts.kubernetes_version, sizeof(r->host.facts.kubernetes_version));
+    plain_text(r->host.facts.runtime, sizeof(r->host.facts.runtime));
+    plain_text(r->host.facts.os, sizeof(r->host.facts.os));
 }
 
 void worker_fail(struct step_result *result, uint32_t id, enum step_kind kind, const struct err *err)

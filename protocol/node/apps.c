@@ -285,7 +285,7 @@ static void take_look(struct node *n, const struct step_result *r)
     for (size_t i = 0; i < n->member_count; i++) {
         struct member *m = n->member[i];
         m->apps.checked |=
-            m->apps.used && m->apps.checking && r->code == 0 && r->apps_left != APPS_LEFT_RESERVATIONS;
+            m->apps.used && m->apps.checking && r->code == 0 && r->repeat.apps_left != APPS_LEFT_RESERVATIONS;
         if (m->apps.used)
             free_report(m);
     }
@@ -296,7 +296,7 @@ static void take_look(struct node *n, const struct step_result *r)
         return;
     }
     a->failures = 0;
-    if (a->again || r->apps_left)
+    if (a->again || r->repeat.apps_left)
         look_in(a, n->now_ms + AGAIN_MS);
     a->again = false;
     give_orders(n, r);

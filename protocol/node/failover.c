@@ -75,7 +75,7 @@ static void failover_recheck(struct node *n)
 static void failover_result(struct node *n, const struct running *run, const struct step_result *r)
 {
     struct failover *f = &n->failover;
-    uint64_t pause_ms = r->code ? (uint64_t)RETRY_MS << f->failures : (uint64_t)r->again_s * 1000;
+    uint64_t pause_ms = r->code ? (uint64_t)RETRY_MS << f->failures : (uint64_t)r->repeat.again_s * 1000;
 
     (void)run;
     f->step = 0;

@@ -383,8 +383,8 @@ static void health_result(struct node *n, const struct running *run, const struc
     }
     if (update_registries(n, r))
         return;
-    if (r->pod_address[0])
-        memcpy(h->pod_address, r->pod_address, sizeof h->pod_address);
+    if (r->health.pod_address[0])
+        memcpy(h->pod_address, r->health.pod_address, sizeof h->pod_address);
     snprintf(n->upkeep.edited, sizeof n->upkeep.edited, "%.*s", (int)r->blob_bytes,
              r->blob ? (const char *)r->blob : "");
     if (h->of_proven)
@@ -393,7 +393,7 @@ static void health_result(struct node *n, const struct running *run, const struc
         n->work.proved = false; /* a pod network has been installed: verify it */
     judge_findings(n, r);
     bool has_new_warning = note_warnings(h, r);
-    disk_note(n, &r->disk);
+    disk_note(n, &r->health.disk);
     images_note(n, r);
     publish_fault(n);
     if (health_is_lost(h) && is_of_apps(h->check))

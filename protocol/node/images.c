@@ -44,7 +44,7 @@ void images_note(struct node *n, const struct step_result *r)
 
     if (im->step)
         return;
-    if (r->images != STEP_IMAGES_DUE)
+    if (r->health.images != STEP_IMAGES_DUE)
         im->retry_ms = im->attempts = 0;
     else if (n->now_ms >= im->retry_ms)
         im->due = true;
@@ -80,9 +80,9 @@ static void images_result(struct node *n, const struct running *run, const struc
     im->step = 0;
     im->retry_ms = n->now_ms + ((uint64_t)RETRY_MS << im->attempts);
     im->attempts += im->attempts < DOUBLINGS_MAX;
-    if (r->images == STEP_IMAGES_NEED_ADMIN)
+    if (r->health.images == STEP_IMAGES_NEED_ADMIN)
         forward_kubeconfig(n, out_request(n, &part_images));
-    else if (r->images == STEP_IMAGES_ADDED)
+    else if (r->health.images == STEP_IMAGES_ADDED)
         images_announce(n, 0);
 }
 

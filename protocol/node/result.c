@@ -208,8 +208,8 @@ static void preflight_done(struct node *n, const struct step_result *r)
     struct work *w = &n->work;
     bool old = w->old_look;
     w->old_look = false;
-    if (r->have_facts)
-        rename_take_facts(n, &r->facts);
+    if (r->host.have_facts)
+        rename_take_facts(n, &r->host.facts);
     take_rival(n, r);
     take_shut(n, r);
     recheck_note(n, r);
@@ -246,8 +246,8 @@ static bool has_red(const struct step_result *r)
 static void fix_done(struct node *n, const struct step_result *r)
 {
     struct work *w = &n->work;
-    if (r->have_facts)
-        rename_take_facts(n, &r->facts);
+    if (r->host.have_facts)
+        rename_take_facts(n, &r->host.facts);
     recheck_note(n, r);
     if (w->joined[0]) {
         return_to_name(n);
@@ -333,8 +333,8 @@ void work_result(struct node *n, const struct running *run, const struct step_re
         network_note(n, r);
     switch (run->kind) {
     case STEP_INSPECT:
-        if (r->code == 0 && r->have_facts) {
-            rename_take_facts(n, &r->facts);
+        if (r->code == 0 && r->host.have_facts) {
+            rename_take_facts(n, &r->host.facts);
             w->have_facts = true;
             w->stale_facts = false;
         } else {
@@ -357,8 +357,8 @@ void work_result(struct node *n, const struct running *run, const struct step_re
             note_failure(n, r);
         break;
     case STEP_CA:
-        if (r->code == 0 && r->ca_hash[0])
-            memcpy(w->ca_hash, r->ca_hash, sizeof w->ca_hash);
+        if (r->code == 0 && r->credentials.ca_hash[0])
+            memcpy(w->ca_hash, r->credentials.ca_hash, sizeof w->ca_hash);
         else
             founding_failed(n, r);
         break;
@@ -386,7 +386,7 @@ void work_result(struct node *n, const struct running *run, const struct step_re
         break;
     case STEP_PROVE:
         w->proved = r->code == 0;
-        memcpy(w->pod_address, r->pod_address, sizeof w->pod_address);
+        memcpy(w->pod_address, r->health.pod_address, sizeof w->pod_address);
         w->fixed = w->fixed && (r->code == 0 || r->code == KPEER_ECANCELED); /* its reason may be here */
         if (r->code != 0)
             note_failure(n, r);

@@ -287,8 +287,8 @@ static void issue_ticket(struct node *n, struct member *m, const struct step_res
     memcpy(t.cluster_id, n->record.cluster_id, sizeof t.cluster_id);
     memcpy(t.endpoint, n->record.endpoint, sizeof t.endpoint);
     memcpy(t.ca_hash, n->record.ca_hash, sizeof t.ca_hash);
-    memcpy(t.token, r->token, sizeof t.token);
-    memcpy(j->token, r->token, sizeof j->token);
+    memcpy(t.token, r->credentials.token, sizeof t.token);
+    memcpy(j->token, r->credentials.token, sizeof j->token);
     j->token_until_ms = n->now_ms + ttl_ms(n);
     node_random_bytes(n, seed, sizeof seed);
     if (FAULT(TICKET_SEED_FIXED))

@@ -206,8 +206,10 @@ static void task_progress(struct node *n, uint32_t step, const char *text)
 static void task_result(struct node *n, const struct running *run, const struct step_result *r)
 {
     struct operation *o = &n->operation;
-    if (r->have_facts) /* others learn which version is here */
-        memcpy(n->facts.kubernetes_version, r->facts.kubernetes_version, sizeof n->facts.kubernetes_version);
+    if (step_family(r->kind) == STEP_FAMILY_HOST &&
+        r->host.have_facts) /* others learn which version is here */
+        memcpy(n->facts.kubernetes_version, r->host.facts.kubernetes_version,
+               sizeof n->facts.kubernetes_version);
     set_result(n, run->id == o->parked_task.step ? &o->parked_task : &o->task,
                rpc_done(r->code, r->text, r->hint), r->blob, r->blob_bytes);
     send_reply(n);

@@ -98,8 +98,8 @@ static void upkeep_result(struct node *n, const struct running *run, const struc
     }
     if (run->kind == STEP_CERTIFICATES)
         mem_clip_text(u->kept, sizeof u->kept, r->finding_count ? r->findings[0].detail : "");
-    u->until_s = r->until_s;
-    u->renew_s = r->renew_s;
+    u->until_s = r->certificates.until_s;
+    u->renew_s = r->certificates.renew_s;
     plan_look(n);
     if (run->kind == STEP_CERTIFICATES && is_due(n)) {
         renew_certificates(n);

@@ -10,7 +10,7 @@
 #include "protocol/wire/schema.h"
 
 #define BACKUP_MAX  ((uint64_t)1 << 40)
-#define FRAME_DEPTH 3
+#define FRAME_DEPTH 4
 #define MINOR_MAX   9999
 #define TTL_MAX_S   86400 /* kubeadm's own default; a joiner's token is far shorter */
 
@@ -78,6 +78,36 @@ bool step_has(enum step_kind kind, enum step_flag flag)
 uint32_t step_fields(enum step_kind kind)
 {
     return (unsigned)kind < STEP_KIND_COUNT ? kinds[kind].fields : 0;
+}
+
+enum step_family step_family(enum step_kind kind)
+{
+    static const enum step_family families[STEP_KIND_COUNT] = {
+        [STEP_INSPECT] = STEP_FAMILY_HOST,
+        [STEP_PREFLIGHT] = STEP_FAMILY_HOST,
+        [STEP_FIX] = STEP_FAMILY_HOST,
+        [STEP_RECHECK] = STEP_FAMILY_HOST,
+        [STEP_UPGRADE_HOST] = STEP_FAMILY_HOST,
+        [STEP_PROVE] = STEP_FAMILY_HEALTH,
+        [STEP_HEALTH] = STEP_FAMILY_HEALTH,
+        [STEP_REPAIR] = STEP_FAMILY_HEALTH,
+        [STEP_IMAGES_SYNC] = STEP_FAMILY_HEALTH,
+        [STEP_CA] = STEP_FAMILY_CREDENTIALS,
+        [STEP_TOKEN_MINT] = STEP_FAMILY_CREDENTIALS,
+        [STEP_CERTIFICATES] = STEP_FAMILY_CERTIFICATES,
+        [STEP_RENEW] = STEP_FAMILY_CERTIFICATES,
+        [STEP_FOLLOW] = STEP_FAMILY_CERTIFICATES,
+        [STEP_APPS] = STEP_FAMILY_REPEAT,
+        [STEP_FAILOVER] = STEP_FAMILY_REPEAT,
+        [STEP_BACKUP] = STEP_FAMILY_BACKUP,
+        [STEP_BACKUP_LOOK] = STEP_FAMILY_BACKUP,
+        [STEP_BACKUP_OPEN] = STEP_FAMILY_BACKUP,
+        [STEP_ADOPT] = STEP_FAMILY_BACKUP,
+        [STEP_ROLLBACK_STAGE] = STEP_FAMILY_BACKUP,
+        [STEP_NAMESPACE_READ] = STEP_FAMILY_BACKUP,
+    };
+
+    return (unsigned)kind < STEP_KIND_COUNT ? families[kind] : STEP_FAMILY_NONE;
 }
 
 void step_trim(struct step *step)
@@ -220,14 +250,14 @@ static void put_digest(struct pack_writer *w, const void *value)
 {
     const struct step_result *result = value;
 
-    pack_put_uint(w, result->have_facts ? result->facts.config_digest : 0);
+    pack_put_uint(w, result->host.have_facts ? result->host.facts.config_digest : 0);
 }
 
 static void read_digest(struct pack_reader *r, void *value)
 {
     struct step_result *result = value;
 
-    result->facts.config_digest = (uint32_t)pack_uint(r, result->have_facts ? UINT32_MAX : 0);
+    result->host.facts.config_digest = (uint32_t)pack_uint(r, result->host.have_facts ? UINT32_MAX : 0);
 }
 
 static const struct schema_field large_fields[] = {
@@ -237,6 +267,55 @@ static const struct schema_field large_fields[] = {
 };
 static const struct schema large_schema = SCHEMA(disk_volume, large_fields);
 
+static const struct schema_field host_fields[] = {
+    SCHEMA_FIELD(step_result, host.facts, .schema = &facts_schema,
+                 .present = SCHEMA_AT(step_result, host.have_facts)),
+    SCHEMA_CUSTOM("config_digest", put_digest, read_digest),
+};
+static const struct schema_field health_fields[] = {
+    SCHEMA_FIELD(step_result, health.pod_address, .valid = field_address, .optional = true),
+    SCHEMA_FIELD(step_result, health.images, .max = STEP_IMAGES_ADDED),
+    SCHEMA_FIELD(step_result, health.disk.size_bytes, .max = INT64_MAX),
+    SCHEMA_FIELD(step_result, health.disk.free_bytes, .max = INT64_MAX),
+    SCHEMA_FIELD(step_result, health.disk.warning),
+    SCHEMA_LIST(step_result, health.disk.largest, health.disk.largest_count, .schema = &large_schema),
+};
+static const struct schema_field credentials_fields[] = {
+    SCHEMA_FIELD(step_result, credentials.token, .valid = field_token, .optional = true),
+    SCHEMA_FIELD(step_result, credentials.ca_hash, .valid = field_hash, .optional = true),
+};
+static const struct schema_field certificates_fields[] = {
+    SCHEMA_FIELD(step_result, certificates.until_s, .max = UINT32_MAX),
+    SCHEMA_FIELD(step_result, certificates.renew_s, .max = UINT32_MAX),
+};
+static const struct schema_field repeat_fields[] = {
+    SCHEMA_FIELD(step_result, repeat.again_s),
+    SCHEMA_FIELD(step_result, repeat.apps_left, .max = APPS_LEFT_RESERVATIONS),
+};
+static const struct schema_field backup_fields[] = {
+    SCHEMA_FIELD(step_result, backup.made_s, .max = UINT32_MAX),
+    SCHEMA_FIELD(step_result, backup.bytes, .max = BACKUP_MAX),
+    SCHEMA_FIELD(step_result, backup.digest),
+};
+static const struct schema family_schemas[] = {
+    [STEP_FAMILY_HOST] = SCHEMA(step_result, host_fields),
+    [STEP_FAMILY_HEALTH] = SCHEMA(step_result, health_fields),
+    [STEP_FAMILY_CREDENTIALS] = SCHEMA(step_result, credentials_fields),
+    [STEP_FAMILY_CERTIFICATES] = SCHEMA(step_result, certificates_fields),
+    [STEP_FAMILY_REPEAT] = SCHEMA(step_result, repeat_fields),
+    [STEP_FAMILY_BACKUP] = SCHEMA(step_result, backup_fields),
+};
+
+static void put_family(struct pack_writer *w, const void *result)
+{
+    schema_put(w, &family_schemas[step_family(((const struct step_result *)result)->kind)], result);
+}
+
+static void read_family(struct pack_reader *r, void *result)
+{
+    schema_read(r, &family_schemas[step_family(((struct step_result *)result)->kind)], result);
+}
+
 static const struct schema_field result_frame[] = {
     SCHEMA_TYPE(STEP_FRAME_RESULT),
     SCHEMA_FIELD(step_result, id, .min = 1),
@@ -245,27 +324,11 @@ static const struct schema_field result_frame[] = {
     SCHEMA_FIELD(step_result, text),
     SCHEMA_FIELD(step_result, hint),
     SCHEMA_FIELD(step_result, took_ms),
-    SCHEMA_FIELD(step_result, facts, .schema = &facts_schema, .present = SCHEMA_AT(step_result, have_facts)),
-    SCHEMA_CUSTOM("config_digest", put_digest, read_digest),
     SCHEMA_LIST(step_result, findings, finding_count, .schema = &finding_schema),
-    SCHEMA_FIELD(step_result, token, .valid = field_token, .optional = true),
-    SCHEMA_FIELD(step_result, ca_hash, .valid = field_hash, .optional = true),
-    SCHEMA_FIELD(step_result, pod_address, .valid = field_address, .optional = true),
     SCHEMA_FIELD(step_result, network, .max = STEP_NETWORK_NONE),
-    SCHEMA_FIELD(step_result, until_s, .max = UINT32_MAX),
-    SCHEMA_FIELD(step_result, renew_s, .max = UINT32_MAX),
-    SCHEMA_FIELD(step_result, again_s),
-    SCHEMA_FIELD(step_result, apps_left, .max = APPS_LEFT_RESERVATIONS),
     SCHEMA_FIELD(step_result, floating),
-    SCHEMA_FIELD(step_result, images, .max = STEP_IMAGES_ADDED),
-    SCHEMA_FIELD(step_result, disk.size_bytes, .max = INT64_MAX),
-    SCHEMA_FIELD(step_result, disk.free_bytes, .max = INT64_MAX),
-    SCHEMA_FIELD(step_result, disk.warning),
-    SCHEMA_LIST(step_result, disk.largest, disk.largest_count, .schema = &large_schema),
-    SCHEMA_FIELD(step_result, backup.made_s, .max = UINT32_MAX),
-    SCHEMA_FIELD(step_result, backup.bytes, .max = BACKUP_MAX),
-    SCHEMA_FIELD(step_result, backup.digest),
     SCHEMA_BLOB(step_result, blob, blob_bytes, STEP_BLOB_MAX),
+    SCHEMA_CUSTOM("family", put_family, read_family),
 };
 static const struct schema result_schema = SCHEMA(step_result, result_frame, .depth = FRAME_DEPTH);
 

@@ -184,6 +184,43 @@ struct finding {
 /* What a STEP_APPS has left unfinished. It then runs again within 30 s, also without a change in the API. */
 enum apps_left { APPS_LEFT_NOTHING, APPS_LEFT_SOMETHING, APPS_LEFT_RESERVATIONS };
 
+/* Which member of the union in struct step_result a kind of step answers. */
+enum step_family {
+    STEP_FAMILY_NONE,
+    STEP_FAMILY_HOST,
+    STEP_FAMILY_HEALTH,
+    STEP_FAMILY_CREDENTIALS,
+    STEP_FAMILY_CERTIFICATES,
+    STEP_FAMILY_REPEAT,
+    STEP_FAMILY_BACKUP,
+};
+
+struct host_result {
+    bool have_facts;
+    struct facts facts;
+};
+
+struct health_result {
+    char pod_address[STEP_ADDRESS_BYTES]; /* of this host's probe pod */
+    enum step_images images;              /* HEALTH, IMAGES_SYNC */
+    struct disk_usage disk;               /* HEALTH */
+};
+
+struct credentials_result {
+    char token[STEP_TOKEN_BYTES];  /* TOKEN_MINT: secret */
+    char ca_hash[STEP_HASH_BYTES]; /* CA */
+};
+
+struct certificates_result {
+    uint64_t until_s; /* Unix seconds when the first expires; 0: there are none */
+    uint64_t renew_s; /* from when on STEP_RENEW or STEP_FOLLOW is due; 0: never */
+};
+
+struct repeat_result {
+    uint32_t again_s;         /* FAILOVER: run it again after this delay; 0: no need */
+    enum apps_left apps_left; /* APPS */
+};
+
 /* The answer that ends a step. */
 struct step_result {
     uint32_t id;
@@ -192,26 +229,22 @@ struct step_result {
     char text[ERR_TEXT_BYTES]; /* on failure: what, why. BACKUP, UPGRADE_LOOK: else a warning */
     char hint[ERR_HINT_BYTES]; /* on failure: what to do next */
     uint32_t took_ms;
-    bool have_facts;
-    struct facts facts; /* INSPECT, FIX, PREFLIGHT, UPGRADE_HOST */
     struct finding findings[STEP_FINDINGS_MAX];
-    size_t finding_count;         /* FIX, PREFLIGHT, VERIFY, HEALTH; also why another step refused to begin */
-    char token[STEP_TOKEN_BYTES]; /* TOKEN_MINT: secret */
-    char ca_hash[STEP_HASH_BYTES];        /* CA */
-    char pod_address[STEP_ADDRESS_BYTES]; /* PROVE, UPGRADE_HOST, HEALTH */
+    size_t finding_count;      /* FIX, PREFLIGHT, VERIFY, HEALTH; also why another step refused to begin */
     enum step_network network; /* APPLY, PROVE, HEALTH, ADOPT; INSPECT: OTHER if a CNI file is there */
-    uint64_t until_s; /* CERTIFICATES, RENEW, HEALTH: Unix seconds when the first ends; 0: there are none */
-    uint64_t renew_s; /* likewise: from when on STEP_RENEW or STEP_FOLLOW is due; 0: never */
-    uint32_t again_s; /* FAILOVER: run it again after this delay; 0: no need */
-    enum apps_left apps_left;  /* APPS */
-    bool floating;             /* HEALTH: the cluster has floating addresses */
-    enum step_images images;   /* HEALTH, IMAGES_SYNC */
-    struct disk_usage disk;    /* HEALTH */
-    struct step_backup backup; /* BACKUP, BACKUP_OPEN */
-    /* HEALTH: the blob is the names of the manifests that have hand edits. */
-    uint8_t *blob; /* KUBECONFIG: secret; IMAGES_*: JSON; RESTORE: a succession; owned by the result, freed
-                      and wiped by step_result_fini */
+    bool floating;             /* INSPECT, HEALTH: the cluster has floating addresses */
+    /* KUBECONFIG: secret; IMAGES_*: JSON; RESTORE: a succession; HEALTH: the names of the manifests that have
+     * hand edits. Owned by the result, freed and wiped by step_result_fini. */
+    uint8_t *blob;
     size_t blob_bytes;
+    union { /* by step_family(kind); all zero for a kind without a family */
+        struct host_result host;
+        struct health_result health;
+        struct credentials_result credentials;
+        struct certificates_result certificates;
+        struct repeat_result repeat;
+        struct step_backup backup;
+    };
 };
 
 /* Something worth showing while a step runs. */
@@ -227,6 +260,8 @@ struct step_progress {
 const char *step_word(enum step_kind kind);
 
 bool step_has(enum step_kind kind, enum step_flag flag);
+
+enum step_family step_family(enum step_kind kind);
 
 /* The set of enum step_field that `kind` carries. */
 uint32_t step_fields(enum step_kind kind);

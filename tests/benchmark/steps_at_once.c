@@ -19,23 +19,23 @@
 
 static void put_facts(struct step_result *r)
 {
-    r->have_facts = true;
-    gethostname(r->facts.hostname, sizeof r->facts.hostname - 1);
-    crypto_generichash(r->facts.machine_id, sizeof r->facts.machine_id, (const uint8_t *)r->facts.hostname,
-                       strlen(r->facts.hostname), NULL, 0);
-    memcpy(r->facts.product_uuid, r->facts.machine_id, sizeof r->facts.product_uuid);
-    r->facts.cpus = 2;
-    r->facts.memory_mb = 4000;
-    mem_copy_text(r->facts.kubernetes_version, sizeof r->facts.kubernetes_version, "v1.31.4");
-    mem_copy_text(r->facts.runtime, sizeof r->facts.runtime, "containerd 1.7.24");
-    mem_copy_text(r->facts.os, sizeof r->facts.os, "none");
+    r->host.have_facts = true;
+    gethostname(r->host.facts.hostname, sizeof r->host.facts.hostname - 1);
+    crypto_generichash(r->host.facts.machine_id, sizeof r->host.facts.machine_id,
+                       (const uint8_t *)r->host.facts.hostname, strlen(r->host.facts.hostname), NULL, 0);
+    memcpy(r->host.facts.product_uuid, r->host.facts.machine_id, sizeof r->host.facts.product_uuid);
+    r->host.facts.cpus = 2;
+    r->host.facts.memory_mb = 4000;
+    mem_copy_text(r->host.facts.kubernetes_version, sizeof r->host.facts.kubernetes_version, "v1.31.4");
+    mem_copy_text(r->host.facts.runtime, sizeof r->host.facts.runtime, "containerd 1.7.24");
+    mem_copy_text(r->host.facts.os, sizeof r->host.facts.os, "none");
 }
 
 static void put_token(struct step_result *r)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyz0123456789";
     for (size_t i = 0; i < STEP_TOKEN_BYTES - 1; i++)
-        r->token[i] = i == 6 ? '.' : letters[randombytes_uniform(sizeof letters - 1)];
+        r->credentials.token[i] = i == 6 ? '.' : letters[randombytes_uniform(sizeof letters - 1)];
 }
 
 static void answer(const struct step *step, struct step_result *r)
@@ -47,14 +47,15 @@ static void answer(const struct step *step, struct step_result *r)
         put_facts(r);
         break;
     case STEP_CA:
-        mem_copy_text(r->ca_hash, sizeof r->ca_hash,
+        mem_copy_text(r->credentials.ca_hash, sizeof r->credentials.ca_hash,
                       "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef");
         break;
     case STEP_TOKEN_MINT:
         put_token(r);
         break;
     case STEP_PROVE:
-        snprintf(r->pod_address, sizeof r->pod_address, "10.244.%u.2", randombytes_uniform(250));
+        snprintf(r->health.pod_address, sizeof r->health.pod_address, "10.244.%u.2",
+                 randombytes_uniform(250));
         break;
     case STEP_PREPARE:
     case STEP_INIT:

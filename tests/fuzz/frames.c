@@ -207,13 +207,13 @@ static void seed_step_answer(struct fuzz_sink *sink)
 {
     uint8_t blob[] = "apiVersion: v1";
     struct step_result r = {.id = 7,
-                            .kind = STEP_KUBECONFIG,
+                            .kind = STEP_PREFLIGHT,
                             .code = KPEER_EIO,
                             .text = "it failed",
                             .hint = "try again",
                             .took_ms = 12,
-                            .have_facts = true,
-                            .facts = {.hostname = "node1", .cpus = 2, .memory_mb = 4000, .os = "Debian"},
+                            .host.have_facts = true,
+                            .host.facts = {.hostname = "node1", .cpus = 2, .memory_mb = 4000, .os = "Debian"},
                             .findings = {{FINDING_RED, "swap", "it is on", "swapoff -a"}},
                             .finding_count = 1,
                             .blob = blob,
@@ -222,7 +222,8 @@ static void seed_step_answer(struct fuzz_sink *sink)
     size_t n = 0;
     FUZZ_MUST(step_result_encode(&r, &out, &n, NULL) == 0);
     give(sink, out, n);
-    r = (struct step_result){.id = 8, .kind = STEP_TOKEN_MINT, .token = "abcdef.0123456789abcdef"};
+    r = (struct step_result){
+        .id = 8, .kind = STEP_TOKEN_MINT, .credentials.token = "abcdef.0123456789abcdef"};
     FUZZ_MUST(step_result_encode(&r, &out, &n, NULL) == 0);
     give(sink, out, n);
 }

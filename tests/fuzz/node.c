@@ -211,15 +211,17 @@ static void result(struct talk *t, const uint8_t *at, size_t n)
     t->step = 0;
     snprintf(r.text, sizeof r.text, "%.*s", (int)(n > 40 ? 40 : n),
              "it did not go as was hoped, for a reason");
-    snprintf(r.pod_address, sizeof r.pod_address, "10.244.0.2");
-    snprintf(r.token, sizeof r.token, "abcdef.0123456789abcdef");
-    snprintf(r.ca_hash, sizeof r.ca_hash, "sha256:%064d", 7);
-    r.have_facts = n > 1 && at[1] % 2;
     r.finding_count = r.kind == STEP_VERIFY && n > 2 ? at[2] % 3 : 0;
-    r.facts.cpus = 2;
-    r.facts.memory_mb = 4000;
-    snprintf(r.facts.hostname, sizeof r.facts.hostname, "node1");
-    snprintf(r.facts.kubernetes_version, sizeof r.facts.kubernetes_version, "v1.20.2");
+    if (step_family(r.kind) == STEP_FAMILY_HEALTH)
+        snprintf(r.health.pod_address, sizeof r.health.pod_address, "10.244.0.2");
+    if (step_family(r.kind) == STEP_FAMILY_CREDENTIALS) {
+        snprintf(r.credentials.token, sizeof r.credentials.token, "abcdef.0123456789abcdef");
+        snprintf(r.credentials.ca_hash, sizeof r.credentials.ca_hash, "sha256:%064d", 7);
+    }
+    if (step_family(r.kind) == STEP_FAMILY_HOST)
+        r.host = (struct host_result){
+            n > 1 && at[1] % 2,
+            {.hostname = "node1", .cpus = 2, .memory_mb = 4000, .kubernetes_version = "v1.20.2"}};
     feed(t, &(struct node_event){.kind = EV_STEP_DONE, .result = &r});
 }
 

@@ -156,7 +156,7 @@ static void mint(struct world *w, const struct host *h, const struct task *t, st
         .issuer = h->slot, .generation = h->generation, .until_ms = w->now_ms + t->ttl_s * UINT64_C(1000)};
     snprintf(k->text, sizeof k->text, "%06u.0123456789abcdef", number % 1000000);
     memcpy(k->joiner, t->node_name, sizeof k->joiner);
-    memcpy(r->token, k->text, sizeof r->token);
+    memcpy(r->credentials.token, k->text, sizeof r->credentials.token);
     if (w->token_count == TOKENS_MAX)
         broken(w, 0, "%u tokens were made", w->token_count);
 }
@@ -211,15 +211,15 @@ static int revoke(struct world *w, const struct task *t)
 
 static void facts(const struct host *h, struct step_result *r)
 {
-    r->have_facts = true;
-    memcpy(r->facts.hostname, h->name, sizeof r->facts.hostname);
+    r->host.have_facts = true;
+    memcpy(r->host.facts.hostname, h->name, sizeof r->host.facts.hostname);
     uint32_t id = h->copied ? UINT32_MAX : h->slot + 1;
-    memcpy(r->facts.machine_id, &id, sizeof id);
+    memcpy(r->host.facts.machine_id, &id, sizeof id);
     id = h->slot + 1;
-    memcpy(r->facts.product_uuid, &id, sizeof id);
-    r->facts.cpus = 2;
-    r->facts.memory_mb = h->slot % 3 == 2 ? 1000 : 4000; /* every third is too small for a master */
-    mem_copy_text(r->facts.kubernetes_version, sizeof r->facts.kubernetes_version, "v1.20.2");
+    memcpy(r->host.facts.product_uuid, &id, sizeof id);
+    r->host.facts.cpus = 2;
+    r->host.facts.memory_mb = h->slot % 3 == 2 ? 1000 : 4000; /* every third is too small for a master */
+    mem_copy_text(r->host.facts.kubernetes_version, sizeof r->host.facts.kubernetes_version, "v1.20.2");
 }
 
 /* The executor does not rename what goes by its name already: its journal knows, whatever the core has
@@ -287,7 +287,7 @@ static void answer(struct world *w, const struct host *h, const struct task *t, 
         facts(h, r);
         break;
     case STEP_CA:
-        mem_copy_text(r->ca_hash, sizeof r->ca_hash,
+        mem_copy_text(r->credentials.ca_hash, sizeof r->credentials.ca_hash,
                       "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef");
         break;
     case STEP_TOKEN_MINT:
@@ -297,7 +297,8 @@ static void answer(struct world *w, const struct host *h, const struct task *t, 
         r->backup = (struct step_backup){(uint64_t)h->node->wall_ms / 1000, 5000, {(uint8_t)w->now_ms}};
         break;
     case STEP_PROVE:
-        snprintf(r->pod_address, sizeof r->pod_address, "10.244.%u.%u", h->slot / 250, h->slot % 250 + 2);
+        snprintf(r->health.pod_address, sizeof r->health.pod_address, "10.244.%u.%u", h->slot / 250,
+                 h->slot % 250 + 2);
         break;
     default:
         operations_answer(w, h, t, r);

@@ -238,15 +238,17 @@ static void step_done(struct world *w, size_t who, uint32_t id, enum step_kind k
         w->peer[who].was_node = false;
     if (kind == STEP_MACHINE_ID && r.code == 0 && !w->peer[who].id_sticks)
         w->peer[who].machine_id = 0;
-    fill_facts(w, who, &r.facts);
-    r.have_facts = kind == STEP_INSPECT || kind == STEP_FIX || kind == STEP_PREFLIGHT;
+    if (step_family(kind) == STEP_FAMILY_HOST) {
+        fill_facts(w, who, &r.host.facts);
+        r.host.have_facts = kind != STEP_UPGRADE_HOST;
+    }
     if (kind == STEP_CA)
-        mem_copy_text(r.ca_hash, sizeof r.ca_hash,
+        mem_copy_text(r.credentials.ca_hash, sizeof r.credentials.ca_hash,
                       "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef");
     if (kind == STEP_TOKEN_MINT)
-        mem_copy_text(r.token, sizeof r.token, "abcdef.0123456789abcdef");
+        mem_copy_text(r.credentials.token, sizeof r.credentials.token, "abcdef.0123456789abcdef");
     if (kind == STEP_PROVE)
-        snprintf(r.pod_address, sizeof r.pod_address, "10.244.%zu.2", who);
+        snprintf(r.health.pod_address, sizeof r.health.pod_address, "10.244.%zu.2", who);
     if (kind == STEP_KUBECONFIG) {
         r.blob = blob;
         r.blob_bytes = sizeof blob;

@@ -124,13 +124,13 @@ static void test_the_first_to_end(void **state)
     struct made soon;
     plane("/etc/kubernetes", 0, YEAR);
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
-    assert_in(result.until_s, YEAR);
-    assert_in(result.renew_s, YEAR / 3 * 2);
+    assert_in(result.certificates.until_s, YEAR);
+    assert_in(result.certificates.renew_s, YEAR / 3 * 2);
     made_by(&ca, "", -60 * DAY, 30 * DAY, &soon);
     put_file(KUBE_PKI "/front-proxy-client.crt", soon.cert, 0644);
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
-    assert_in(result.until_s, 30 * DAY);
-    assert_in(result.renew_s, 0);
+    assert_in(result.certificates.until_s, 30 * DAY);
+    assert_in(result.certificates.renew_s, 0);
     put_file(KUBE_PKI "/front-proxy-client.crt", "rubbish", 0644);
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), KPEER_EINVAL);
     assert_non_null(strstr(err.text, "front-proxy-client.crt"));
@@ -139,8 +139,8 @@ static void test_the_first_to_end(void **state)
 static void test_a_host_without_any(void **state)
 {
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
-    assert_int_equal(result.until_s, 0);
-    assert_int_equal(result.renew_s, 0);
+    assert_int_equal(result.certificates.until_s, 0);
+    assert_int_equal(result.certificates.renew_s, 0);
     assert_int_equal(kube_renew(&ctx, &step, &result, &err), KPEER_ESTATE);
 }
 
@@ -153,7 +153,7 @@ static void test_renewed_when_due(void **state)
     plane("/etc/kubernetes", -YEAR, DAY);
     assert_int_equal(kube_renew(&ctx, &step, &result, &err), 0);
     assert_string_equal(get("/calls"), "certs renew all\n");
-    assert_in(result.until_s, YEAR);
+    assert_in(result.certificates.until_s, YEAR);
     plane("/etc/kubernetes", -YEAR, -DAY); /* the host was off for long */
     version("v1.19.4");
     assert_int_equal(kube_renew(&ctx, &step, &result, &err), 0);
@@ -182,7 +182,7 @@ static void test_a_renewal_that_was_cut_off(void **state)
     assert_true(WIFSIGNALED(status));
     assert_string_equal(get(KUBE_PKI "/apiserver.crt"), "");
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
-    assert_int_equal(result.renew_s, 1);
+    assert_int_equal(result.certificates.renew_s, 1);
     put_file("/kubeadm", script, 0755);
     put_file("/fail", "", 0644); /* it is not renewed yet, but whole again */
     assert_int_equal(kube_renew(&ctx, &step, &result, &err), KPEER_EIO);
@@ -190,7 +190,7 @@ static void test_a_renewal_that_was_cut_off(void **state)
     assert_string_equal(get(KUBE_PKI "/apiserver.key"), "its key");
     assert_int_equal(unlink(in_root("/fail")), 0);
     assert_int_equal(kube_renew(&ctx, &step, &result, &err), 0);
-    assert_in(result.until_s, YEAR);
+    assert_in(result.certificates.until_s, YEAR);
     assert_int_equal(access(in_root("/state/executor/renewal"), F_OK), -1);
 }
 
@@ -230,7 +230,7 @@ static void test_an_installed_kubeconfig_follows(void **state)
     assert_int_equal(stat(in_root("/home/config"), &st), 0);
     assert_int_equal(st.st_mode & 0777, 0640);
     assert_string_equal(get("/home/theirs"), theirs);
-    assert_in(result.until_s, YEAR);
+    assert_in(result.certificates.until_s, YEAR);
 }
 
 /* On a worker the agent hands over what it says is the master's. */
@@ -246,7 +246,7 @@ static void test_only_our_master_is_followed(void **state)
     put_file("/home/config", text, 0600);
     assert_int_equal(kubeconfigs_add(cfg.state_dir, getuid(), in_root("/home/config"), &err), 0);
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
-    assert_in(result.until_s, DAY);
+    assert_in(result.certificates.until_s, DAY);
     memcpy(guest.key, new.key, sizeof new.key);
     const struct made *const bad[] = {&foreign, &guest};
     for (size_t i = 0; i < 2; i++) {
@@ -264,7 +264,7 @@ static void test_only_our_master_is_followed(void **state)
     step.blob_bytes = strlen(config);
     assert_int_equal(kube_follow(&ctx, &step, &result, &err), 0);
     assert_string_equal(get("/home/config"), config);
-    assert_in(result.until_s, YEAR);
+    assert_in(result.certificates.until_s, YEAR);
 }
 
 /* The kubelet's part: whatever ends is started again. All of it ends with the test, also if that fails. */
@@ -297,18 +297,18 @@ static void test_readers_start_again(void **state)
         nanosleep(&wait, NULL); /* starts are known to the second */
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
     assert_int_equal(kube_renew(&ctx, &step, &result, &err), 0);
-    assert_in(result.renew_s, YEAR / 3 * 2); /* nobody goes by the old one */
+    assert_in(result.certificates.renew_s, YEAR / 3 * 2); /* nobody goes by the old one */
     /* Written again, as by an earlier renewal that a crash ended: that alone makes it due. */
     for (int i = 0; i < 11; i++)
         nanosleep(&wait, NULL);
     plane("/etc/kubernetes", 0, YEAR);
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
-    assert_int_equal(result.renew_s, 1);
+    assert_int_equal(result.certificates.renew_s, 1);
     /* The clock was set back since then: nobody is ended again and again until it gets there. */
     const struct timespec ahead[2] = {{.tv_sec = time(NULL) + 3600}, {.tv_sec = time(NULL) + 3600}};
     assert_int_equal(utimensat(AT_FDCWD, in_root("/etc/kubernetes/scheduler.conf"), ahead, 0), 0);
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
-    assert_in(result.renew_s, YEAR / 3 * 2);
+    assert_in(result.certificates.renew_s, YEAR / 3 * 2);
     kill(-scheduler, SIGKILL);
     kill(-api, SIGKILL);
     waitpid(scheduler, NULL, 0);

@@ -251,10 +251,10 @@ static void test_inspect(void **state)
     r = do_step(b, (struct step){.id = 1, .kind = STEP_INSPECT});
     assert_int_equal(r.code, 0);
     assert_int_equal(r.id, 1);
-    assert_true(r.have_facts);
-    assert_string_equal(r.facts.kubernetes_version, "v1.20.2");
-    assert_string_equal(r.facts.hostname, "node1");
-    assert_true(r.facts.cpus >= 1);
+    assert_true(r.host.have_facts);
+    assert_string_equal(r.host.facts.kubernetes_version, "v1.20.2");
+    assert_string_equal(r.host.facts.hostname, "node1");
+    assert_true(r.host.facts.cpus >= 1);
     step_result_fini(&r);
 }
 
@@ -358,7 +358,7 @@ static void test_a_word_that_comes_too_late(void **state)
     r = answer(b);
     assert_int_equal(r.id, 4);
     assert_int_equal(r.code, 0);
-    assert_true(r.have_facts);
+    assert_true(r.host.have_facts);
     step_result_fini(&r);
 }
 
@@ -815,7 +815,7 @@ static void test_preflight_names_what_is_red(void **state)
     start(b);
     r = do_step(b, (struct step){.id = 1, .kind = STEP_PREFLIGHT, .role = STEP_ROLE_WORKER});
     assert_int_equal(r.code, KPEER_EPREFLIGHT);
-    assert_true(r.have_facts);
+    assert_true(r.host.have_facts);
     assert_true(r.finding_count > 10);
     for (size_t i = 0; i < r.finding_count; i++)
         red += r.findings[i].level == FINDING_RED && strcmp(r.findings[i].check, "runtime") == 0;

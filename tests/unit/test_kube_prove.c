@@ -198,7 +198,7 @@ static void not_proven(const char *why)
     if (!strstr(err.text, why) || !strstr(told, why))
         fail_msg("expected \"%s\" in \"%s\" and in what was told", why, err.text);
     assert_true(err.hint[0] != '\0');
-    assert_string_equal(result.pod_address, "");
+    assert_string_equal(result.health.pod_address, "");
 }
 
 /* The same host once that is as it should be, which is all that the hint asks for. */
@@ -216,7 +216,7 @@ static void proven_when_mended(const char *hint)
 static void test_proven(void **state)
 {
     assert_int_equal(prove(10000), 0);
-    assert_string_equal(result.pod_address, "127.10.1.2");
+    assert_string_equal(result.health.pod_address, "127.10.1.2");
     put_node("44454C4C-4200-1035-8052-B4C04F4E4D32", "True", "192.168.56.12", "192.168.56.12");
     assert_int_equal(prove(10000), 0); /* the other byte order */
 }
@@ -467,7 +467,7 @@ static void test_another_network(void **state)
     not_proven("the pod network has not removed the taint node.cilium.io/agent-not-ready yet");
     use_another_network();
     assert_int_equal(prove(10000), 0);
-    assert_string_equal(result.pod_address, "127.88.0.2");
+    assert_string_equal(result.health.pod_address, "127.88.0.2");
     assert_int_equal(result.network, STEP_NETWORK_OTHER);
 }
 
@@ -491,7 +491,7 @@ static void test_cni_none_without_a_network(void **state)
     put_node(UUID, "False", "192.168.56.12", "");
     put_pod("Pending", "False", "");
     assert_int_equal(prove(30000), 0);
-    assert_string_equal(result.pod_address, step.address);
+    assert_string_equal(result.health.pod_address, step.address);
     assert_int_equal(result.network, STEP_NETWORK_NONE);
 }
 

@@ -147,7 +147,7 @@ static int teardown(void **state)
 static void make_ca(void)
 {
     assert_int_equal(kube_ca(&ctx, &step, &result, &err), 0);
-    memcpy(step.ca_hash, result.ca_hash, sizeof step.ca_hash);
+    memcpy(step.ca_hash, result.credentials.ca_hash, sizeof step.ca_hash);
 }
 
 /* Services are a matter of the checks, which note what they change and leave alone what they are told to. */
@@ -164,12 +164,12 @@ static void test_ca(void **state)
     char first[STEP_HASH_BYTES];
     struct stat st;
     make_ca();
-    memcpy(first, result.ca_hash, sizeof first);
+    memcpy(first, result.credentials.ca_hash, sizeof first);
     assert_int_equal(stat(in_root(KUBE_CA_KEY), &st), 0);
     assert_int_equal(st.st_mode & 07777, 0600);
     assert_true(journal_owns(ctx.journal, in_root(KUBE_CA_KEY)));
     make_ca();
-    assert_string_equal(result.ca_hash, first); /* the one that is there is used again */
+    assert_string_equal(result.credentials.ca_hash, first); /* the one that is there is used again */
     assert_int_equal(unlink(in_root(KUBE_CA_KEY)), 0);
     assert_int_equal(kube_ca(&ctx, &step, &result, &err), KPEER_ESTATE);
     assert_true(err.hint[0] != '\0');
@@ -359,12 +359,12 @@ static void test_token(void **state)
     assert_int_equal(kube_token_mint(&ctx, &step, &result, &err), KPEER_ESTATE); /* no control plane */
     put_file(KUBE_ADMIN, "apiVersion: v1\n", 0600);
     assert_int_equal(kube_token_mint(&ctx, &step, &result, &err), 0);
-    assert_true(is_token(result.token));
-    assert_non_null(strstr(get_file("/documents"), result.token));
-    assert_null(strstr(get_file("/calls"), result.token));
-    assert_null(strstr(get_file("/environment"), result.token));
+    assert_true(is_token(result.credentials.token));
+    assert_non_null(strstr(get_file("/documents"), result.credentials.token));
+    assert_null(strstr(get_file("/calls"), result.credentials.token));
+    assert_null(strstr(get_file("/environment"), result.credentials.token));
     assert_non_null(strstr(get_file("/environment"), KUBE_ADMIN "\n")); /* not root's own */
-    assert_null(strstr(told, result.token));
+    assert_null(strstr(told, result.credentials.token));
     assert_null(strstr(told, TOKEN));
     assert_int_equal(files_in(FILES_PRIVATE_DIR), 0);
 
@@ -459,10 +459,11 @@ static void test_rehearsal(void **state)
     assert_int_equal(kube_init(&ctx, &step, &result, &err), 0);
     assert_int_equal(kube_apply(&ctx, &step, &result, &err), 0);
     assert_int_equal(kube_token_mint(&ctx, &step, &result, &err), 0);
-    assert_true(is_token(result.token));
+    assert_true(is_token(result.credentials.token));
     assert_int_equal(kube_token_revoke(&ctx, &step, &result, &err), 0);
-    assert_int_equal(health_prove(&ctx, &step, &result, &err), 0);
-    assert_string_equal(result.pod_address, "192.168.56.11");
+    struct step_result proof = {0};
+    assert_int_equal(health_prove(&ctx, &step, &proof, &err), 0);
+    assert_string_equal(proof.health.pod_address, "192.168.56.11");
     assert_int_equal(health_reach(&ctx, &step, &result, &err), 0);
     assert_int_equal(drain_for_removal(&ctx, &step, &result, &err), 0);
     assert_int_equal(kube_delete_node(&ctx, &step, &result, &err), 0);
@@ -470,7 +471,7 @@ static void test_rehearsal(void **state)
     assert_non_null(strstr(told, "would run: "));
     assert_non_null(strstr(told, "token: '******.****************'"));
     assert_null(strstr(told, TOKEN));
-    assert_null(strstr(told, result.token));
+    assert_null(strstr(told, result.credentials.token));
     assert_string_equal(get_file("/calls"), "");
     assert_false(files_exists(&ctx, KUBE_PKI));
     assert_true(files_exists(&ctx, KUBE_ADMIN));

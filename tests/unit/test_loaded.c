@@ -160,7 +160,7 @@ static bool is_due(void)
 {
     step_result_fini(&result);
     loaded_check(&ctx, "node1", &result);
-    return result.images == STEP_IMAGES_DUE;
+    return result.health.images == STEP_IMAGES_DUE;
 }
 
 static bool ctr_ran(const char *words)
@@ -360,7 +360,7 @@ static void test_the_archives_directory(void **state)
 
     run_script("docker $own one; pack; rm .." KUBE_ADMIN);
     sync_host();
-    assert_int_equal(result.images, STEP_IMAGES_NEED_ADMIN);
+    assert_int_equal(result.health.images, STEP_IMAGES_NEED_ADMIN);
     assert_true(is_due());
     assert_non_null(strstr(result.findings[0].detail, "app.tar: this host did not get the admin"));
     assert_int_equal(run_step(loaded_sync, FAKE_API_KUBECONFIG), 0);

@@ -51,7 +51,7 @@ static void answer_check(struct world *w, size_t who, struct step_result *r)
 
     if (r->kind == STEP_FAILOVER) {
         r->code = s->code;
-        r->again_s = s->failed_count ? AGAIN_S : 0;
+        r->repeat.again_s = s->failed_count ? AGAIN_S : 0;
     }
 }
 

@@ -30,7 +30,8 @@ static void fill_result(struct world *w, size_t who, struct step_result *r)
     if (who != 0)
         return;
     needs_repair &= r->kind != STEP_REPAIR;
-    r->images = r->kind == STEP_HEALTH ? found : STEP_IMAGES_CURRENT;
+    if (r->kind == STEP_HEALTH)
+        r->health.images = found;
     if (r->kind == STEP_HEALTH && needs_repair)
         r->findings[r->finding_count++] = (struct finding){.level = FINDING_RED, .check = "kubelet"};
 }

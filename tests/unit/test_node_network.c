@@ -53,7 +53,7 @@ static void answer(struct world *w, size_t who, struct step_result *r)
     if (r->kind == STEP_PROVE || r->kind == STEP_HEALTH)
         r->network = cluster.network;
     if (r->kind == STEP_PROVE && cluster.network == STEP_NETWORK_NONE)
-        memcpy(r->pod_address, w->peer[who].address, sizeof r->pod_address);
+        memcpy(r->health.pod_address, w->peer[who].address, sizeof r->health.pod_address);
 }
 
 /* Two of three peers, not started yet. */

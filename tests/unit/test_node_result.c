@@ -79,8 +79,9 @@ static void end_then(struct world *w, int code, enum step_kind next)
 {
     size_t who = whose_slow(w);
     struct step_result r = {
-        .id = w->slow_step, .kind = w->slow, .code = code, .have_facts = w->slow == STEP_PREFLIGHT};
-    r.facts = w->peer[who].node->facts;
+        .id = w->slow_step, .kind = w->slow, .code = code, .host.have_facts = w->slow == STEP_PREFLIGHT};
+    if (step_family(r.kind) == STEP_FAMILY_HOST)
+        r.host.facts = w->peer[who].node->facts;
     strcpy(r.text, code ? "it failed" : "");
     w->slow_step = 0;
     w->slow = next;
@@ -282,18 +283,18 @@ static void test_a_member_is_mended_at_each_start(void **state)
     world_start(w, 1);
     assert_true(world_run_ready(w, MOST_MS));
     for (size_t i = 0; i < 2; i++) {
-        struct step_result r = {.kind = STEP_FIX, .have_facts = true};
+        struct step_result r = {.kind = STEP_FIX, .host.have_facts = true};
         world_stop(w, i);
         w->peer[i].cfg.name[0] = 'x';
         w->slow = STEP_FIX;
         world_start(w, i);
         until_begun(w);
         r.id = w->slow_step;
-        r.facts = w->peer[i].node->facts;
+        r.host.facts = w->peer[i].node->facts;
         w->slow_step = 0;
         w->slow = STEP_PROVE;
         world_feed(w, i, &(struct node_event){.kind = EV_STEP_DONE, .result = &r});
-        assert_string_equal(w->peer[i].node->cfg.name, r.facts.hostname);
+        assert_string_equal(w->peer[i].node->cfg.name, r.host.facts.hostname);
         until_begun(w);
         end_then(w, KPEER_ETIMEOUT, STEP_FIX); /* its reason may be on this host */
         until_begun(w);
@@ -362,7 +363,8 @@ static void test_a_token_that_takes_minutes(void **state)
     until_begun(w);
     world_run(w, 200000);
     size_t founder = node_is_acting(w->peer[0].node) ? 0 : 1;
-    struct step_result r = {.id = w->slow_step, .kind = STEP_TOKEN_MINT, .token = "abcdef.0123456789abcdef"};
+    struct step_result r = {
+        .id = w->slow_step, .kind = STEP_TOKEN_MINT, .credentials.token = "abcdef.0123456789abcdef"};
     world_feed(w, founder, &(struct node_event){.kind = EV_STEP_DONE, .result = &r});
     assert_true(world_run_ready(w, 60000));
     assert_int_equal(mints, 1);

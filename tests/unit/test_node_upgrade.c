@@ -122,8 +122,8 @@ static void change(struct cluster *c, const struct step *s, struct step_result *
     if (a->master)
         memcpy(c->nodes.version, s->kubernetes_version, sizeof c->nodes.version);
     memcpy(a->version, s->kubernetes_version, sizeof a->version);
-    memcpy(r->facts.kubernetes_version, s->kubernetes_version, sizeof r->facts.kubernetes_version);
-    r->have_facts = true;
+    memcpy(r->host.facts.kubernetes_version, s->kubernetes_version, sizeof r->host.facts.kubernetes_version);
+    r->host.have_facts = true;
 }
 
 static void end_step(struct world *w, size_t who, struct step_result *r)

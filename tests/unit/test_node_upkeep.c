@@ -71,8 +71,8 @@ static void answer(struct world *w, size_t who, int64_t renew_in_s, int code, en
                             .code = code,
                             .text = "kubeadm is gone",
                             .hint = "install it",
-                            .until_s = now_s + 30 * 86400,
-                            .renew_s = (uint64_t)((int64_t)now_s + renew_in_s)};
+                            .certificates.until_s = now_s + 30 * 86400,
+                            .certificates.renew_s = (uint64_t)((int64_t)now_s + renew_in_s)};
     w->slow = next;
     w->slow_step = 0;
     world_feed(w, who, &(struct node_event){.kind = EV_STEP_DONE, .result = &r});

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "protocol/base/mem.h"
 #include "protocol/wire/step.h"
 
 #define HASH "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -358,19 +359,16 @@ static struct step_result sample_result(void)
                             .text = "preflight failed",
                             .hint = "swapoff -a",
                             .took_ms = 1234,
-                            .have_facts = true,
-                            .facts = {.hostname = "node1",
-                                      .machine_id = {1},
-                                      .product_uuid = {2},
-                                      .cpus = 2,
-                                      .memory_mb = 2048,
-                                      .kubernetes_version = "v1.20.2",
-                                      .runtime = "containerd 1.6.20",
-                                      .os = "Debian GNU/Linux 12 (bookworm)"},
-                            .finding_count = 2,
-                            .token = "abcdef.0123456789abcdef",
-                            .ca_hash = HASH,
-                            .pod_address = "10.10.1.2"};
+                            .host.have_facts = true,
+                            .host.facts = {.hostname = "node1",
+                                           .machine_id = {1},
+                                           .product_uuid = {2},
+                                           .cpus = 2,
+                                           .memory_mb = 2048,
+                                           .kubernetes_version = "v1.20.2",
+                                           .runtime = "containerd 1.6.20",
+                                           .os = "Debian GNU/Linux 12 (bookworm)"},
+                            .finding_count = 2};
 
     r.findings[0] = (struct finding){FINDING_RED, "swap", "swap is on", "swapoff -a"};
     r.findings[1] = (struct finding){FINDING_GREEN, "cpu", "2 CPUs", ""};
@@ -388,25 +386,51 @@ static void test_result(void **state)
     assert_int_equal(step_result_encode(&r, &bytes, &n, NULL), 0);
     assert_int_equal(step_result_decode(bytes, n, &back, NULL), 0);
     assert_int_equal(back.code, KPEER_EPREFLIGHT);
-    assert_string_equal(back.facts.os, r.facts.os);
+    assert_string_equal(back.host.facts.os, r.host.facts.os);
     assert_int_equal(back.finding_count, 2);
     assert_string_equal(back.findings[0].next, "swapoff -a");
     assert_int_equal(back.blob_bytes, sizeof(blob));
     assert_memory_equal(back.blob, blob, sizeof(blob));
     step_result_fini(&back);
     assert_null(back.blob);
-    assert_string_equal(back.token, "");
+    assert_string_equal(back.credentials.token, "");
     sweep(bytes, n);
     free(bytes);
 }
 
+/* A frame carries its kind's member of the union, and nothing of any other. */
+static void test_result_families(void **state)
+{
+    static const struct step_result samples[] = {
+        {1, STEP_INSPECT, .host = {true, {.hostname = "node1", .cpus = 2, .config_digest = 7}}},
+        {1, STEP_HEALTH, .health = {"10.10.1.2", STEP_IMAGES_DUE, {.size_bytes = 9, .largest_count = 1}}},
+        {1, STEP_TOKEN_MINT, .credentials = {"abcdef.0123456789abcdef", HASH}},
+        {1, STEP_RENEW, .certificates = {20, 10}},
+        {1, STEP_APPS, .repeat = {5, APPS_LEFT_SOMETHING}},
+        {1, STEP_BACKUP, .backup = {1, 2, {3}}},
+    };
+    static const struct step_result empty = {1, STEP_RESET, .code = 0};
+    static struct step_result r, back;
+    uint8_t *bytes = NULL;
+    size_t n = 0;
+
+    for (size_t i = 0; i < 2 * COUNT_OF(samples); i++) {
+        memcpy(&r, &samples[i / 2], sizeof r);
+        r.kind = i % 2 ? STEP_RESET : r.kind;
+        assert_int_equal(step_result_encode(&r, &bytes, &n, NULL), 0);
+        assert_int_equal(step_result_decode(bytes, n, &back, NULL), 0);
+        assert_memory_equal(&back, i % 2 ? &empty : &r, sizeof back);
+        free(bytes);
+    }
+}
+
 static void test_result_limits(void **state)
 {
-    struct step_result r = sample_result(), back;
+    struct step_result r = {.id = 5, .kind = STEP_TOKEN_MINT}, back;
     uint8_t *bytes = NULL;
     size_t n;
 
-    strcpy(r.token, "rubbish");
+    strcpy(r.credentials.token, "rubbish");
     assert_int_equal(step_result_encode(&r, &bytes, &n, NULL), 0);
     assert_int_not_equal(step_result_decode(bytes, n, &back, NULL), 0);
     free(bytes);
@@ -439,6 +463,7 @@ int main(void)
         cmocka_unit_test(test_a_frame_with_more_fields),
         cmocka_unit_test(test_progress),
         cmocka_unit_test(test_result),
+        cmocka_unit_test(test_result_families),
         cmocka_unit_test(test_result_limits),
     };
 

@@ -235,7 +235,7 @@ static inline void settle_from(bool due)
         struct step_result orders = {0};
         assert_true(round < ROUNDS);
         busy = run_look(&report, due, &orders);
-        due &= !report.blob || orders.apps_left == APPS_LEFT_RESERVATIONS;
+        due &= !report.blob || orders.repeat.apps_left == APPS_LEFT_RESERVATIONS;
         step_result_fini(&report);
         if (orders.blob && !world.host_is_off)
             run_host(&orders, &report);

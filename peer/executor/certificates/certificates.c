@@ -221,7 +221,7 @@ int kube_certificates(struct exec_ctx *ctx, const struct step *step, struct step
     struct first f = {0};
     bool plane = is_plane(ctx);
     if (plane && renewal_was_cut(ctx)) { /* some may be empty: they are to be renewed at once */
-        result->renew_s = 1;
+        result->certificates.renew_s = 1;
         return 0;
     }
     int rc = plane ? look_at_plane(ctx, &f, err) : 0;
@@ -229,8 +229,8 @@ int kube_certificates(struct exec_ctx *ctx, const struct step *step, struct step
         return rc;
     follow_look(ctx, add_installed, &f);
     bool stale = plane && readers_stale(ctx, kubeadm_rules(ctx)->old_certs);
-    result->until_s = f.until_s > 0 ? (uint64_t)f.until_s : 0;
-    result->renew_s = stale ? 1 : f.renew_s > 0 ? (uint64_t)f.renew_s : 0;
+    result->certificates.until_s = f.until_s > 0 ? (uint64_t)f.until_s : 0;
+    result->certificates.renew_s = stale ? 1 : f.renew_s > 0 ? (uint64_t)f.renew_s : 0;
     aside_look(ctx, result);
     packages_renew_keys(ctx);
     return 0;

@@ -63,7 +63,7 @@ int kube_ca(struct exec_ctx *ctx, const struct step *step, struct step_result *r
     (void)step;
     char hash[STEP_HASH_BYTES] = "";
     if (files_exists(ctx, KUBE_CA_CERT) || files_exists(ctx, KUBE_CA_KEY))
-        return reuse_ca(ctx, result->ca_hash, err);
+        return reuse_ca(ctx, result->credentials.ca_hash, err);
     cleanup_ca struct ca ca = {0};
     int rc = ca_make(time(NULL), &ca, err);
     if (rc == 0)
@@ -72,7 +72,7 @@ int kube_ca(struct exec_ctx *ctx, const struct step *step, struct step_result *r
         rc = store_ca(ctx, &ca, err);
     if (rc == 0) {
         exec_say(ctx, "certs", -1, "cluster CA created, %s", hash);
-        memcpy(result->ca_hash, hash, sizeof hash);
+        memcpy(result->credentials.ca_hash, hash, sizeof hash);
     }
     return rc;
 }

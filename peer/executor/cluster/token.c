@@ -68,7 +68,7 @@ int kube_token_mint(struct exec_ctx *ctx, const struct step *step, struct step_r
     if (rc == 0)
         rc = create_token(ctx, document, n, err);
     if (rc == 0)
-        memcpy(result->token, token, sizeof token);
+        memcpy(result->credentials.token, token, sizeof token);
     sodium_memzero(token, sizeof token);
     return rc;
 }

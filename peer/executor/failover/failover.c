@@ -221,7 +221,7 @@ int failover_check(struct exec_ctx *ctx, const struct step *step, struct step_re
         if (code != 0 && rc == 0)
             rc = err_set(err, code, "failover of %s: %s", apps_name(node), why.text);
     }
-    result->again_s = c.again_s;
+    result->repeat.again_s = c.again_s;
     free(c.failed.host);
     free(c.alive.host);
     return rc;

@@ -18,7 +18,7 @@
 /* NoSchedule. It is written first and removed last, so it shows where there is something to undo. */
 #define FAILOVER_TAINT "kpeer/unreachable"
 
-/* STEP_FAILOVER. result->again_s: when to run it again; 0: only when a member fails or returns. */
+/* STEP_FAILOVER. result->repeat.again_s: when to run it again; 0: only when a member fails or returns. */
 step_function failover_check;
 
 /* What Kubernetes has about a dead host. */

@@ -47,7 +47,6 @@ bool health_certificate(struct health *h)
 
     if (!read_life(h->ctx, &life))
         return false; /* it has not joined yet */
-    h->result->until_s = life.until_s > 0 ? (uint64_t)life.until_s : 0;
     if (now < life.from_s)
         return health_fail(h, PROBE_CLOCK,
                            "set it: `sudo timedatectl set-ntp true`; or: `sudo date -s 'YYYY-MM-DD HH:MM'`",

@@ -60,7 +60,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     }
     result->floating = floating_is_published(ctx, certified && runs);
     add_hand_edits(ctx, result);
-    disk_check(ctx, &result->disk);
+    disk_check(ctx, &result->health.disk);
     json_decref(h.pods);
     return spawn_canceled() ? err_set(err, KPEER_ECANCELED, "stopped on request") : 0;
 }

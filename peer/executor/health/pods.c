@@ -91,7 +91,7 @@ void health_pods(struct health *h)
     struct parse_pod pod = {0};
 
     if (check_bridge_range(h) && !pod_answers(h->step->pod_address) && health_probe_pod(h, &pod))
-        memcpy(h->result->pod_address, pod.ip, sizeof(h->result->pod_address));
+        memcpy(h->result->health.pod_address, pod.ip, sizeof(h->result->health.pod_address));
 }
 
 static void probe_apps(struct health *h)

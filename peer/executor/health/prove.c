@@ -177,7 +177,7 @@ static bool look_once(struct proof *p, struct step_result *result)
 
     json_decref(h.pods);
     if (passed)
-        memcpy(result->pod_address, pod.ip, sizeof result->pod_address);
+        memcpy(result->health.pod_address, pod.ip, sizeof result->health.pod_address);
     else if (!result->finding_count)
         health_fail(&h, PROBE_API, NULL, "the API server responds with an error");
     p->missing = result->findings[0];
@@ -239,8 +239,8 @@ static int rehearse_proof(struct exec_ctx *ctx, const struct step *step, struct 
              "would wait until Node %s is Ready, is this host (system UUID), has InternalIP %s, and its "
              "probe pod answers",
              step->node_name, step->address);
-    memcpy(result->pod_address, step->address,
-           sizeof result->pod_address); /* no pod: the host stands in for it */
+    memcpy(result->health.pod_address, step->address,
+           sizeof result->health.pod_address); /* no pod: the host stands in for it */
     return 0;
 }
 
@@ -280,11 +280,11 @@ int health_prove(struct exec_ctx *ctx, const struct step *step, struct step_resu
             return not_proven(&p, rc, err);
     }
     original_bind_kubelet(ctx, step->address);
-    if (strcmp(result->pod_address, step->address) == 0)
+    if (strcmp(result->health.pod_address, step->address) == 0)
         exec_say(ctx, "prove", 100, "Node %s has joined, and has no pod network yet", step->node_name);
     else
         exec_say(ctx, "prove", 100, "Node %s is verified, its probe pod %s answers", step->node_name,
-                 result->pod_address);
+                 result->health.pod_address);
     return 0;
 }
 

@@ -105,15 +105,15 @@ static int fix_one(struct check_run *s, int32_t percent, struct err *err)
 int host_fix(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     struct check_run s;
-    int code = host_facts(ctx, &result->facts, err);
+    int code = host_facts(ctx, &result->host.facts, err);
 
     if (code)
         return code;
-    result->have_facts = true;
-    ctx->newest = kubernetes_newest_for(result->facts.runtime);
-    s = check_begin(ctx, step->role, &result->facts, result->findings);
+    result->host.have_facts = true;
+    ctx->newest = kubernetes_newest_for(result->host.facts.runtime);
+    s = check_begin(ctx, step->role, &result->host.facts, result->findings);
     /* The check of the packages reports the failure. */
-    if (!s.member && !ctx->dry_run && !ctx->cfg->by_command && !result->facts.kubernetes_version[0] &&
+    if (!s.member && !ctx->dry_run && !ctx->cfg->by_command && !result->host.facts.kubernetes_version[0] &&
         images_check_sources(ctx, false, err)) {
         last_failure_keep(ctx, err);
         return err->code;

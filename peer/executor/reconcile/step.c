@@ -181,9 +181,9 @@ int kube_apps(struct exec_ctx *ctx, const struct step *step, struct step_result 
         if (err)
             *err = failed;
     }
-    result->apps_left = l.again ? APPS_LEFT_SOMETHING : APPS_LEFT_NOTHING;
+    result->repeat.apps_left = l.again ? APPS_LEFT_SOMETHING : APPS_LEFT_NOTHING;
     if (l.owes)
-        result->apps_left = APPS_LEFT_RESERVATIONS;
+        result->repeat.apps_left = APPS_LEFT_RESERVATIONS;
     for (size_t i = 0; i < l.nodes; i++) {
         volume_note_fini(&l.node[i].volume_report);
         volume_note_fini(&l.node[i].volume_order);

@@ -164,8 +164,7 @@ static bool has_version(struct exec_ctx *ctx, const struct step *step)
 }
 
 /* The Node is Ready for a while after its kubelet has gone: so the new one has to be heard first. */
-static int prove_kubelet(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                         struct err *err)
+static int prove_kubelet(struct exec_ctx *ctx, const struct step *step, struct err *err)
 {
     char words[LAST_WORDS_BYTES] = "";
     time_t began = time(NULL);
@@ -181,7 +180,7 @@ static int prove_kubelet(struct exec_ctx *ctx, const struct step *step, struct s
             rc = exec_pause(ctx, LOOK_MS, err);
     }
     if (rc == 0)
-        rc = health_prove(ctx, step, result, err);
+        rc = health_prove(ctx, step, &(struct step_result){.kind = STEP_PROVE}, err);
     else if (rc == KPEER_ETIMEOUT) {
         patience_begin(ctx, RESTART_MS);
         last_words_kubelet(ctx, began, words);
@@ -251,13 +250,13 @@ int upgrade_host(struct exec_ctx *ctx, const struct step *step, struct step_resu
     if (rc == 0)
         rc = change_packages(ctx, version, &own);
     if (rc == 0)
-        rc = prove_kubelet(ctx, step, result, &own);
+        rc = prove_kubelet(ctx, step, &own);
     if (rc == 0 && files_exists(ctx, API_SERVER))
         rc = await_control_plane(ctx, step->address, &own);
     if (rc == 0) {
         other_prune(ctx, version);
         upgrade_drop_copies(ctx);
-        result->have_facts = host_facts(ctx, &result->facts, NULL) == 0;
+        result->host.have_facts = host_facts(ctx, &result->host.facts, NULL) == 0;
         return 0;
     }
     if (rc != KPEER_ECANCELED) { /* a cancelled step is resumed, not rolled back */

@@ -19,10 +19,11 @@ step_function loaded_add;    /* the archive staging->file */
 step_function loaded_remove; /* the blob is a JSON object whose keys are full image names */
 step_function loaded_list;   /* writes {revision, images, hosts} to staging->file */
 
-/* The blob is the admin kubeconfig, or a single byte. Sets result->images. */
+/* The blob is the admin kubeconfig, or a single byte. Sets result->health.images. */
 step_function loaded_sync;
 
-/* For the health check: sets result->images if loaded_sync has work, and adds its last error as a warning. */
+/* For the health check: sets result->health.images if loaded_sync has work, and adds its last error as a
+ * warning. */
 void loaded_check(struct exec_ctx *ctx, const char *node, struct step_result *result);
 
 /* images_pull, which then names the applications' images in images.archives, which it does not import. */

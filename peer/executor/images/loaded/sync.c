@@ -190,7 +190,7 @@ static int load_archives(struct sync *s, const struct step *step, struct step_re
          files_private_write(s->ctx, "admin", (const char *)step->blob, step->blob_bytes, &admin, err)))
         return err->code;
     s->ctx->kubeconfig = step->blob_bytes > 1 ? admin.path : NULL;
-    result->images = archives_load(s->ctx, s->node, catalog, s->archives);
+    result->health.images = archives_load(s->ctx, s->node, catalog, s->archives);
     s->ctx->kubeconfig = NULL;
     return save_state(s, err);
 }
@@ -275,7 +275,7 @@ void loaded_check(struct exec_ctx *ctx, const char *node, struct step_result *re
                      !yamljson_is(s.report, "revision", revision);
     if (has_failed || is_behind || archives_have_changed(ctx, s.archives) || has_lost_image(&s) ||
         !is_reported(&s))
-        result->images = STEP_IMAGES_DUE;
+        result->health.images = STEP_IMAGES_DUE;
 }
 
 void loaded_forget(struct exec_ctx *ctx)
