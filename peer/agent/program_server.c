@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "protocol/base/mem.h"
 
 #define REQUEST_BYTES 2047
 #define PORT_TRIES    64

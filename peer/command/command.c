@@ -1,19 +1,13 @@
 #include "peer/command/command.h"
 #include "peer/config/config_value.h"
 #include "peer/control/last_error.h"
-#include "peer/report/advice.h"
 
-#include <errno.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "peer/base/log.h"
-#include "peer/config/config_load.h"
-#include "protocol/base/hint.h"
-#include "protocol/base/mem.h"
 
 const char *command_flag(const struct call *call, const char *name)
 {

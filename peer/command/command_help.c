@@ -3,7 +3,6 @@
 
 #include "peer/command/command.h"
 #include "peer/report/advice.h"
-#include "protocol/base/mem.h"
 
 #define WIDTH 80
 

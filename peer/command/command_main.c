@@ -1,8 +1,6 @@
 /* From the arguments to a command and its exit status. */
 #include "peer/command/command.h"
 #include "peer/command/folders.h"
-#include "peer/config/config_value.h"
-#include "peer/control/last_error.h"
 #include "peer/report/advice.h"
 
 #include <errno.h>

@@ -1,12 +1,9 @@
 #include "peer/command/inspect.h"
 
-#include <stdlib.h>
-
 #include "peer/command/awaited.h"
 #include "peer/command/local.h"
 #include "peer/report/survey.h"
 #include "protocol/check/check.h"
-#include "protocol/base/mem.h"
 
 void inspect_init(struct inspect *in, struct call *call)
 {

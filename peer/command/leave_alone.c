@@ -1,12 +1,10 @@
 #include "peer/command/leave_alone.h"
 
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "peer/agent/store.h"
 #include "peer/command/inspect.h"
 #include "peer/command/local.h"
-#include "protocol/base/mem.h"
 
 bool leave_alone_can(const struct config *cfg)
 {

@@ -5,7 +5,6 @@
 
 #include "peer/config/config_near.h"
 #include "peer/config/config_place.h"
-#include "protocol/base/mem.h"
 
 int config_truth(const char *text, bool *out, struct err *err)
 {

@@ -13,7 +13,6 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/config/config.h"
-#include "protocol/base/mem.h"
 
 /* The open descriptor is what is judged: a name could be exchanged in between. */
 static int judge_file(int fd, const char *path, struct err *err)

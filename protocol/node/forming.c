@@ -1,5 +1,4 @@
 /* Formation, run by the core: when, with what, and what of it is stored and told. */
-#include <stdlib.h>
 
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"

@@ -2,7 +2,6 @@
  * A member that comes back after a rotation speaks under an older key: whoever hears it hands it what a
  * master told it.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "protocol/node/state.h"

@@ -1,5 +1,4 @@
 /* Whom to connect with, and with whom always. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "protocol/base/mem.h"

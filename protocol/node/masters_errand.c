@@ -1,7 +1,6 @@
 /* What the acting master does for users of any member: it changes the number of masters or the group's key,
  * evicts a member, or backs up the cluster. */
 #include <stdio.h>
-#include <string.h>
 
 #include "protocol/base/mem.h"
 #include "protocol/node/state.h"

@@ -4,7 +4,6 @@
  * that is upgraded or reconfigured. The others stay with theirs for as long as it is heard and its API server
  * answers, and take another one when not.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "protocol/base/mem.h"

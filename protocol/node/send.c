@@ -1,5 +1,3 @@
-#include <sodium.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "protocol/base/mem.h"

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "protocol/base/fault.h"
-#include "protocol/base/mem.h"
 #include "protocol/node/state.h"
 
 #define PROMISES_VERSION 2

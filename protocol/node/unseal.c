@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/base/mem.h"
 #include "protocol/node/state.h"
 
 #define LIMIT_MS 15000

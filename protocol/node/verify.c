@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "protocol/base/mem.h"
 #include "protocol/check/probe.h"
 #include "protocol/node/state.h"
 

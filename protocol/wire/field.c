@@ -3,7 +3,6 @@
 #include <sodium.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "protocol/base/address.h"

@@ -2,7 +2,6 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/kube/objects.h"
 
 #define PREFIX "kpeer-created-"
 

@@ -1,8 +1,6 @@
 /* Lists that members tell each other: see shared.h. */
 #include <errno.h>
-#include <poll.h>
 #include <sodium.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -10,7 +8,6 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/shared_state.h"
-#include "protocol/base/mem.h"
 
 #define ANSWER_MS 3000
 #define AGAIN_MS  2000

@@ -10,7 +10,6 @@
 #include "peer/executor/bundle/bundle.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/packages/bundled.h"
-#include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
 #include "protocol/wire/content.h"
 

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 

@@ -22,7 +22,6 @@
 #include "peer/executor/certificates/renewal.h"
 #include "peer/executor/tls/x509.h"
 #include "protocol/base/err.h"
-#include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 
 #define CONFIG_MAX (1024 * 1024)

@@ -1,7 +1,6 @@
 /* The steps that a control plane does through the API server: network and probe, delete; and its
  * kubeconfig. */
 #include <stdio.h>
-#include <string.h>
 
 #include "peer/executor/loadbalancer/floating.h"
 #include "peer/executor/api/api.h"

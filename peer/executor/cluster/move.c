@@ -1,7 +1,6 @@
 /* A Node whose host has another address by now: the kubelet says so, and the pod network's pod here
  * restarts, since it told the others the old one. The pods of this host go on. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"
@@ -10,7 +9,6 @@
 #include "peer/executor/network/cni.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/cluster/kube.h"
-#include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/kubelet.h"
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/original.h"

@@ -2,10 +2,7 @@
 
 #include "peer/base/registry.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/kube/objects.h"
 #include "peer/executor/api/access.h"
-#include "peer/executor/base/files.h"
-#include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kube/manifest.h"
 #include "protocol/base/mem.h"
 

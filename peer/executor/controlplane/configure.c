@@ -1,10 +1,7 @@
 /* The steps of `kpeer config apply` (protocol/wire/tasks.def). */
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#include "peer/executor/base/files.h"
-#include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/config/changes.h"
@@ -12,7 +9,6 @@
 #include "peer/executor/kubeadm/config/problems.h"
 #include "peer/executor/kubeadm/config/stale.h"
 #include "peer/executor/preflight/host.h"
-#include "protocol/base/mem.h"
 
 /* ---- on the host where the command was typed ---- */
 

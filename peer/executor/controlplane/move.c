@@ -5,7 +5,6 @@
  */
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "peer/base/text.h"
@@ -18,7 +17,6 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/cluster/kube.h"
-#include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/original.h"
 #include "protocol/base/mem.h"

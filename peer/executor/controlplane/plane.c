@@ -15,10 +15,7 @@
 #include "peer/executor/etcd/aside.h"
 #include "peer/executor/images/images.h"
 #include "peer/executor/cluster/kube.h"
-#include "peer/executor/kubeadm/documents.h"
 #include "peer/executor/base/files.h"
-#include "peer/executor/kubeadm/kubeadm.h"
-#include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 #include "protocol/formation/record.h"
 

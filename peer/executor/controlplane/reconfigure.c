@@ -1,9 +1,7 @@
 /* A running control plane gets another configuration. */
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/kube/objects.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/kubeadm/config/capture.h"

@@ -1,7 +1,6 @@
 #include "peer/executor/controlplane/way.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -1,7 +1,5 @@
 #include "peer/executor/drain/placement.h"
 
-#include <string.h>
-
 #include "peer/base/text.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/objects.h"

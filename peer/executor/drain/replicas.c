@@ -1,6 +1,5 @@
 #include "peer/executor/drain/replicas.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/text.h"

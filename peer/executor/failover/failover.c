@@ -13,7 +13,6 @@
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/system/dial.h"
-#include "protocol/base/mem.h"
 #include "protocol/wire/apps.h"
 
 #define KUBELET_PORT 10250

@@ -6,7 +6,6 @@
  * selects. With the label back, the ReplicaSet adopts the pod again and deletes the replacement that is not
  * ready.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/text.h"
@@ -16,7 +15,6 @@
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
-#include "protocol/base/mem.h"
 
 #define REASON        "HostLost"
 #define MESSAGE       "kpeer: neither the agent nor the kubelet responds"

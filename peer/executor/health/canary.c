@@ -5,7 +5,6 @@
  * masters therefore keep changing the port of one Service, the canary, and each host connects to the current
  * port. The canary leads to the API servers, because the probe pods listen on no port.
  */
-#include <stdio.h>
 #include <time.h>
 
 #include "peer/base/file.h"

@@ -1,6 +1,5 @@
 /* Whether the parts of the control plane run, and why not, from files and the kubelet's journal only. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 

@@ -1,6 +1,5 @@
 /* What a system pod is for, and whether it fails. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/text.h"

@@ -17,7 +17,6 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/health/health.h"
-#include "peer/executor/node/services.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/maintenance.h"

@@ -1,4 +1,3 @@
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/executor/base/files.h"
@@ -6,7 +5,6 @@
 #include "peer/executor/health/disk.h"
 #include "peer/executor/images/loaded/loaded.h"
 #include "peer/executor/kubeadm/config/custom.h"
-#include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/loadbalancer/floating.h"
 #include "peer/executor/network/dns.h"
 #include "peer/executor/preflight/host.h"

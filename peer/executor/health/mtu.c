@@ -2,7 +2,6 @@
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netdb.h>
-#include <stdio.h>
 
 #include "peer/base/text.h"
 #include "peer/executor/system/dial.h"

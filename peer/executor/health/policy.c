@@ -16,7 +16,6 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/verify/trial.h"
-#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define CANARY       PROBE_PATH "/services/" PROBE_NAME

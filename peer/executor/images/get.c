@@ -1,6 +1,5 @@
 #include "peer/executor/images/get.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/file.h"

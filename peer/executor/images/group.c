@@ -1,14 +1,10 @@
 #include "peer/executor/images/group.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/shared.h"
 #include "peer/executor/images/parts.h"
 #include "peer/executor/images/pool.h"
-#include "protocol/base/mem.h"
 
 #define LOOKS   8 /* images that registries are asked for side by side */
 #define INGESTS 2 /* parts that containerd takes in side by side */

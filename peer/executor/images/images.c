@@ -1,7 +1,6 @@
 #include "peer/executor/images/images.h"
 
 #include <jansson.h>
-#include <stdlib.h>
 
 #include "peer/executor/base/shared.h"
 #include "peer/executor/images/answer.h"
@@ -10,7 +9,6 @@
 #include "peer/executor/images/parse_images.h"
 #include "peer/executor/images/runtime.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "protocol/base/mem.h"
 
 static int check_settings(const struct exec_ctx *ctx, struct err *err)
 {

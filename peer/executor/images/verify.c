@@ -9,7 +9,6 @@
 #include "peer/executor/images/images.h"
 #include "peer/executor/images/need.h"
 #include "peer/executor/images/runtime.h"
-#include "protocol/base/mem.h"
 
 enum verdict { SAME, DIFFERENT, MISSING, VERDICT_COUNT };
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "protocol/wire/field.h"
 #include "protocol/base/mem.h"
 
 #define TOKEN_GONE "the token is gone or has expired: the next attempt requests a new one"

@@ -7,7 +7,6 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kubeadm/shutdown.h"
-#include "protocol/base/mem.h"
 
 static const char *const api_versions[] = {
     [KUBEADM_V1BETA2] = "kubeadm.k8s.io/v1beta2",

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
 
 #define WORD_BASE    0x68

@@ -3,7 +3,6 @@
 #include "peer/executor/loadbalancer/services_pool.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/text.h"

@@ -2,7 +2,6 @@
  * Ports that no Service may have. kube-proxy acts on an edited port before kpeer can withdraw the addresses,
  * so the API server is told to reject such an edit.
  */
-#include <string.h>
 
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
@@ -10,7 +9,6 @@
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/loadbalancer/services.h"
 #include "peer/executor/network/cni.h"
-#include "protocol/base/mem.h"
 
 #define POLICY_NAME  "kpeer-reserved-ports"
 #define POLICY_API   "admissionregistration.k8s.io/v1"

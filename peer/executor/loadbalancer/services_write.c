@@ -1,5 +1,4 @@
 /* Publishes the addresses that services.c has decided on, and an event for each refusal. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/text.h"

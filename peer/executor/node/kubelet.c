@@ -1,7 +1,6 @@
 #include "peer/executor/node/kubelet.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "peer/executor/base/files.h"
 #include "peer/executor/formats/yamljson.h"

@@ -1,7 +1,6 @@
 #include "peer/executor/node/maintenance.h"
 
 #include <jansson.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

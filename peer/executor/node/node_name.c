@@ -5,8 +5,6 @@
 #include <string.h>
 
 #include "peer/executor/api/api.h"
-#include "peer/executor/base/files.h"
-#include "peer/executor/node/kubelet.h"
 #include "peer/executor/tls/x509.h"
 #include "protocol/base/mem.h"
 

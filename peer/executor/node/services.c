@@ -6,7 +6,6 @@
 #include <sys/un.h>
 
 #include "peer/base/file.h"
-#include "peer/base/text.h"
 #include "peer/executor/base/files.h"
 #include "protocol/base/mem.h"
 

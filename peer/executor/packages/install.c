@@ -1,9 +1,7 @@
 /* Packages as they should be: what misses is found, fetched, noted, installed and held, in this order. */
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -2,7 +2,6 @@
 #include "peer/base/text.h"
 #include "peer/executor/packages/packages.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/executor/packages/apt_folder.h"

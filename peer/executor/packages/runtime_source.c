@@ -1,7 +1,6 @@
 #include "peer/executor/packages/runtime_source.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"

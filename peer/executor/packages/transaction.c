@@ -1,7 +1,6 @@
 #include "peer/executor/packages/transaction.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
 

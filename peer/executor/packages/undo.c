@@ -1,6 +1,5 @@
 /* Packages as they were: what kpeer installed is purged in one transaction, what it held is free again. */
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 

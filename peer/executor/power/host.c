@@ -1,4 +1,3 @@
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/file.h"
@@ -7,7 +6,6 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/power/power.h"
-#include "protocol/base/mem.h"
 #include "protocol/wire/schema.h"
 
 #define BOOT_ID         "/proc/sys/kernel/random/boot_id"

@@ -7,7 +7,6 @@
 #include "peer/base/text.h"
 #include "peer/executor/formats/parse.h"
 #include "peer/executor/preflight/check.h"
-#include "peer/executor/preflight/host.h"
 #include "peer/executor/system/look.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"

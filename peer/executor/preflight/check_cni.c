@@ -3,7 +3,6 @@
  * earlier cluster or a package left there keeps Flannel's from being read, and the Node never gets ready.
  */
 #include <limits.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 

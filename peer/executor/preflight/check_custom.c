@@ -1,5 +1,4 @@
 /* The user's kubeadm configuration and patches, before there is a cluster. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/executor/base/files.h"

@@ -7,7 +7,6 @@
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/preflight/firewall_rules.h"
 #include "peer/executor/preflight/parse_firewall.h"
-#include "peer/executor/system/look.h"
 #include "peer/executor/system/mend.h"
 #include "protocol/base/mem.h"
 

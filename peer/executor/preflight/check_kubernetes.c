@@ -3,11 +3,9 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/executor/formats/parse.h"
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/system/look.h"
 #include "protocol/base/kubernetes.h"
-#include "protocol/base/mem.h"
 
 /* Whether this version works with the runtime here, and whether kpeer knows it. */
 static void look_fit(struct check_run *s, const char *version)

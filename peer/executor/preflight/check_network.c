@@ -17,7 +17,6 @@
 #include "peer/executor/preflight/host.h"
 #include "peer/executor/preflight/routes.h"
 #include "peer/executor/system/look.h"
-#include "peer/executor/system/mend.h"
 #include "peer/executor/system/unit.h"
 #include "protocol/base/mem.h"
 

@@ -1,14 +1,11 @@
 /* A Node keeps its name: a host that is called otherwise after a restart is cut off from its cluster. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/node_name.h"
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/preflight/host.h"
-#include "peer/executor/system/mend.h"
 #include "peer/executor/system/unit_command.h"
-#include "protocol/base/mem.h"
 
 /* Whether the kubelet goes by this name whatever the host is called. */
 static bool is_told(const struct exec_ctx *ctx, const char *name)

@@ -1,7 +1,6 @@
 /* Whether containerd has the mirrors, CAs and credentials of this host's and the cluster's `registries`. */
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>

@@ -4,7 +4,6 @@
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/preflight/cri.h"
 #include "peer/executor/system/look.h"
-#include "peer/executor/system/mend.h"
 #include "peer/executor/system/unit.h"
 #include "protocol/base/mem.h"
 

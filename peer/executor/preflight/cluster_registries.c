@@ -2,8 +2,6 @@
 
 #include <limits.h>
 #include <sodium.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,7 +12,6 @@
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
-#include "peer/executor/kube/manifest.h"
 #include "peer/executor/containerd/registries_secret.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/probe.h"

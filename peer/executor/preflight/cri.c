@@ -1,7 +1,6 @@
 #include "peer/executor/preflight/cri.h"
 
 #include <jansson.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/text.h"

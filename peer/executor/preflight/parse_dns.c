@@ -1,7 +1,6 @@
 #include "peer/executor/preflight/parse_dns.h"
 
 #include <arpa/inet.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/text.h"

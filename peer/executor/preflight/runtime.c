@@ -1,7 +1,5 @@
 #include "peer/executor/preflight/runtime.h"
 
-#include <stdio.h>
-
 #include "peer/base/text.h"
 #include "peer/executor/system/look.h"
 #include "protocol/base/kubernetes.h"

@@ -18,7 +18,6 @@
 #include "peer/executor/base/patience.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "protocol/base/hint.h"
-#include "protocol/base/mem.h"
 
 #define API_SERVER "/etc/kubernetes/manifests/kube-apiserver.yaml"
 #define LOOK_MS    500

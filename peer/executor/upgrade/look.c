@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/text.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/formats/yamljson.h"

@@ -8,7 +8,6 @@
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/verify/trial.h"
 #include "peer/executor/verify/verify.h"
-#include "protocol/base/mem.h"
 
 #define PLACE_MS           20000 /* for the scheduler */
 #define HOSTS_MS           30000 /* kept for the checks of the hosts */

@@ -20,7 +20,6 @@
 #include "peer/executor/network/cni.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/cluster/kube.h"
-#include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/storage/volumes.h"
 #include "peer/executor/backup/restic/ledger.h"
 #include "protocol/base/mem.h"

@@ -6,7 +6,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "peer/base/file.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/ledger.h"
 #include "peer/executor/backup/restic/settings.h"

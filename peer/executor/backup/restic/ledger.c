@@ -6,7 +6,6 @@
 #include "peer/base/backup_name.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/backup/restic/restic.h"
-#include "peer/executor/formats/yamljson.h"
 
 #define CONFIG_MAPS API_SYSTEM "/configmaps"
 #define PATH        CONFIG_MAPS "/" LEDGER_NAME

@@ -10,7 +10,6 @@
 #include <linux/capability.h>
 #include <poll.h>
 #include <signal.h>
-#include <sodium.h>
 #include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>

@@ -1,7 +1,6 @@
 #include "peer/executor/kubeadm/config/capture.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"

@@ -1,7 +1,6 @@
 #include "peer/executor/kubeadm/config/changes.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/executor/formats/yamljson.h"

@@ -3,7 +3,6 @@
 #include <regex.h>
 #include <sodium.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"
