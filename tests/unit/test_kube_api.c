@@ -3,7 +3,9 @@
  * has put into files. Error texts are those of kubectl 1.23.6 and 1.34.3, or from the sources of 1.36.
  */
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -402,6 +404,43 @@ static void test_large_annotations_are_dropped(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, remove_root)
 
+static atomic_int open_watches;
+static bool watches_overlapped;
+
+static void cancel_on_signal(int number)
+{
+    (void)number;
+    spawn_cancel();
+}
+
+/* The watch of /first ends once the two others are open. Those last until they are told to end. */
+static void serve_watch(const struct web_request *request, struct web_answer *out)
+{
+    out->status = WEB_OK;
+    if (strncmp(request->path, "/first?", strlen("/first?")) == 0) {
+        for (int i = 0; i < 3000 && open_watches < 2; i++)
+            (void)spawn_pause(10, NULL);
+        watches_overlapped = open_watches == 2;
+        return;
+    }
+    open_watches++;
+    while (request->follow(request->arg, false))
+        (void)spawn_pause(10, NULL);
+    open_watches--;
+}
+
+static void test_watches_share_one_process_and_end_with_the_first(void **state)
+{
+    fake_api_handler = serve_watch;
+    sigaction(SIGHUP, &(struct sigaction){.sa_handler = cancel_on_signal}, NULL);
+    int rc = api_watch(&ctx, (const char *const[API_WATCHES_MAX]){"/first", "/second", NULL, "/third"}, &err);
+    signal(SIGHUP, SIG_DFL);
+    spawn_uncancel();
+    assert_int_equal(rc, 0);
+    assert_true(watches_overlapped);
+    assert_int_equal(open_watches, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -421,6 +460,7 @@ int main(void)
         TEST(test_pages_shrink_and_an_expired_list_starts_again),
         TEST(test_a_list_is_whole_or_fails),
         TEST(test_large_annotations_are_dropped),
+        TEST(test_watches_share_one_process_and_end_with_the_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

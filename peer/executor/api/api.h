@@ -99,7 +99,8 @@ int api_delete_each(struct exec_ctx *ctx, unsigned how, const char *path, const 
 #define API_WATCHES_MAX 6
 
 /* Reports progress (phase "changed") whenever an object at one of the paths changes, and at the start. Any
- * but the first may be NULL. Returns when the watch of the first ends, after 50 minutes at the latest. */
+ * but the first may be NULL. Returns when the watch of the first ends, after 50 minutes at the latest,
+ * and leaves the step canceled: SIGHUP must call spawn_cancel, as it does in a worker. */
 int api_watch(struct exec_ctx *ctx, const char *const paths[API_WATCHES_MAX], struct err *err);
 
 /* As this host's kubelet: calls `follow` (struct web_request) at the start and for each change. Returns when

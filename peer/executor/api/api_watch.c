@@ -1,10 +1,8 @@
 /* Watches, which report only that something has changed. */
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "peer/executor/api/api_http.h"
 
@@ -34,31 +32,38 @@ static int watch_path(struct exec_ctx *ctx, const char *path, struct err *err)
                : rc;
 }
 
-/* Runs in a child that exits with its parent. The parent does not see this watch end, so it restarts here. */
-static void __attribute__((noreturn)) watch_in_child(struct exec_ctx *ctx, const char *path, pid_t parent)
+/* A thread, because a process for each watch would take half a megabyte more. */
+struct watcher {
+    struct exec_ctx ctx; /* a copy: reporting progress writes to it */
+    const char *path;
+    pthread_t thread;
+    bool started;
+};
+
+/* The main thread does not see this watch end, so it restarts here. */
+static void *run_watcher(void *arg)
 {
-    prctl(PR_SET_PDEATHSIG, SIGTERM);
-    while (getppid() == parent) {
-        (void)watch_path(ctx, path, NULL);
-        if (spawn_pause(REWATCH_MS, NULL) != 0)
-            break;
-    }
-    _exit(0);
+    struct watcher *w = arg;
+
+    do
+        (void)watch_path(&w->ctx, w->path, NULL);
+    while (spawn_pause(REWATCH_MS, NULL) == 0);
+    return NULL;
 }
 
 int api_watch(struct exec_ctx *ctx, const char *const paths[API_WATCHES_MAX], struct err *err)
 {
-    pid_t parent = getpid(), children[API_WATCHES_MAX];
+    struct watcher watchers[API_WATCHES_MAX];
 
-    web_prepare(); /* before the forks, so that the processes share its memory */
     for (size_t i = 1; i < API_WATCHES_MAX; i++) {
-        children[i] = paths[i] ? fork() : -1;
-        if (children[i] == 0)
-            watch_in_child(ctx, paths[i], parent);
+        struct watcher *w = &watchers[i];
+        *w = (struct watcher){.ctx = *ctx, .path = paths[i]};
+        w->started = w->path && pthread_create(&w->thread, NULL, run_watcher, w) == 0;
     }
     int rc = watch_path(ctx, paths[0], err);
+    /* The worker's signal handler cancels the step, and the signal interrupts the thread's read. */
     for (size_t i = 1; i < API_WATCHES_MAX; i++)
-        if (children[i] > 0 && kill(children[i], SIGTERM) == 0)
-            waitpid(children[i], NULL, 0);
+        if (watchers[i].started && pthread_kill(watchers[i].thread, SIGHUP) == 0)
+            pthread_join(watchers[i].thread, NULL);
     return rc;
 }
