@@ -29,6 +29,9 @@
 #define PULLING                                                                                              \
     "\"phase\": \"Pending\", \"containerStatuses\": [{\"state\": {\"waiting\": {\"reason\": "                \
     "\"ImagePullBackOff\"}}}]"
+#define PROXY_PATCH                                                                                          \
+    "/daemonsets/kube-proxy {\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"name\":\"kube-proxy\","    \
+    "\"resources\":{\"requests\":{\"cpu\":\"100m\"}}}]}}}}"
 #define NO_PODS "{\"items\": []}"
 
 static const char kubectl[] = "#!/bin/sh\n"
@@ -175,9 +178,12 @@ static void test_a_restored_cluster_gets_no_new_defaults(void **state)
     mem_clip_text(cfg.probe_image, sizeof cfg.probe_image, "pause");
     assert_int_equal(kube_apply(&ctx, &step, &result, &err), 0);
     assert_string_equal(get_file("/defaults"), "kpeer-failover\nkube-network-policies\n");
+    assert_int_equal(strstr(get_file("/calls"), PROXY_PATCH) != NULL, sysconf(_SC_NPROCESSORS_ONLN) > 1);
+    put_program("calls", "");
     put_program("kpeer-probe", "{}");
     assert_int_equal(kube_apply(&ctx, &step, &result, &err), 0);
     assert_string_equal(get_file("/defaults"), "");
+    assert_null(strstr(get_file("/calls"), "kube-proxy"));
 }
 
 static void test_existing_cluster_is_left_alone(void **state)

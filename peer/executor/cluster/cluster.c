@@ -1,9 +1,11 @@
 /* The steps that a control plane does through the API server: network and probe, delete; and its
  * kubeconfig. */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "peer/executor/loadbalancer/floating.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/api/workload.h"
 #include "peer/executor/network/dns.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/cluster/kube.h"
@@ -15,6 +17,17 @@
 
 #define MARKER_YAML(name)                                                                                    \
     "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: " name ", namespace: kube-system}\n"
+
+/* kubeadm requests no CPU for kube-proxy, so it starves beside a starting control plane, and CoreDNS then
+ * waits for a connection that has no rule yet. A master with one CPU has no room for the request. */
+static void request_cpu_for_proxy(struct exec_ctx *ctx)
+{
+    json_auto_t *patch =
+        json_pack("{s:{s:{s:{s:[{s:s,s:{s:{s:s}}}]}}}}", "spec", "template", "spec", "containers", "name",
+                  "kube-proxy", "resources", "requests", "cpu", "100m");
+    if (!ctx->dry_run && sysconf(_SC_NPROCESSORS_ONLN) > 1)
+        (void)api_patch(ctx, API_QUICK | API_STRATEGIC, WORKLOAD_PROXY, patch, NULL);
+}
 
 int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
@@ -29,8 +42,10 @@ int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result
     json_auto_t *old_probe = NULL;
     if (rc == 0)
         rc = api_get(ctx, API_OPTIONAL, PROBE_DAEMONSET, &old_probe, err);
-    if (rc == 0 && !old_probe)
+    if (rc == 0 && !old_probe) {
+        request_cpu_for_proxy(ctx);
         rc = policy_initial_manifest(ctx, &policy, err);
+    }
     if (rc != 0)
         return rc;
     /* By default a pod that does nothing: pause, which is on every Node already, since every pod needs it. */

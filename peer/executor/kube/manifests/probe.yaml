@@ -29,6 +29,6 @@ spec:
         image: $image
         imagePullPolicy: IfNotPresent
         securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true}
-        resources:
-          requests: {cpu: 1m, memory: 4Mi}
-          limits: {cpu: 50m, memory: 32Mi}
+        resources: # the runtime starts the container within these: with less CPU that takes seconds
+          requests: {cpu: 10m, memory: 4Mi}
+          limits: {cpu: 500m, memory: 32Mi}
