@@ -334,8 +334,9 @@ static int run_step(struct exec_ctx *ctx, struct step *step, struct step_result 
 {
     int code = open_journal(ctx, err);
 
-    /* Whoever only looks lets the agent go first, on whom the others wait. */
-    if (ctx->dry_run || step_has(step->kind, STEP_DIAGNOSTIC))
+    /* Whoever only looks lets the agent go first, on whom the others wait. `up` waits for the health check.
+     */
+    if (ctx->dry_run || (step_has(step->kind, STEP_DIAGNOSTIC) && step->kind != STEP_HEALTH))
         (void)setpriority(PRIO_PROCESS, 0, LOOKING_NICE);
     if (code == 0)
         code = await_turn(ctx, err);

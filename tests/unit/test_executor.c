@@ -362,13 +362,13 @@ static void test_a_word_that_comes_too_late(void **state)
     step_result_fini(&r);
 }
 
-/* Inspection lets the agent go first, and a step that changes the host does not. */
+/* Inspection lets the agent go first. A step that changes the host does not, nor does the health check. */
 static void test_who_looks_gives_way(void **state)
 {
     static const struct {
         enum step_kind kind;
         bool waits;
-    } wanted[] = {{STEP_INSPECT, true}, {STEP_PREPARE, false}};
+    } wanted[] = {{STEP_INSPECT, true}, {STEP_PREPARE, false}, {STEP_HEALTH, false}};
     struct bench *b = *state;
     int own = getpriority(PRIO_PROCESS, 0);
     char path[160];
@@ -378,9 +378,16 @@ static void test_who_looks_gives_way(void **state)
 
     snprintf(path, sizeof path, "%s/hung", b->root);
     write_file(b, "hang", "", 0644);
+    memcpy(b->cfg.tools[TOOL_SYSTEMCTL], b->cfg.tools[TOOL_KUBEADM], sizeof b->cfg.tools[0]);
     start(b);
     for (unsigned i = 0; i < COUNT_OF(wanted); i++) {
-        ask(b, &(struct step){.id = i + 1, .kind = wanted[i].kind});
+        struct step step = {.id = i + 1,
+                            .kind = wanted[i].kind,
+                            .node_name = "node1",
+                            .address = "192.0.2.1",
+                            .pod_address = "192.0.2.1"};
+        step_trim(&step);
+        ask(b, &step);
         pid_t hung = wait_hung(b);
         assert_int_equal(getpriority(PRIO_PROCESS, (id_t)hung), wanted[i].waits ? 10 : own);
         cancel(b, i + 1);

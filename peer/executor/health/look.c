@@ -3,6 +3,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/health/disk.h"
+#include "peer/executor/health/probes.h"
 #include "peer/executor/images/loaded/loaded.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/loadbalancer/floating.h"
@@ -40,6 +41,9 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     runs = health_services(&h);
     if (certified)
         health_identify(&h);
+    /* Before the Node is verified, so that the Service proxies know it by the time `up` checks it. */
+    if (h.pods && files_exists(ctx, KUBE_ADMIN) && !canary_exists(ctx))
+        canary_renew(ctx);
     if (proven && certified)
         health_node(&h, runs);
     if (proven && runs) {

@@ -109,12 +109,8 @@ static void probe_apps(struct health *h)
  * so also if it has a fault: the other hosts depend on it. */
 void health_apps(struct health *h)
 {
-    bool is_master = files_exists(h->ctx, KUBE_ADMIN), has_canary = is_master && canary_exists(h->ctx);
-
-    if (is_master && !has_canary)
-        canary_renew(h->ctx);
     probe_apps(h);
-    if (has_canary)
+    if (files_exists(h->ctx, KUBE_ADMIN))
         canary_renew(h->ctx);
 }
 
