@@ -2,6 +2,7 @@
 
 Each round forms three clusters on new hosts: by `kpeer up` typed on all of them at once, by the sequential script and by the
 parallel one (tests/lab/full/reference). Their phases differ, so each has a table of its own beside the common rows.
+With --compare, a second kpeer program forms a fourth cluster in each round.
 """
 
 import datetime
@@ -12,18 +13,19 @@ import subprocess
 import time
 
 from harness.full import FullLab
-from harness.lab import SLACK, TESTS, kubernetes
+from harness.lab import SLACK, TESTS, Lab, kubernetes
 from kpeerlab import state
 
-from . import report
+from . import cpu_time, report
 from .figures import Summary, ahead
 from .load import Meter
 
 HOSTS = 3
 ROUNDS = 5
-AIM = 0.8  # of the faster script's time
+AIM = 0.5  # of the faster script's time
 SECONDS = 400
 KPEER, SEQUENTIAL, PARALLEL = WAYS = ("kpeer up on each", "sequential script", "parallel script")
+OTHER_KPEER = "the other kpeer"
 PHASE = re.compile(r"^(.+?) +([0-9.]+) s +\(at +([0-9.]+) s\)$")
 READY, BY_NAME = "all Nodes Ready", "pods reach a Service by name"
 # What kpeer's phases are: from one event of the group to another one, the first of its kind or the last.
@@ -112,23 +114,29 @@ def by_script(lab, way):
     return rows | {READY: ready_at(lab, time.time()) - began}, phases  # by the same clock as kpeer's
 
 
-def measure(figures, rounds, tell):
-    """Adds the common rows to the figures; the phases by way, each a list of samples."""
-    phases = {way: {} for way in WAYS}
-    for _, way in itertools.product(range(rounds), WAYS):
+def measure(figures, rounds, tell, other_kpeer=None):
+    """Adds the common rows to the figures. Returns the phases and the CPU seconds by way, each a list of samples."""
+    programs = {KPEER: Lab.kpeer} | ({OTHER_KPEER: other_kpeer} if other_kpeer else {})
+    ways = (*programs, SEQUENTIAL, PARALLEL)
+    phases, cpu = {way: {} for way in ways}, {way: {} for way in ways}
+    for _, way in itertools.product(range(rounds), ways):
+        Lab.kpeer = programs.get(way, programs[KPEER])
         lab = FullLab(HOSTS)
         try:
-            meter = Meter(state.Instance(lab.name))
-            rows, parts = by_kpeer(lab) if way == KPEER else by_script(lab, way)
-            load = meter.load()
+            meter, before = Meter(state.Instance(lab.name)), cpu_time.by_program(lab)
+            rows, parts = by_kpeer(lab) if way in programs else by_script(lab, way)
+            load, after = meter.load(), cpu_time.by_program(lab)
         finally:
             lab.down()
         for row, value in rows.items():
             figures.add(HOSTS, way, row, value, load)
         for what, seconds in parts:
             phases[way].setdefault(what, []).append(seconds)
+        used = {program: after[program] - before[program] for program in after}
+        for program, seconds in (*used.items(), ("total", sum(used.values()))):
+            cpu[way].setdefault(program, []).append(seconds)
         tell(f"formed, {way}: " + ", ".join(f"{row} after {value:.1f} s" for row, value in rows.items()))
-    return phases
+    return phases, cpu
 
 
 def verdict(mine, *scripts):
@@ -138,7 +146,16 @@ def verdict(mine, *scripts):
     return f"{share:.2f}× (aim: ≤ {AIM}×: {'met' if share <= AIM else '**missed**'})"
 
 
-def section(figures, phases):
+def cpu_table(cpu):
+    lines = ["", "Median CPU seconds of all three hosts, until just after the check. A program is charged with its "
+             "exited children; the scripts' kubeadm and kubectl, and the check, are in the row \"other\". No method "
+             "can take less than its total divided by the number of CPUs.", "",
+             report.line(["", *cpu]), report.line(["---"] * (len(cpu) + 1))]
+    return lines + [report.line([program, *(f"{statistics.median(cpu[way][program]):.1f}" for way in cpu)])
+                    for program in cpu[KPEER]]
+
+
+def section(figures, phases, cpu):
     """Lines of Markdown."""
     lines = [f"## A real cluster of three hosts, Kubernetes {kubernetes.version()}", "",
              "Three [full hosts](../../tests/lab/full/README.md) on one machine, with containerd, kubeadm, the kubelet "
@@ -150,15 +167,15 @@ def section(figures, phases):
              "Nodes Ready: a test pod on each worker must reach their Service by name. The control plane reports when "
              "Nodes became Ready, in whole seconds. The scripts keep kubeadm's defaults; kpeer's settings are in "
              "`peer/executor/kube/manifests/init.yaml`.", "",
-             report.line(["", *WAYS, "ahead", "against the faster script"]), report.line(["---"] * (len(WAYS) + 3))]
+             report.line(["", *phases, "ahead", "against the faster script"]), report.line(["---"] * (len(phases) + 3))]
     for row in (READY, BY_NAME):
-        sums = {way: figures.summary(HOSTS, way, row) for way in WAYS}
+        sums = {way: figures.summary(HOSTS, way, row) for way in phases}
         lines.append(report.line([row, *(report.cell(each, report.seconds) for each in sums.values()),
                                   ahead(sums[KPEER], {way: sums[way] for way in (SEQUENTIAL, PARALLEL)}),
                                   verdict(sums[KPEER], sums[SEQUENTIAL], sums[PARALLEL])]))
-    for way in WAYS:
+    for way in phases:
         lines += ["", report.line([way, "median", "spread"]), report.line(["---"] * 3)]
         for what, samples in phases[way].items():
             lines.append(report.line([what, report.seconds(statistics.median(samples)),
                                       report.spread(report.seconds(min(samples)), report.seconds(max(samples)))]))
-    return lines
+    return lines + cpu_table(cpu)

@@ -1,8 +1,5 @@
-"""How long an application is silent after a fault, with kpeer and with plain kubeadm; and kpeer's memory."""
+"""How long an application is silent after a fault, with kpeer and with plain kubeadm."""
 
-import pathlib
-import re
-import statistics
 import time
 
 from harness.agree import all_ready
@@ -21,33 +18,9 @@ from .load import Meter
 KPEER, KUBEADM = "kpeer", "kubeadm"
 UNPLUGGED = "a worker is unplugged: its one-replica Deployment is silent"
 MOVED = "all addresses change, one master: the Deployment is silent"
-MEMORY = "all of kpeer on an idle master"
-ROWS = ((UNPLUGGED, report.seconds, Aim(20)), (MOVED, report.seconds, Aim(45)),
-        (MEMORY, lambda size: f"{size / 1e6:.1f} MB", Aim(15e6)))
+ROWS = ((UNPLUGGED, report.seconds, Aim(20)), (MOVED, report.seconds, Aim(45)))
 IDLE_SECONDS = 30
 LONGEST_SECONDS = 600
-
-
-def memory_of(host):
-    """The PSS of all processes in kpeer's service."""
-    total = 0
-    for pid in host.pids():
-        process = pathlib.Path(f"/proc/{pid}")
-        try:
-            if "kpeer.service" in (process / "cgroup").read_text():
-                total += int(re.search(r"^Pss: +(\d+)", (process / "smaps_rollup").read_text(), re.M)[1]) * 1024
-        except (FileNotFoundError, ProcessLookupError):
-            pass  # a step has ended
-    return total
-
-
-def idle_memory_of(host):
-    """The median, because a single sample may catch a backup."""
-    samples = []
-    for _ in range(IDLE_SECONDS):
-        time.sleep(1)
-        samples.append(memory_of(host))
-    return statistics.median(samples)
 
 
 def serve(master, victim, other):
@@ -81,7 +54,7 @@ def measure_way(lab, way):
     victim, other = (host for host in lab.hosts if host is not master)
     asker = serve(master, victim, other)
     if way == KPEER:
-        yield MEMORY, idle_memory_of(master)
+        time.sleep(IDLE_SECONDS)
         yield MOVED, silence_after(asker, lambda: move_all(lab))
         all_ready(lab.hosts, SECONDS)
         time.sleep(IDLE_SECONDS)
@@ -102,12 +75,10 @@ def measure(figures, tell):
 
 def section(figures):
     """Lines of Markdown."""
-    lines = [f"## Recovery and memory, Kubernetes {kubernetes.version()}", "",
+    lines = [f"## Recovery, Kubernetes {kubernetes.version()}", "",
              "Three full hosts of the lab, one master, one sample each. The other worker requests the Deployment's "
              "Service five times a second. The kubeadm cluster has the default settings; it has no procedure for new "
-             "addresses. Memory is the median PSS of all processes of `kpeer.service` "
-             f"over {IDLE_SECONDS} s, without floating addresses; "
-             "the hosts share the pages of the program and its libraries.", "",
+             "addresses.", "",
              report.line(["", KPEER, KUBEADM, "aim"]), report.line(["---"] * 4)]
     for row, show, aim in ROWS:
         own, other = (figures.summary(HOSTS, way, row) for way in (KPEER, KUBEADM))

@@ -217,7 +217,7 @@ def _tree(group):
     return [pathlib.Path(folder) for folder, _, _ in os.walk(group, topdown=False)]
 
 
-def _processes(instance, host):
+def processes(instance, host):
     found = set()
     for top in _tops(instance, host):
         for group in _tree(top):
@@ -242,7 +242,7 @@ def kill_all(instance, host=None):
     """Ends every process of a host (or of all), frozen ones too, and returns when none is left."""
 
     def none_left():
-        left = _processes(instance, host)
+        left = processes(instance, host)
         for pid in left:
             _kill_member(pid, f"/{_top(instance)}/{host.name}/" if host else f"/{_top(instance)}/")
         for top in _tops(instance, host):
