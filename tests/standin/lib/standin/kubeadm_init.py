@@ -206,10 +206,14 @@ def start_kubelet(run):
 
 def static_pod(run, name, image, args):
     words = "".join(f"    - --{key}={value}\n" for key, value in sorted(args.items()))
-    mounts = volumes = ""
-    if path := args.get("kubeconfig"):
-        mounts = f"    volumeMounts:\n    - mountPath: {path}\n      name: kubeconfig\n      readOnly: true\n"
-        volumes = f"  volumes:\n  - hostPath:\n      path: {path}\n      type: FileOrCreate\n    name: kubeconfig\n"
+    shared = [("kubeconfig", args["kubeconfig"], "FileOrCreate")] if args.get("kubeconfig") else []
+    if name in ("kube-apiserver", "kube-controller-manager"):
+        shared.append(("k8s-certs", host.PKI, "DirectoryOrCreate"))
+    mounts = "    volumeMounts:\n" if shared else ""
+    volumes = "  volumes:\n" if shared else ""
+    for volume, path, kind in shared:
+        mounts += f"    - mountPath: {path}\n      name: {volume}\n      readOnly: true\n"
+        volumes += f"  - hostPath:\n      path: {path}\n      type: {kind}\n    name: {volume}\n"
     text = (
         f"apiVersion: v1\nkind: Pod\nmetadata:\n  creationTimestamp: null\n  labels:\n    component: {name}\n    tier: "
         f"control-plane\n  name: {name}\n  namespace: kube-system\nspec:\n  containers:\n  - command:\n    - {name}\n{words}"
