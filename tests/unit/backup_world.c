@@ -92,6 +92,7 @@ static const char api[] =
     "    echo '{\"metadata\": {\"resourceVersion\": \"7\"}, \"spec\": {\"taints\": [{\"key\": \"mine\"},\n"
     "        {\"key\": \"node-role.kubernetes.io/master\"},\n"
     "        {\"key\": \"node-role.kubernetes.io/control-plane\"}]}}' ;;\n"
+    "GET*/nodes?label*name%21%3Dnode2*) echo \"{\\\"items\\\": [$(named node4)]}\" ;;\n"
     "GET*/nodes?label*) echo \"{\\\"items\\\": [$(named node2), $(named node4)]}\" ;;\n"
     "GET*/kube-flannel/pods*|GET*/kube-system/daemonsets?limit*)\n"
     "    echo \"{\\\"items\\\": [$(named one)]}\" ;;\n"

@@ -439,6 +439,7 @@ static void test_restored_on_a_worker(void **state)
     const char *super = strstr(calls, "phase kubeconfig super-admin");
     const char *rights = super ? strstr(super, "phase upload-config kubeadm") : NULL;
     assert_non_null(rights ? strstr(rights, "DELETE /api/v1/nodes/node4") : NULL);
+    assert_null(strstr(calls, "DELETE /api/v1/nodes/node2")); /* it was a master at the time of the backup */
     assert_non_null(
         strstr(calls, "\"ClusterRoleBinding\",\"metadata\":{\"name\":\"kubeadm:apiserver-kubelet-client\""));
     assert_non_null(strstr(calls, "snapshot restore"));

@@ -127,7 +127,7 @@ static int renew_rights(struct restore *r, struct err *err)
 }
 
 /* What only the cluster itself can be told once it answers. The Node of the lost master goes before this one
- * is marked, as the only one with the label. */
+ * is marked, as the only one with the label. It has the label already if it was a master at the backup. */
 static int settle_in(struct restore *r, struct err *err)
 {
     static const char *const labels[] = {"node-role.kubernetes.io/control-plane",
@@ -137,7 +137,10 @@ static int settle_in(struct restore *r, struct err *err)
     if (rc)
         return rc;
     for (size_t i = 0; i < COUNT_OF(labels); i++)
-        (void)api_delete_each(r->ctx, API_RETRY, TEXTF(API_NODES "?labelSelector=%s", labels[i]), "", NULL);
+        (void)api_delete_each(r->ctx, API_RETRY,
+                              TEXTF(API_NODES "?labelSelector=%s&fieldSelector=metadata.name%%21%%3D%s",
+                                    labels[i], r->step->node_name),
+                              "", NULL);
     return run_phases(r, &last, 1, err);
 }
 
