@@ -89,6 +89,7 @@ def files_of(host):
     return [path for name in AGENTS_FILES if host.has(path := f"{STATE}/agent/{name}")]
 
 
+@seldom
 def test_damaged_state_is_told_and_its_copy_brings_the_host_back(trial):
     """On the master and on a worker, each file cut short and altered."""
     lab = trial.lab(3)

@@ -138,6 +138,7 @@ def test_a_lone_host_founds_alone(trial):
     one_cluster(lab.hosts)
 
 
+@seldom
 def test_two_of_three_form_nothing_and_say_what_they_wait_for(trial):
     lab = trial.lab(3)
     early, late = lab.hosts[:2], lab.hosts[2]

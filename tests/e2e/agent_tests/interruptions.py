@@ -12,6 +12,7 @@ from .newer import restart
 from .operations import SECONDS, form, upgrade_to_patch, web_pods, with_packages
 
 
+@seldom
 def test_a_detached_poweroff_is_shown_and_cancelled(trial: Trial) -> None:
     cluster = form(trial.lab(2))
     master, worker = cluster.hosts

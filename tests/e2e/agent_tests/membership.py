@@ -88,6 +88,7 @@ def test_a_fourth_host_joins_and_a_worker_leaves_and_returns(trial):
     assert one_cluster(lab.hosts)[0] == record, "another record after it came back"
 
 
+@seldom
 def test_the_only_control_plane_does_not_leave_unforced(trial):
     lab = trial.lab(2)
     lab.form("--expect", "2")

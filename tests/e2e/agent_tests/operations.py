@@ -97,6 +97,7 @@ def test_a_terminal_asks_and_shows_one_line_a_host(trial: Trial) -> None:
     reboot.finish()
 
 
+@seldom
 def test_poweroff(trial: Trial) -> None:
     cluster = form(trial.lab(2))
     master, worker = cluster.hosts
@@ -160,6 +161,7 @@ def test_upgrade(trial: Trial) -> None:
     upgrade_to_patch(cluster, cluster.others[0], 3).run().expect(0, "all hosts have Kubernetes v1.20.3")
 
 
+@seldom
 def test_upgrade_does_not_drain_a_host_whose_disk_has_filled(trial: Trial) -> None:
     cluster = form(with_packages(trial.lab(3)))
     master, _, last = cluster.hosts

@@ -9,6 +9,7 @@ from harness.run import Trial, seldom
 FORCE = ("--force-depends",)  # light hosts have all of it, and a dpkg that knows of nothing
 
 
+@seldom
 def test_an_upgrade_loses_nobody(trial):
     lab = trial.lab(3)
     for host in lab.hosts:

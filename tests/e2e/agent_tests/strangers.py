@@ -58,6 +58,7 @@ def test_a_workers_address_changes_while_the_group_stands(trial):
     assert one_cluster(lab.hosts)[0] == record and inits(lab) == founded
 
 
+@seldom
 def test_the_masters_address_changes_while_the_group_stands(trial):
     """It may be a copy, so its control plane stays, and it says so. The others are led to it all the same."""
     lab = trial.lab(3)

@@ -130,6 +130,7 @@ def test_clones_rename_themselves_and_leave_as_they_were(trial):
     assert after == before[worker.name], after
 
 
+@seldom
 def test_clones_need_no_setting(trial):
     """`kpeer up` on three copies of one disk ends in three Nodes, and `kpeer leave` gives name and machine-id back."""
     lab = trial.lab(3, cloned=True)

@@ -59,6 +59,7 @@ def begun(host, master):
     return jobs[-1]
 
 
+@seldom
 def test_from_each_host(trial):
     lab = trial.lab(3)
     lab.form("--expect", "3")

@@ -95,6 +95,7 @@ def test_a_mirror_gives_what_misses(trial):
     assert len(workers) == 5 and workers < wanted and {PAUSE, *FLANNEL} < workers, workers
 
 
+@seldom
 def test_another_digest_is_refused_and_not_left(trial):
     host, registry, known = stage(trial)
     right = {each["image"]: each["digest"] if at % 2 else each["id"] for at, each in enumerate(known)}

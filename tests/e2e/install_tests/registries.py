@@ -28,6 +28,7 @@ def verify(host, second):
     return host.kpeer("images", "verify", "--worker", "-o", "json", seconds=120)
 
 
+@seldom
 def test_pull_verify_and_export(trial):
     lab = trial.full(1)
     host = lab.hosts[0]

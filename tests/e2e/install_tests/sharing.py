@@ -42,6 +42,7 @@ def taken(host):
     return next(int(line.split()[-1]) for line in lines if line.startswith('kpeer_shared_files_total{from="members"}'))
 
 
+@seldom
 def test_each_package_is_downloaded_once(trial):
     lab = trial.bare(4, mirrors=True)
     start(lab, lab.hosts[:3])
