@@ -69,6 +69,8 @@ int fake_exchange(const struct exec_ctx *ctx, bool as_kubelet, struct web_reques
         fake_api_serve_files(&request, out);
     if (out->status <= 0)
         return err_set(err, out->status ? out->status : KPEER_EIO, "the connection broke");
+    if (request.follow && !out->body)
+        return 0; /* like web.c, which keeps no body of a watch */
     out->body = out->body ? out->body : strdup("{}");
     out->n = strlen(out->body);
     return 0;
