@@ -6,9 +6,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+#include <sys/stat.h>
+#include <fcntl.h>
 
 #include <cmocka.h>
 
+#include "peer/base/text.h"
+#include "protocol/base/mem.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/preflight/check.h"
 #include "tests/unit/host_world.h"
@@ -211,9 +216,28 @@ static void test_both_plugins(void **state)
     assert_non_null(strstr(fault.text, "node.cilium.io/agent-not-ready"));
 }
 
+static void test_notes_that_a_power_cut_left_empty(void **state)
+{
+    static const char *const names[] = {"flannel/torn", "results/cbr0-torn-eth0", "flannel/whole",
+                                        "networks/cbr0/lock", "flannel/new"};
+    const struct timespec old[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
+
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        const char *path = TEXTF("/var/lib/cni/%s", names[i]);
+        world_write(&w, path, strstr(path, "whole") ? "{}" : "", 0600);
+        if (!strstr(path, "new"))
+            assert_int_equal(utimensat(AT_FDCWD, exec_at(&w.ctx, path), old, 0), 0);
+    }
+    cni_remove_empty_notes(&w.ctx);
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        assert_int_equal(access(exec_at(&w.ctx, TEXTF("/var/lib/cni/%s", names[i])), F_OK) != 0,
+                         strstr(names[i], "torn") != NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_notes_that_a_power_cut_left_empty, setup, teardown),
         cmocka_unit_test_setup_teardown(test_order, setup, teardown),
         cmocka_unit_test_setup_teardown(test_moved_and_back, setup, teardown),
         cmocka_unit_test_setup_teardown(test_members, setup, teardown),

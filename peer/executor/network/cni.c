@@ -3,7 +3,10 @@
 #include <dirent.h>
 #include <fnmatch.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
@@ -237,6 +240,25 @@ void cni_restart_everywhere(struct exec_ctx *ctx)
     const struct cni_plugin *cni = cni_of(ctx);
     if (cni->restart_everywhere)
         cni->restart_everywhere(ctx);
+}
+
+/* A file that is being written is empty too. The clock may have gone back since the power cut. */
+static void remove_empty_files(struct exec_ctx *ctx, const char *directory)
+{
+    cleanup_list struct file_list list = file_list(exec_at(ctx, directory), "*");
+    struct stat st;
+    for (size_t i = 0; i < list.count; i++)
+        if (lstat(list.of[i].path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0 &&
+            llabs(time(NULL) - st.st_mtime) > 1 && unlink(list.of[i].path) == 0)
+            exec_say(ctx, "network", -1, "removed the empty file %s/%s", directory, list.of[i].name);
+}
+
+void cni_remove_empty_notes(struct exec_ctx *ctx)
+{
+    if (ctx->dry_run || !cni_of(ctx)->managed)
+        return;
+    remove_empty_files(ctx, TEXTF("/var/lib/cni/%s", cni_of(ctx)->id));
+    remove_empty_files(ctx, "/var/lib/cni/results");
 }
 
 bool cni_is_bridge_stale(const struct exec_ctx *ctx)

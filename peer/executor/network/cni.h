@@ -113,6 +113,10 @@ void cni_restart(struct exec_ctx *ctx, const char *phase, const char *why);
 /* Likewise on all hosts, through the API. */
 void cni_restart_everywhere(struct exec_ctx *ctx);
 
+/* The plugin and the runtime do not sync their note of a new pod, so a power cut can leave it empty. They
+ * then fail to remove the pod's old sandbox, and the pod never starts again (flannel-io/flannel#1662). */
+void cni_remove_empty_notes(struct exec_ctx *ctx);
+
 /* A recreated Node may have another range, and the bridge an address of the former one: its pods are
  * unreachable, and no new one starts. */
 bool cni_is_bridge_stale(const struct exec_ctx *ctx);

@@ -4,6 +4,7 @@
 
 #include "peer/executor/images/images.h"
 #include "peer/executor/packages/last_failure.h"
+#include "peer/executor/network/cni.h"
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/preflight/host.h"
 #include "protocol/base/kubernetes.h"
@@ -112,6 +113,8 @@ int host_fix(struct exec_ctx *ctx, const struct step *step, struct step_result *
     result->host.have_facts = true;
     ctx->newest = kubernetes_newest_for(result->host.facts.runtime);
     s = check_begin(ctx, step->role, &result->host.facts, result->findings);
+    if (s.member)
+        cni_remove_empty_notes(ctx);
     /* The check of the packages reports the failure. */
     if (!s.member && !ctx->dry_run && !ctx->cfg->by_command && !result->host.facts.kubernetes_version[0] &&
         images_check_sources(ctx, false, err)) {
