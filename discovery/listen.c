@@ -17,7 +17,6 @@ static void say_newcomer(void *ctx, struct early *e)
 {
     struct listening *l = ctx;
     uint8_t nonce[SEAL_NONCE_BYTES], out[SEAL_HEADER_BYTES];
-    l->result.interfaces = e->net.joined_count;
     randombytes_buf(nonce, sizeof nonce);
     early_send(e, out, seal_newcomer(l->tag, nonce, out));
 }

@@ -23,7 +23,6 @@ struct listen_group {
 };
 
 struct listen_result {
-    size_t interfaces; /* on how many it listened; 0: no network */
     size_t group_count;
     struct listen_group group[LISTEN_HEARD_MAX]; /* each once */
     size_t newcomer_count;

@@ -203,11 +203,8 @@ static void serve_request(struct control_server *s, struct client *c, size_t n)
     } else {
         snprintf(c->cmd, sizeof c->cmd, "%s", cmd);
         c->calling = true;
-        c->call = (struct control_call){.id = ++s->calls,
-                                        .cmd = c->cmd,
-                                        .args = args ? json_incref(args) : json_object(),
-                                        .uid = c->uid,
-                                        .server = s};
+        c->call = (struct control_call){
+            .id = ++s->calls, .cmd = c->cmd, .args = args ? json_incref(args) : json_object(), .server = s};
         s->callbacks->request(s->ctx, &c->call);
     }
     json_decref(request);

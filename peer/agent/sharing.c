@@ -227,7 +227,7 @@ int sharing_start(struct sharing *s, const struct peer_id *me, uint64_t rate_byt
     if (!s->share)
         return err_set(err, KPEER_ENOMEM, "no memory to share files");
     for (size_t i = 0; i < s->found_count; i++)
-        share_have(s->share, &s->found[i], 0);
+        share_have(s->share, &s->found[i]);
     for (size_t i = 0; i < SHARE_LISTS; i++)
         if (s->list[i].size)
             share_set_list(s->share, (enum share_list)i, &s->list[i]);
@@ -278,9 +278,9 @@ static void remove_incoming(const struct sharing *s, const struct content_digest
     unlinkat(s->incoming, name, 0);
 }
 
-static void end_sharing(struct sharing *s, uint64_t now_ms)
+static void end_sharing(struct sharing *s)
 {
-    share_rest(s->share, now_ms);
+    share_rest(s->share);
     for (size_t i = 0; i < s->wanted_count; i++)
         remove_incoming(s, &s->wanted[i]);
     s->wanted_count = s->fetch.count = s->nobody.count = 0;
@@ -301,7 +301,7 @@ static void remember_wanted(struct sharing *s, const struct content_digest *d)
 static void want_files(struct sharing *s, const struct content_note *note, uint64_t now_ms)
 {
     if (s->step != note->id)
-        end_sharing(s, now_ms);
+        end_sharing(s);
     for (size_t i = 0; i < note->count; i++)
         remember_wanted(s, &note->item[i].digest);
     s->step = note->id;
@@ -354,7 +354,7 @@ void sharing_note(struct sharing *s, const struct content_note *note, uint64_t n
     if (note->word == CONTENT_WANT || note->word == CONTENT_AWAIT)
         want_files(s, note, now_ms);
     else if (note->word == CONTENT_REST)
-        sharing_step_ended(s, note->id, now_ms);
+        sharing_step_ended(s, note->id);
     for (size_t i = 0; i < note->count; i++) {
         if (note->word == CONTENT_CANNOT)
             share_cannot(s->share, &note->item[i].digest, now_ms);
@@ -362,15 +362,15 @@ void sharing_note(struct sharing *s, const struct content_note *note, uint64_t n
             share_lost(s->share, &note->item[i].digest);
         if (note->word != CONTENT_HAVE)
             continue;
-        share_have(s->share, &note->item[i].digest, now_ms);
+        share_have(s->share, &note->item[i].digest);
         remove_incoming(s, &note->item[i].digest);
     }
 }
 
-void sharing_step_ended(struct sharing *s, uint32_t id, uint64_t now_ms)
+void sharing_step_ended(struct sharing *s, uint32_t id)
 {
     if (s && s->share && s->step == id)
-        end_sharing(s, now_ms);
+        end_sharing(s);
 }
 
 uint64_t sharing_tick(struct sharing *s, uint64_t now_ms)

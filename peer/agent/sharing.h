@@ -39,7 +39,7 @@ void sharing_stop(struct sharing *s);
 void sharing_message(struct sharing *s, const struct peer_id *from, const uint8_t *bytes, size_t n,
                      uint64_t now_ms);
 void sharing_note(struct sharing *s, const struct content_note *note, uint64_t now_ms);
-void sharing_step_ended(struct sharing *s, uint32_t id, uint64_t now_ms);
+void sharing_step_ended(struct sharing *s, uint32_t id);
 
 /* Does what is due; returns when to call it again at the latest. */
 uint64_t sharing_tick(struct sharing *s, uint64_t now_ms);

@@ -52,7 +52,7 @@ static int take_result(struct agent *a, const uint8_t *bytes, size_t n, struct e
             agent_follow_settings(a, r, &cfg);
             ev.config = &cfg;
         }
-        sharing_step_ended(a->sharing, r->id, clock_ms());
+        sharing_step_ended(a->sharing, r->id);
         agent_feed(a, &ev);
         step_result_fini(r);
     }

@@ -11,7 +11,6 @@
 #define SHORT_ID       19 /* "sha256:" and twelve digits, as docker and crictl show an id */
 
 struct images {
-    struct call *call;
     struct progress progress;
     long long begun_ms;
     enum step_kind kind;
@@ -136,7 +135,7 @@ static int show_answer(struct call *call, const struct verb *verb, const struct 
 
 static int run_verb(struct call *call, const struct verb *verb, struct step_result *res, struct err *err)
 {
-    struct images i = {.call = call, .begun_ms = progress_now_ms(), .kind = verb->kind};
+    struct images i = {.begun_ms = progress_now_ms(), .kind = verb->kind};
     const struct local_options options = {.watch = on_progress, .ctx = &i};
     struct step step = {.kind = verb->kind,
                         .role = command_flag(call, "worker") || call->cfg.role == ROLE_WORKER

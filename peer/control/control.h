@@ -45,7 +45,6 @@ struct control_call {
     uint64_t id;     /* of this request, never 0, never used twice: good as node_event.request */
     const char *cmd; /* valid until the call ends */
     json_t *args;    /* an object, borrowed; never NULL */
-    uid_t uid;       /* who asks */
     struct control_server *server;
 };
 

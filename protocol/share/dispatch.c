@@ -33,7 +33,7 @@ void share_message(struct share *s, const struct peer_id *from, const uint8_t *b
             table_answer(s, p, &r, now_ms);
         break;
     case SHARE_GET:
-        give_ask(s, p, &r, now_ms);
+        give_ask(s, p, &r);
         break;
     case SHARE_PIECE:
         take_piece(s, p, &r, now_ms);

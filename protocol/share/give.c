@@ -15,10 +15,9 @@ static bool is_queued(const struct share *s, const struct piece *p)
     return false;
 }
 
-void give_ask(struct share *s, const struct partner *p, struct pack_reader *r, uint64_t now_ms)
+void give_ask(struct share *s, const struct partner *p, struct pack_reader *r)
 {
     struct piece piece = {.to = p->id};
-    (void)now_ms;
     pack_bin_copy(r, piece.digest.b, sizeof piece.digest.b);
     piece.offset = pack_uint(r, CONTENT_SIZE_MAX);
     if (pack_close(r, NULL) || s->queue_count == QUEUE_MAX || is_queued(s, &piece))

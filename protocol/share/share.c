@@ -217,10 +217,9 @@ void share_await(struct share *s, const struct content_item *item, size_t count,
     add_wants(s, item, count, true, now_ms);
 }
 
-void share_have(struct share *s, const struct content_digest *d, uint64_t now_ms)
+void share_have(struct share *s, const struct content_digest *d)
 {
     struct want *w = find_want(s, d);
-    (void)now_ms;
     if (w && w->state == WANT_FETCHED) {
         s->stats.fetched++;
         s->cannot = 0;
@@ -246,9 +245,8 @@ void share_cannot(struct share *s, const struct content_digest *d, uint64_t now_
     s->cannot++;
 }
 
-void share_rest(struct share *s, uint64_t now_ms)
+void share_rest(struct share *s)
 {
-    (void)now_ms;
     while (s->want_count)
         remove_want(s, &s->want[s->want_count - 1]);
     free(s->want);

@@ -75,7 +75,7 @@ void share_want(struct share *s, const struct content_item *item, size_t count, 
 void share_await(struct share *s, const struct content_item *item, size_t count, uint64_t now_ms);
 
 /* This host has it, whichever way it came; offered to the others. */
-void share_have(struct share *s, const struct content_digest *d, uint64_t now_ms);
+void share_have(struct share *s, const struct content_digest *d);
 
 /* This host has it no longer. */
 void share_lost(struct share *s, const struct content_digest *d);
@@ -84,7 +84,7 @@ void share_lost(struct share *s, const struct content_digest *d);
 void share_cannot(struct share *s, const struct content_digest *d, uint64_t now_ms);
 
 /* It wants nothing any more. */
-void share_rest(struct share *s, uint64_t now_ms);
+void share_rest(struct share *s);
 
 /* A list that tells what content is: the packages of a folder, or images by their names. Nobody vouches for
  * it but who told it; whether that is enough is for the step to know that asks for it. */

@@ -150,7 +150,7 @@ uint64_t take_tick(struct share *s, uint64_t now_ms);
 
 /* ---- give.c ---- */
 
-void give_ask(struct share *s, const struct partner *p, struct pack_reader *r, uint64_t now_ms);
+void give_ask(struct share *s, const struct partner *p, struct pack_reader *r);
 uint64_t give_tick(struct share *s, uint64_t now_ms);
 
 #endif

@@ -75,7 +75,7 @@ static void share(const uint8_t *bytes, size_t n)
     struct share *s = share_new(&me, 0, &callbacks, NULL);
     FUZZ_MUST(s);
     share_members(s, &other, 1, now_ms);
-    share_have(s, &has.digest, now_ms);
+    share_have(s, &has.digest);
     share_want(s, &wants, 1, now_ms);
     while (n >= 2) {
         size_t length = (size_t)bytes[0] << 8 | bytes[1];

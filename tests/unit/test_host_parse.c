@@ -93,9 +93,9 @@ static void test_name_servers(void **state)
     parse_servers("# nameserver 1.1.1.1\nnameserver 8.8.8.8\nnameserver 8.8.8.8\nnameserver x\n nameserver "
                   "fe80::1%eth0",
                   &s);
-    assert_true(s.count == 1 && !s.loopback);
+    assert_true(s.count == 1);
     parse_servers("nameserver 127.0.0.53\n", &s);
-    assert_true(s.count == 0 && s.loopback);
+    assert_true(s.count == 0);
     parse_servers("DNS=10.0.0.1 10.0.0.2\nNTP=10.0.0.3\n", &s);
     assert_int_equal(s.count, 2);
     assert_string_equal(s.address[1], "10.0.0.2");

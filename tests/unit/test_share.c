@@ -221,7 +221,7 @@ static void fetch(struct host *h)
     } else {
         w->fetched[i]++;
         h->has[i] = true;
-        share_have(h->share, &w->item[i].digest, w->now_ms);
+        share_have(h->share, &w->item[i].digest);
     }
     if (h->fetching)
         h->fetch_ms = w->now_ms + 20 + w->item[h->fetch[0]].size / w->line;
@@ -238,7 +238,7 @@ static void run(struct world *w, uint64_t ms)
             fetch(h);
             for (size_t k = 0; k < CONTENTS; k++)
                 if (h->has[k] && h->file[k])
-                    share_have(h->share, &w->item[k].digest, w->now_ms);
+                    share_have(h->share, &w->item[k].digest);
             share_tick(h->share, w->now_ms);
         }
     }
@@ -253,7 +253,7 @@ static void give_all(struct world *w, size_t host)
 {
     for (size_t i = 0; i < CONTENTS; i++) {
         w->host[host].has[i] = true;
-        share_have(w->host[host].share, &w->item[i].digest, w->now_ms);
+        share_have(w->host[host].share, &w->item[i].digest);
     }
 }
 
@@ -365,7 +365,7 @@ static void test_what_comes_along(void **state)
     fetcher->fetch_ms = w.now_ms + 17000;
     run(&w, 15000);
     fetcher->has[along] = true;
-    share_have(fetcher->share, &w.item[along].digest, w.now_ms);
+    share_have(fetcher->share, &w.item[along].digest);
     run(&w, 1000);
     for (size_t i = 0; i < 4; i++)
         assert_true(w.host[i].has[along] && !w.host[i].nobody[along]);
@@ -397,7 +397,7 @@ static void test_one_host_has_it(void **state)
 
     /* At rest again nothing is said, but for what may be left of it. */
     for (size_t i = 0; i < 4; i++)
-        share_rest(w.host[i].share, w.now_ms);
+        share_rest(w.host[i].share);
     run(&w, 60000);
     w.sent_bytes = 0;
     run(&w, 60000);
@@ -608,10 +608,10 @@ static void test_many_in_a_long_life(void **state)
     open_world(&w, 2);
     for (int i = 0; i < SHARE_HAVE_MAX + 100; i++) {
         struct content_digest d = {{1, (uint8_t)i, (uint8_t)(i >> 8)}};
-        share_have(w.host[0].share, &d, w.now_ms);
+        share_have(w.host[0].share, &d);
     }
     w.host[0].has[3] = true;
-    share_have(w.host[0].share, &w.item[3].digest, w.now_ms);
+    share_have(w.host[0].share, &w.item[3].digest);
     share_await(w.host[1].share, &w.item[3], 1, w.now_ms);
     run(&w, 5000);
     assert_true(w.host[1].has[3]);
@@ -625,7 +625,7 @@ static void test_the_giver_of_many(void **state)
         static struct world w;
         open_world(&w, HOSTS);
         w.host[who].has[3] = true;
-        share_have(w.host[who].share, &w.item[3].digest, w.now_ms);
+        share_have(w.host[who].share, &w.item[3].digest);
         for (size_t i = 0; i < HOSTS; i += 13) {
             share_giver(w.host[i].share, &w.host[who].id);
             meet(&w);
@@ -646,13 +646,13 @@ static void test_a_liar_that_was_mended(void **state)
     w.host[0].manner = LIES;
     for (size_t i = 3; i < 5; i++) {
         w.host[0].has[i] = true;
-        share_have(w.host[0].share, &w.item[i].digest, w.now_ms);
+        share_have(w.host[0].share, &w.item[i].digest);
     }
     share_await(w.host[1].share, &w.item[3], 1, w.now_ms);
     run(&w, 15000);
     assert_false(w.host[1].has[3]);
     assert_int_equal(w.host[1].named, 1);
-    share_rest(w.host[1].share, w.now_ms);
+    share_rest(w.host[1].share);
     w.host[0].manner = HONEST;
     share_await(w.host[1].share, &w.item[4], 1, w.now_ms);
     run(&w, 5000);

@@ -198,7 +198,7 @@ bool toml_entry_below(const char *text, const char *path, size_t index, struct t
             continue;
         const char *rest = item.path + strlen(wanted);
 
-        *out = (struct toml_entry){.is_heading = item.is_heading, .from = item.from, .to = item.to};
+        *out = (struct toml_entry){.is_heading = item.is_heading, .from = item.from};
         snprintf(out->key, sizeof(out->key), "%s", rest + (*rest == '.'));
         return true;
     }

@@ -37,7 +37,7 @@ int toml_set(const char *text, const char *path, const char *value, char **out, 
 struct toml_entry {
     char key[2 * TOML_PATH_BYTES]; /* the rest of its path, without quotes */
     bool is_heading;
-    size_t from, to; /* of a value */
+    size_t from; /* of a value */
 };
 
 /* The entry number `index`, from 0. False: there are no more. */

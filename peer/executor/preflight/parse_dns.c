@@ -16,10 +16,8 @@ static void add_server(struct parse_servers *out, const char *word)
     bool is_six = !is_four && inet_pton(AF_INET6, word, &six) == 1;
 
     if ((is_four && (ntohl(four.s_addr) >> 24 == 127 || four.s_addr == 0)) ||
-        (is_six && (IN6_IS_ADDR_LOOPBACK(&six) || IN6_IS_ADDR_UNSPECIFIED(&six)))) {
-        out->loopback = true;
+        (is_six && (IN6_IS_ADDR_LOOPBACK(&six) || IN6_IS_ADDR_UNSPECIFIED(&six))))
         return;
-    }
     for (size_t i = 0; i < out->count; i++) {
         if (strcmp(out->address[i], word) == 0)
             return;

@@ -12,8 +12,7 @@
 
 struct parse_servers {
     char address[DNS_SERVERS_MAX][46];
-    size_t count;  /* that others than this host itself can ask */
-    bool loopback; /* one is on this host's loopback */
+    size_t count; /* that others than this host itself can ask */
 };
 
 /* The name servers of a resolv.conf, or of a lease that dhclient or systemd-networkd has written. */

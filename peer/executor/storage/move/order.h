@@ -35,7 +35,6 @@ struct order {
     json_t *object, *details;
 };
 
-#define cleanup_order __attribute__((cleanup(order_fini)))
 void order_fini(struct order *o);
 
 /* KPEER_ENOTFOUND: the move with this id has no order. */
