@@ -16,7 +16,7 @@ static const json_t *find_member(const struct why *w, const char *who)
 
     found = found ? found : why_first(w->present, "name", who);
     for (size_t i = json_array_size(w->members); !found && i-- > 0;)
-        if (why_is(json_array_get(w->members, i), "name", who))
+        if (writer_is(json_array_get(w->members, i), "name", who))
             found = json_array_get(w->members, i);
     return found;
 }
@@ -32,7 +32,7 @@ static const json_t *find_self(const struct why *w)
 static bool is_well(const struct why *w, const json_t *member)
 {
     return member == w->self ? why_flag(w->status, "healthy")
-                             : why_is(member, "state", "alive") && why_is(member, "phase", "ready") &&
+                             : writer_is(member, "state", "alive") && writer_is(member, "phase", "ready") &&
                                    !*writer_text(member, "note");
 }
 
@@ -79,8 +79,8 @@ static json_t *name_not_ready(const struct why *w)
     const char *phase = writer_text(w->subject, "phase");
     char took[32];
 
-    writer_duration(took, sizeof took, why_number(w->subject, "phase_ms"));
-    if (why_is(w->subject, "phase", "ready"))
+    writer_duration(took, sizeof took, writer_number(w->subject, "phase_ms"));
+    if (writer_is(w->subject, "phase", "ready"))
         return json_sprintf("%s is ready, but: %s", subject_name(w),
                             *error ? error : "it has no verified address now");
     return json_sprintf("%s is not ready (%s, for %s)%s%s", subject_name(w), phase, took,
@@ -114,8 +114,8 @@ static json_t *name_work(const struct why *w)
 
     if (w->ready || json_array_size(w->causes))
         return json_null();
-    writer_duration(took, sizeof took, why_number(w->subject, "phase_ms"));
-    if (w->own && why_is(w->facts, "waiting", "apps"))
+    writer_duration(took, sizeof took, writer_number(w->subject, "phase_ms"));
+    if (w->own && writer_is(w->facts, "waiting", "apps"))
         return json_sprintf(
             "Services and DNS have not passed their check yet (%s); their pods may still be starting", took);
     return json_sprintf("no problem found%s; still working on: %s%s%s (%s)%s%.80s%s",
@@ -189,7 +189,7 @@ int why_judge(const json_t *picture, const char *about, json_t **out, struct err
                     .facts = json_object_get(status, "facts"),
                     .step = json_object_get(status, "step"),
                     .listens = json_object_get(status, "listens"),
-                    .expect = why_number(json_object_get(status, "election"), "expect"),
+                    .expect = writer_number(json_object_get(status, "election"), "expect"),
                     .faults = json_object_get(json_object_get(picture, "group"), "faults"),
                     .members = members,
                     .alive = alive,

@@ -16,7 +16,7 @@ void why_find_blocked_pods(struct why *w)
     const json_t *warnings = json_object_get(w->status, "preflight_warnings");
 
     if (!w->own || w->ready || !is_one_of(w->facts, "waiting", "probe apps") ||
-        why_number(w->self, "phase_ms") < LASTS_MS)
+        writer_number(w->self, "phase_ms") < LASTS_MS)
         return;
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         const json_t *each = json_array_get(warnings, i);
@@ -39,7 +39,7 @@ static bool is_covered(const json_t *cause, const json_t *condition, const json_
     const char *told = writer_text(cause, "text");
     const char *text = writer_text(condition, "cause");
 
-    if (why_is(condition, "name", "unreachable"))
+    if (writer_is(condition, "name", "unreachable"))
         return why_find_host(hosts, host) && is_one_of(cause, "kind", "absent master quorum");
     if (is_one_of(condition, "name", "masters-down two-clusters") &&
         is_one_of(cause, "kind", "master cluster"))
@@ -52,7 +52,7 @@ static void put_name(json_t *to, const json_t *condition)
 {
     json_object_update_missing_new(to, json_pack("{s:s, s:s, s:I}", "name", writer_text(condition, "name"),
                                                  "severity", writer_text(condition, "severity"), "age_s",
-                                                 why_number(condition, "age_s")));
+                                                 writer_number(condition, "age_s")));
 }
 
 /* The cause gets the condition's name, and its next step instead of a mere referral to that host. */
@@ -62,7 +62,7 @@ static void merge_condition(json_t *cause, const json_t *condition)
     const char *next = writer_text(condition, "next");
 
     put_name(cause, condition);
-    if (*next && why_is(cause, "next", TEXTF("%s`sudo kpeer why`", on_host)))
+    if (*next && writer_is(cause, "next", TEXTF("%s`sudo kpeer why`", on_host)))
         json_object_set_new(cause, "next", json_sprintf("%s%s", hint_names_host(next) ? "" : on_host, next));
 }
 
@@ -71,8 +71,8 @@ static json_t *find_note(const struct why *w, const json_t *condition)
     for (size_t i = 0; i < json_array_size(w->notes); i++) {
         json_t *note = json_array_get(w->notes, i);
 
-        if (why_is(note, "text", writer_text(condition, "cause")) &&
-            why_is(note, "next", writer_text(condition, "next")))
+        if (writer_is(note, "text", writer_text(condition, "cause")) &&
+            writer_is(note, "next", writer_text(condition, "next")))
             return note;
     }
     return NULL;
@@ -87,7 +87,7 @@ static void note_condition(struct why *w, const json_t *condition, json_t *host)
         json_array_append(json_object_get(note, "hosts"), host);
         return;
     }
-    note = why_note(w, writer_text(condition, why_is(condition, "source", "health") ? "name" : "source"),
+    note = why_note(w, writer_text(condition, writer_is(condition, "source", "health") ? "name" : "source"),
                     host, writer_text(condition, "next"), writer_text(condition, "cause"));
     put_name(note, condition);
 }

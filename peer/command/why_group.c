@@ -32,7 +32,7 @@ static void add_leftover(struct why *w, const json_t *gone, const char *stays, c
     for (size_t i = 0; i < json_array_size(w->alive); i++) {
         json_t *m = json_array_get(w->alive, i);
 
-        if (why_is(m, "cluster", id) || (m == w->self && why_is(w->cluster, "id", id)))
+        if (writer_is(m, "cluster", id) || (m == w->self && writer_is(w->cluster, "id", id)))
             json_array_append(hosts, m);
     }
     const char *who = json_array_size(hosts) == 1 ? "a host is" : "some hosts are";
@@ -49,7 +49,7 @@ static const char *foreign_cluster(const struct why *w)
     for (size_t i = 0; i < json_array_size(w->alive); i++) {
         const char *id = writer_text(json_array_get(w->alive, i), "cluster");
 
-        if (*id && !why_is(w->cluster, "id", id))
+        if (*id && !writer_is(w->cluster, "id", id))
             return id;
     }
     return "";
@@ -137,9 +137,9 @@ static const json_t *find_heir(const struct why *w)
     for (size_t i = 0; i < json_array_size(w->alive); i++) {
         const json_t *m = json_array_get(w->alive, i);
 
-        if (m != w->master && !why_is(m, "cluster", writer_text(w->cluster, "id")) &&
+        if (m != w->master && !writer_is(m, "cluster", writer_text(w->cluster, "id")) &&
             (is_endpoint(writer_text(w->cluster, "endpoint"), writer_text(m, "address")) ||
-             why_is(m, "name", writer_text(w->cluster, "founder_name"))))
+             writer_is(m, "name", writer_text(w->cluster, "founder_name"))))
             return m;
     }
     return NULL;
@@ -199,12 +199,12 @@ void why_find_quorum(struct why *w)
 
     if (w->cluster || !w->self)
         return;
-    if (why_is(w->facts, "waiting", "deadlock"))
+    if (writer_is(w->facts, "waiting", "deadlock"))
         add_go_over(w, "quorum", hosts, "a host still waits to create a cluster with hosts that are gone");
-    else if (why_is(w->facts, "waiting", "quorum") && all_replaced(w, hosts))
+    else if (writer_is(w->facts, "waiting", "quorum") && all_replaced(w, hosts))
         why_add(w, "quorum", w->here, "on this host only: " GO_OVER,
                 "this host waits to create a cluster with hosts that now have new identities");
-    else if (why_is(w->facts, "waiting", "quorum"))
+    else if (writer_is(w->facts, "waiting", "quorum"))
         why_add(
             w, "quorum", hosts,
             "start those that are missing; if they are permanently gone, on each host that is left: " GO_OVER,

@@ -95,8 +95,8 @@ static const char *name_of_node(const struct why *w, const json_t *node)
 {
     json_auto_t *others = why_select(w->members, "id", writer_text(node, "id"), false);
 
-    return why_is(node, "phase", "ready") && !why_find_host(others, node) ? writer_text(node, "name")
-                                                                          : "one of them";
+    return writer_is(node, "phase", "ready") && !why_find_host(others, node) ? writer_text(node, "name")
+                                                                             : "one of them";
 }
 
 /* A Node that took another address would be lost to its cluster. */
@@ -119,7 +119,7 @@ void why_find_clash(struct why *w)
 /* That nobody is heard follows. */
 void why_find_address(struct why *w)
 {
-    w->cut_off = why_is(w->facts, "error", "address");
+    w->cut_off = writer_is(w->facts, "error", "address");
     if (w->cut_off)
         why_add(w, "address", w->here, writer_text(w->status, "hint"), "%s", writer_text(w->status, "error"));
 }
@@ -129,7 +129,7 @@ void why_find_address(struct why *w)
 void why_find_one_way(struct why *w)
 {
     const char *deaf = why_sign(w, "deaf"), *unheard = why_sign(w, "unheard");
-    bool knocked = why_number(json_object_get(w->status, "heard"), "refused-links") > 0;
+    bool knocked = writer_number(json_object_get(w->status, "heard"), "refused-links") > 0;
     const char *next = TEXTF(OPEN_PORT, *deaf || *unheard ? "there" : "here");
     json_auto_t *hosts = hosts_at(w, deaf);
 
@@ -156,7 +156,7 @@ static bool find_other_number(struct why *w)
 
     json_array_foreach(w->alive, i, m)
     {
-        json_int_t expect = why_number(m, "expect");
+        json_int_t expect = writer_number(m, "expect");
 
         if (expect == w->expect)
             odd = m;
@@ -178,7 +178,7 @@ void why_find_too_few(struct why *w)
     size_t here = json_array_size(w->alive);
     char where[WHY_TEXT_BYTES];
     bool inviting = why_flag(w->status, "inviting");
-    bool keyed = !inviting && here == 1 && why_is(w->status, "trust", "key");
+    bool keyed = !inviting && here == 1 && writer_is(w->status, "trust", "key");
     json_auto_t *shared = why_select(w->listens, "address", PLACES_NAT_ADDRESS, false);
     const char *own = writer_text(w->status, "address");
 
@@ -217,7 +217,7 @@ void why_find_notes(struct why *w)
     size_t here = json_array_size(w->alive);
     const char *at = why_sign(w, "other-group");
 
-    if (why_is(w->status, "trust", "subnet") && w->expect > 0 && (json_int_t)here > w->expect)
+    if (writer_is(w->status, "trust", "subnet") && w->expect > 0 && (json_int_t)here > w->expect)
         why_note(w, "crowd", NULL,
                  "for a group of your own, on each of your hosts: `sudo kpeer leave --force`; then on one: "
                  "`sudo kpeer key generate`; copy the key as it explains; then on each: " UP_AGAIN,

@@ -7,25 +7,15 @@
 
 /* ---- objects ---- */
 
-bool why_is(const json_t *object, const char *key, const char *word)
-{
-    return strcmp(writer_text(object, key), word) == 0;
-}
-
 bool why_flag(const json_t *object, const char *key)
 {
     return json_is_true(json_object_get(object, key));
 }
 
-json_int_t why_number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 const json_t *why_first(const json_t *list, const char *key, const char *word)
 {
     for (size_t i = 0; *word && i < json_array_size(list); i++)
-        if (why_is(json_array_get(list, i), key, word))
+        if (writer_is(json_array_get(list, i), key, word))
             return json_array_get(list, i);
     return NULL;
 }
@@ -35,7 +25,7 @@ json_t *why_select(const json_t *list, const char *key, const char *word, bool w
     json_t *found = json_array();
 
     for (size_t i = 0; i < json_array_size(list); i++)
-        if (why_is(json_array_get(list, i), key, word) == wanted)
+        if (writer_is(json_array_get(list, i), key, word) == wanted)
             json_array_append(found, json_array_get(list, i));
     return found;
 }
@@ -44,17 +34,17 @@ json_t *why_select(const json_t *list, const char *key, const char *word, bool w
 
 bool why_absent(const json_t *member)
 {
-    return why_is(member, "state", "failed") || why_is(member, "state", "suspect");
+    return writer_is(member, "state", "failed") || writer_is(member, "state", "suspect");
 }
 
 bool why_left(const json_t *member)
 {
-    return why_is(member, "state", "left");
+    return writer_is(member, "state", "left");
 }
 
 bool why_evicted(const json_t *member)
 {
-    return why_left(member) && why_is(member, "note", "evicted");
+    return why_left(member) && writer_is(member, "note", "evicted");
 }
 
 /* How a member that is none any more went. */
@@ -65,7 +55,7 @@ const char *why_parting(const json_t *member)
 
 bool why_alive(const json_t *member)
 {
-    return why_is(member, "state", "alive");
+    return writer_is(member, "state", "alive");
 }
 
 const char *why_name(const json_t *member, char out[static WHY_HOST_BYTES])
@@ -96,7 +86,7 @@ const char *why_member_text(const struct why *w, const json_t *member, char out[
     char name[WHY_HOST_BYTES], ago[32];
     const char *note = writer_text(member, "note");
 
-    writer_duration(ago, sizeof ago, why_number(member, "last_heard_ms"));
+    writer_duration(ago, sizeof ago, writer_number(member, "last_heard_ms"));
     snprintf(out, WHY_TEXT_BYTES, "%s%s", why_name(member, name), member == w->master ? ", the master," : "");
     if (why_absent(member) && json_is_false(json_object_get(member, "heard")))
         text_append(out, WHY_TEXT_BYTES, " ", "has not been seen since the agent here started");
@@ -127,8 +117,8 @@ const json_t *why_find_host(const json_t *list, const json_t *host)
     for (size_t i = 0; host && i < json_array_size(list); i++) {
         const json_t *each = json_array_get(list, i);
 
-        if (why_is(each, "name", writer_text(host, "name")) &&
-            why_is(each, "address", writer_text(host, "address")))
+        if (writer_is(each, "name", writer_text(host, "name")) &&
+            writer_is(each, "address", writer_text(host, "address")))
             return each;
     }
     return NULL;
@@ -177,7 +167,7 @@ void why_add(struct why *w, const char *kind, const json_t *who, const char *nex
     for (size_t i = 0; i < json_array_size(w->causes); i++) {
         const json_t *told = json_array_get(w->causes, i);
 
-        if (why_is(told, "text", writer_text(cause, "text")) ||
+        if (writer_is(told, "text", writer_text(cause, "text")) ||
             (i < w->before && json_equal(json_object_get(told, "hosts"), json_object_get(cause, "hosts"))))
             return;
     }

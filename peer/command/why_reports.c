@@ -18,7 +18,7 @@ bool why_has_report(const json_t *member)
 bool why_is_reported(const struct why *w, const char *check)
 {
     for (size_t i = 0; i < json_array_size(w->members); i++)
-        if (*check && why_is(report_of(json_array_get(w->members, i)), "check", check))
+        if (*check && writer_is(report_of(json_array_get(w->members, i)), "check", check))
             return true;
     return false;
 }
@@ -32,7 +32,7 @@ static int rank_report(const struct why *w, const json_t *member)
     char unmarked[ERR_HINT_BYTES]; /* as an older member sends it */
 
     hint_plain(unmarked, sizeof unmarked, usual ? usual : "");
-    bool is_specific = usual && !why_is(report, "next", usual) && !why_is(report, "next", unmarked);
+    bool is_specific = usual && !writer_is(report, "next", usual) && !writer_is(report, "next", unmarked);
 
     return 4 * (*writer_text(report, "cause") != '\0') + 2 * is_specific + (member == w->subject);
 }
@@ -51,7 +51,7 @@ static struct affected find_affected(const struct why *w, const char *check)
     for (size_t i = 0; i < json_array_size(w->alive); i++) {
         json_t *m = json_array_get(w->alive, i);
 
-        if (!why_is(report_of(m), "check", check))
+        if (!writer_is(report_of(m), "check", check))
             continue;
         json_array_append(a.hosts, m);
         if (!a.best || rank_report(w, m) > rank_report(w, a.best))

@@ -99,7 +99,7 @@ static bool follows_another(const json_t *red, const json_t *check)
     };
 
     for (size_t i = 0; i < COUNT_OF(follows); i++)
-        if (why_is(check, "check", follows[i].check) && why_first(red, "check", follows[i].cause))
+        if (writer_is(check, "check", follows[i].check) && why_first(red, "check", follows[i].cause))
             return true;
     return false;
 }
@@ -108,7 +108,7 @@ static bool follows_another(const json_t *red, const json_t *check)
 static bool does_without(const struct why *w)
 {
     return why_flag(w->status, "rehearsal") &&
-           !(why_is(w->facts, "error", "step") && why_is(w->step, "name", "preflight"));
+           !(writer_is(w->facts, "error", "step") && writer_is(w->step, "name", "preflight"));
 }
 
 /* Whether kpeer is mending this host, or would as soon as its agent is started: nobody has to do it by hand.
@@ -118,14 +118,14 @@ static bool mends_itself(const struct why *w)
     if (!w->status)
         return !w->silent && !*writer_text(json_object_get(w->picture, "ending"), "text");
     return why_flag(w->step, "runs") &&
-           (why_is(w->step, "name", "inspect") || why_is(w->step, "name", "fix"));
+           (writer_is(w->step, "name", "inspect") || writer_is(w->step, "name", "fix"));
 }
 
 static void find_unfit(struct why *w)
 {
     json_auto_t *red = why_select(json_object_get(w->picture, "checks"), "level", "red", true);
 
-    if (why_is(w->facts, "error", "health"))
+    if (writer_is(w->facts, "error", "health"))
         return; /* as a member it has looked for the cause itself */
     for (size_t i = 0; w->own && !does_without(w) && i < json_array_size(red); i++) {
         const json_t *check = json_array_get(red, i);
@@ -210,7 +210,7 @@ static void find_told_causes(struct why *w)
 /* That the hosts have different versions follows from it. */
 static void find_stopped_upgrade(struct why *w)
 {
-    if (w->self && why_is(w->facts, "error", "upgrade"))
+    if (w->self && writer_is(w->facts, "error", "upgrade"))
         add_told(w, w->self, "step");
 }
 
@@ -222,7 +222,7 @@ static void find_error(struct why *w)
     const char *text = why_error(w, w->subject);
     json_auto_t *hosts = why_concerned(w);
 
-    if (*text && w->own && why_is(w->facts, "error", "check"))
+    if (*text && w->own && writer_is(w->facts, "error", "check"))
         why_add(w, "group", hosts, writer_text(w->status, "hint"), "%s", text);
     else if (*text)
         add_told(w, w->subject, "step");
@@ -260,14 +260,14 @@ static const char *step_hint(const char *step)
 
 static void find_stuck(struct why *w)
 {
-    json_int_t quiet = why_number(w->step, "quiet_ms");
+    json_int_t quiet = writer_number(w->step, "quiet_ms");
     const char *last = writer_text(w->step, "last"), *name = writer_text(w->step, "name");
     bool loads = text_after(last, "download: ") || text_after(last, "images: ");
     char took[32], still[32];
 
     if (!w->own || w->ready || !why_flag(w->step, "runs") || quiet < (loads ? DOWNLOAD_MS : QUIET_MS))
         return;
-    writer_duration(took, sizeof took, why_number(w->step, "for_ms"));
+    writer_duration(took, sizeof took, writer_number(w->step, "for_ms"));
     writer_duration(still, sizeof still, quiet);
     why_add(w, "step", w->here, step_hint(name),
             "%s has run for %s here, and reported nothing new for %s%s%s", name, took, still,
@@ -278,7 +278,7 @@ static void find_admission_error(struct why *w)
 {
     const json_t *e = json_object_get(w->status, "admission_error");
 
-    if (!w->ready && json_is_object(e) && why_is(e, "id", writer_text(w->subject, "id")))
+    if (!w->ready && json_is_object(e) && writer_is(e, "id", writer_text(w->subject, "id")))
         why_add(w, "step", w->here, *writer_text(e, "next") ? writer_text(e, "next") : step_hint(""),
                 "%s for %s fails on the master: %s", writer_text(e, "step"), writer_text(w->subject, "name"),
                 writer_text(e, "text"));
@@ -287,9 +287,9 @@ static void find_admission_error(struct why *w)
 /* Whether a member installs its packages, pulls images or starts the control plane. */
 static bool is_setting_up(const struct why *w, const json_t *member)
 {
-    return why_is(member, "phase", "initialising") ||
+    return writer_is(member, "phase", "initialising") ||
            (!w->cluster &&
-            (why_is(member, "phase", "preparing") || json_is_null(json_object_get(member, "kubernetes"))));
+            (writer_is(member, "phase", "preparing") || json_is_null(json_object_get(member, "kubernetes"))));
 }
 
 /* That takes minutes on a small machine, which tells of its own troubles. */
@@ -299,7 +299,7 @@ static bool makes_master(const struct why *w)
         const json_t *m = json_array_get(w->members, i);
 
         if (m != w->self && !why_absent(m) && !why_left(m) && is_setting_up(w, m) &&
-            why_number(m, "phase_ms") < FOUNDING_MS)
+            writer_number(m, "phase_ms") < FOUNDING_MS)
             return true;
     }
     return false;
@@ -308,14 +308,14 @@ static bool makes_master(const struct why *w)
 /* Nobody does anything about it unless it is told. */
 static void find_waiting(struct why *w)
 {
-    json_int_t for_ms = why_number(w->subject, "phase_ms");
+    json_int_t for_ms = writer_number(w->subject, "phase_ms");
     const char *hint = writer_text(w->status, "hint");
     char took[32];
 
-    if (!w->own || w->ready || !*waits_for(w) || why_is(w->facts, "waiting", "step") ||
-        why_is(w->facts, "waiting", "apps") || (!*hint && (for_ms < STALE_MS || makes_master(w))))
+    if (!w->own || w->ready || !*waits_for(w) || writer_is(w->facts, "waiting", "step") ||
+        writer_is(w->facts, "waiting", "apps") || (!*hint && (for_ms < STALE_MS || makes_master(w))))
         return;
-    if (!*hint && why_is(w->facts, "waiting", "probe"))
+    if (!*hint && writer_is(w->facts, "waiting", "probe"))
         hint = "allow traffic between pods in each firewall on the way; for the error, on the master: `sudo "
                "kpeer why`";
     writer_duration(took, sizeof took, for_ms);
@@ -332,7 +332,7 @@ static void find_few_masters(struct why *w)
 
     if (w->own && *missing && *hint)
         why_add(w, "masters", w->here, hint, "the cluster has %lld of %lld masters: %s",
-                why_number(masters, "count"), why_number(masters, "wanted"), missing);
+                writer_number(masters, "count"), writer_number(masters, "wanted"), missing);
 }
 
 /* ---- in order ---- */

@@ -48,9 +48,7 @@ struct why {
 
 /* ---- objects, and arrays of them; all may be NULL ---- */
 
-bool why_is(const json_t *object, const char *key, const char *word);
 bool why_flag(const json_t *object, const char *key);
-json_int_t why_number(const json_t *object, const char *key);
 
 /* The first object that has this word, which is not empty; NULL: none has. */
 const json_t *why_first(const json_t *list, const char *key, const char *word);
