@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "protocol/base/mem.h"
+#include "peer/base/text.h"
 
 #define NAME_MAX_CHARACTERS   63
 #define PREFIX_MAX_CHARACTERS 253
@@ -75,12 +75,11 @@ static bool may_kubelet_set(const char *key)
         "failure-domain.beta.kubernetes.io/zone",
         "failure-domain.beta.kubernetes.io/region",
         "beta.kubernetes.io/instance-type",
+        NULL,
     };
 
-    for (size_t i = 0; i < COUNT_OF(keys); i++)
-        if (strcmp(key, keys[i]) == 0)
-            return true;
-    return is_in_domain(key, "node.kubernetes.io") || is_in_domain(key, "kubelet.kubernetes.io");
+    return text_is_one_of(key, keys) || is_in_domain(key, "node.kubernetes.io") ||
+           is_in_domain(key, "kubelet.kubernetes.io");
 }
 
 static int check_key(const char *key, bool is_taint, struct err *err)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/text.h"
 #include "protocol/base/mem.h"
 
 #define HUB "docker.io/"
@@ -146,16 +147,13 @@ bool reference_same(const char *a, const char *b)
 
 bool reference_is_public(const char *name)
 {
-    static const char *const all[] = {"registry.k8s.io", "k8s.gcr.io", "docker.io",
-                                      "quay.io",         "ghcr.io",    "gcr.io"};
+    static const char *const all[] = {"registry.k8s.io", "k8s.gcr.io", "docker.io", "quay.io",
+                                      "ghcr.io",         "gcr.io",     NULL};
     char full[REFERENCE_BYTES], registry[REFERENCE_BYTES];
     if (!reference_full(name, full))
         return false;
     reference_registry(full, registry);
-    for (size_t i = 0; i < COUNT_OF(all); i++)
-        if (strcmp(registry, all[i]) == 0)
-            return true;
-    return false;
+    return text_is_one_of(registry, all);
 }
 
 bool reference_is_aliyun(const char *prefix)

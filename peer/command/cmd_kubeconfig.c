@@ -8,6 +8,7 @@
 #include "peer/base/account.h"
 #include "peer/base/file.h"
 #include "peer/base/kubeconfigs.h"
+#include "peer/base/text.h"
 #include "peer/command/command.h"
 #include "peer/command/kubeconfig.h"
 #include "protocol/base/mem.h"
@@ -29,7 +30,7 @@ static void note_renewal(const struct call *call, uid_t uid, const char *home)
 /* Whether sudo gave somebody a shell, as `sudo -i` does: what is typed there is root's, and so is kubectl. */
 static bool is_root_shell(const char *command)
 {
-    static const char *const shells[] = {"sh", "bash", "dash", "zsh", "ksh", "fish", "su"};
+    static const char *const shells[] = {"sh", "bash", "dash", "zsh", "ksh", "fish", "su", NULL};
     char program[64];
     const char *name;
 
@@ -37,10 +38,7 @@ static bool is_root_shell(const char *command)
         return false;
     snprintf(program, sizeof program, "%.*s", (int)strcspn(command, " "), command);
     name = strrchr(program, '/') ? strrchr(program, '/') + 1 : program;
-    for (size_t i = 0; i < COUNT_OF(shells); i++)
-        if (strcmp(name, shells[i]) == 0)
-            return true;
-    return false;
+    return text_is_one_of(name, shells);
 }
 
 /* A machine that was never a member needs no agent to have kubectl. A kubeconfig that is there stays. */

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/command/daemon.h"
 #include "peer/command/outcome.h"
 #include "peer/command/rehearsal.h"
@@ -13,20 +14,16 @@
 #include "peer/config/config_own.h"
 #include "peer/config/keysource.h"
 #include "peer/config/mirror.h"
-#include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
 #include "protocol/trust/invite.h"
 
 /* What changes the host is not broken off for new settings. */
 static bool is_busy(const struct up *up)
 {
-    static const char *const steps[] = {"fix", "kubeadm-init", "kubeadm-join", "kubeadm-reset", "undo"};
+    static const char *const steps[] = {"fix", "kubeadm-init", "kubeadm-join", "kubeadm-reset", "undo", NULL};
     const json_t *step = json_object_get(up->status.last, "step");
 
-    for (size_t i = 0; json_is_true(json_object_get(step, "runs")) && i < COUNT_OF(steps); i++)
-        if (strcmp(writer_text(step, "name"), steps[i]) == 0)
-            return true;
-    return false;
+    return json_is_true(json_object_get(step, "runs")) && text_is_one_of(writer_text(step, "name"), steps);
 }
 
 static int await_step(struct up *up, struct err *err)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/command/progress.h"
 #include "peer/config/config_load.h"
 #include "peer/config/config_report.h"
@@ -42,17 +43,11 @@ static bool is_given(const char *origin)
 /* A cluster was built with these, or the agent is found by them. */
 static bool is_fixed(const struct config_key *key, bool in_cluster)
 {
-    static const char *const always[] = {"state_dir", "run_dir", "dry_run"};
-    static const char *const then[] = {"name",     "role",         "trust",  "key_file",
-                                       "pod_cidr", "service_cidr", "masters"};
+    static const char *const always[] = {"state_dir", "run_dir", "dry_run", NULL};
+    static const char *const then[] = {"name",     "role",         "trust",   "key_file",
+                                       "pod_cidr", "service_cidr", "masters", NULL};
 
-    for (size_t i = 0; i < COUNT_OF(always); i++)
-        if (strcmp(key->key, always[i]) == 0)
-            return true;
-    for (size_t i = 0; in_cluster && i < COUNT_OF(then); i++)
-        if (strcmp(key->key, then[i]) == 0)
-            return true;
-    return false;
+    return text_is_one_of(key->key, always) || (in_cluster && text_is_one_of(key->key, then));
 }
 
 static void add_text(char *out, size_t room, const char *key, const char *value)

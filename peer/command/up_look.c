@@ -4,7 +4,6 @@
 #include "peer/base/text.h"
 #include "peer/command/assess.h"
 #include "peer/command/up.h"
-#include "protocol/base/mem.h"
 #include "protocol/trust/invite.h"
 
 #define WAITING_MS 1500  /* what lasts shorter is not worth a line */
@@ -50,13 +49,10 @@ void up_disconnect(struct up *up)
 /* What it is at, or what comes by itself, is no line: a cause is told once it lasts. */
 static bool needs_somebody(const struct up *up)
 {
-    static const char *const own[] = {"", "step", "settling", "decided", "ticket", "probe", "apps"};
+    static const char *const own[] = {"", "step", "settling", "decided", "ticket", "probe", "apps", NULL};
     const char *what = writer_text(json_object_get(up->status.last, "facts"), "waiting");
 
-    for (size_t i = 0; i < COUNT_OF(own); i++)
-        if (strcmp(what, own[i]) == 0)
-            return false;
-    return true;
+    return !text_is_one_of(what, own);
 }
 
 /* Whether a user may still be on the way to other hosts with the code. An invited host does not know when the

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/formats/yamljson.h"
 #include "protocol/base/mem.h"
 
@@ -143,11 +144,9 @@ static void compare_list(json_t *edits, const json_t *generated, const json_t *p
 
 static bool is_compared_apart(const char *key)
 {
-    static const char *const keys[] = {"command", "args", "env", "volumeMounts", "volumes", "containers"};
-    for (size_t i = 0; i < COUNT_OF(keys); i++)
-        if (strcmp(keys[i], key) == 0)
-            return true;
-    return false;
+    static const char *const keys[] = {"command", "args",       "env", "volumeMounts",
+                                       "volumes", "containers", NULL};
+    return text_is_one_of(key, keys);
 }
 
 static void compare_fields(json_t *edits, json_t *before, json_t *now, const char *prefix)
