@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
@@ -17,16 +18,11 @@
 #define STUCK_S         30 /* a pod that has not started, or is not ready, after so long has a reason */
 #define RECENT_S        90 /* kube-proxy retries a failed sync every 30 s */
 
-static const json_t *get_list(const json_t *object, const char *part, const char *name)
-{
-    return json_object_get(part ? json_object_get(object, part) : object, name);
-}
-
 /* ---- roles ---- */
 
 static bool mounts_host_path(const json_t *pod, const char *prefix)
 {
-    const json_t *volumes = get_list(pod, "spec", "volumes");
+    const json_t *volumes = yamljson_at(pod, "spec.volumes");
 
     for (size_t i = 0; i < json_array_size(volumes); i++)
         if (text_after(apps_text(json_array_get(volumes, i), "hostPath", "path", NULL), prefix))
@@ -36,7 +32,7 @@ static bool mounts_host_path(const json_t *pod, const char *prefix)
 
 static bool serves_dns(const json_t *pod)
 {
-    const json_t *containers = get_list(pod, "spec", "containers");
+    const json_t *containers = yamljson_at(pod, "spec.containers");
 
     for (size_t i = 0; i < json_array_size(containers); i++) {
         const json_t *ports = json_object_get(json_array_get(containers, i), "ports");
@@ -54,7 +50,7 @@ static bool serves_dns(const json_t *pod)
 
 static const json_t *get_owner(const json_t *pod)
 {
-    return json_array_get(get_list(pod, "metadata", "ownerReferences"), 0);
+    return json_array_get(yamljson_at(pod, "metadata.ownerReferences"), 0);
 }
 
 enum pod_role cause_role(const json_t *pod)
@@ -71,7 +67,7 @@ enum pod_role cause_role(const json_t *pod)
     if (*apps_text(pod, "metadata", "annotations", MIRROR, NULL) &&
         strcmp(apps_text(pod, "metadata", "labels", "tier", NULL), "control-plane") == 0)
         return POD_PLANE;
-    if (!json_is_true(get_list(pod, "spec", "hostNetwork")) ||
+    if (!json_is_true(yamljson_at(pod, "spec.hostNetwork")) ||
         strcmp(apps_text(get_owner(pod), "kind", NULL), "DaemonSet") != 0)
         return POD_OTHER;
     if (cni_is_network_pod(pod))
@@ -102,7 +98,7 @@ static void name_owner(const json_t *pod, struct pod_failure *f)
 
 void cause_name_pod(const json_t *pod, struct pod_failure *out)
 {
-    const json_t *volumes = get_list(pod, "spec", "volumes");
+    const json_t *volumes = yamljson_at(pod, "spec.volumes");
 
     *out = (struct pod_failure){.space = apps_text(pod, "metadata", "namespace", NULL),
                                 .name = apps_text(pod, "metadata", "name", NULL),
@@ -118,7 +114,7 @@ void cause_name_pod(const json_t *pod, struct pod_failure *out)
 
 static void name_container(const json_t *pod, const json_t *status, struct pod_failure *f)
 {
-    const json_t *containers = get_list(pod, "spec", "containers");
+    const json_t *containers = yamljson_at(pod, "spec.containers");
 
     f->container = apps_text(status, "name", NULL);
     f->memory = "";
@@ -179,7 +175,7 @@ static bool take_exit(const struct pod_check *c, const json_t *terminated, json_
 static bool check_running(const struct pod_check *c, const json_t *status, json_int_t start)
 {
     time_t age = parse_age(apps_text(status, "state", "running", "startedAt", NULL), c->now);
-    const json_t *last = get_list(status, "lastState", "terminated");
+    const json_t *last = yamljson_at(status, "lastState.terminated");
     struct pod_failure *f = c->failure;
 
     if (start > 1 && is_crash(last) && age < SETTLED_S)
@@ -200,16 +196,16 @@ static bool check_running(const struct pod_check *c, const json_t *status, json_
 static bool check_container(const struct pod_check *c, const json_t *status)
 {
     const char *waiting = apps_text(status, "state", "waiting", "reason", NULL);
-    const json_t *terminated = get_list(status, "state", "terminated");
+    const json_t *terminated = yamljson_at(status, "state.terminated");
     json_int_t start = json_integer_value(json_object_get(status, "restartCount"));
 
     name_container(c->pod, status, c->failure);
-    if (get_list(status, "state", "running"))
+    if (yamljson_at(status, "state.running"))
         return check_running(c, status, start);
     if (terminated)
         return start > 0 && is_crash(terminated) && take_exit(c, terminated, start);
     if (strcmp(waiting, "CrashLoopBackOff") == 0)
-        return take_exit(c, get_list(status, "lastState", "terminated"), start);
+        return take_exit(c, yamljson_at(status, "lastState.terminated"), start);
     if (!*waiting || strcmp(waiting, "ContainerCreating") == 0 || strcmp(waiting, "PodInitializing") == 0)
         return false;
     c->failure->state = "cannot start";
@@ -235,12 +231,12 @@ static bool check_stuck(const struct pod_check *c)
 bool cause_find_failure(struct exec_ctx *ctx, const json_t *pod, bool suspected, time_t now,
                         struct pod_failure *out)
 {
-    static const char *const lists[] = {"initContainerStatuses", "containerStatuses"};
+    static const char *const lists[] = {"status.initContainerStatuses", "status.containerStatuses"};
     const struct pod_check c = {ctx, pod, suspected, now, out};
 
     cause_name_pod(pod, out);
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
-        const json_t *statuses = get_list(pod, "status", lists[i]);
+        const json_t *statuses = yamljson_at(pod, lists[i]);
 
         for (size_t k = 0; k < json_array_size(statuses); k++)
             if (check_container(&c, json_array_get(statuses, k)))

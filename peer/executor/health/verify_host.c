@@ -8,6 +8,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/waiting.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/system/dial.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/health/probes.h"
@@ -80,12 +81,10 @@ enum outcome verify_node_port(struct probing *p)
 /* This host's own address if the Service has it, else its first one; "": none. */
 static const char *choose_ingress(const json_t *service, const char *own)
 {
-    const json_t *all =
-        json_object_get(json_object_get(json_object_get(service, "status"), "loadBalancer"), "ingress");
+    const json_t *all = yamljson_at(service, "status.loadBalancer.ingress");
 
-    for (size_t i = 0; i < json_array_size(all); i++)
-        if (strcmp(apps_text(json_array_get(all, i), "ip", NULL), own) == 0)
-            return own;
+    if (yamljson_find(all, "ip", own))
+        return own;
     return apps_text(json_array_get(all, 0), "ip", NULL);
 }
 

@@ -16,6 +16,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/system/dial.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
@@ -49,20 +50,15 @@ static bool is_hosts_address(const struct apps_look *l, const char *address)
     return false;
 }
 
-static const json_t *spec_field(const json_t *item, const char *name)
-{
-    return json_object_get(json_object_get(item, "spec"), name);
-}
-
 static size_t count_ports(const json_t *item)
 {
-    return json_array_size(spec_field(item, "ports"));
+    return json_array_size(yamljson_at(item, "spec.ports"));
 }
 
 /* `field` is "port" or "nodePort". */
 static uint32_t port_at(const json_t *item, size_t i, const char *field)
 {
-    const json_t *port = json_array_get(spec_field(item, "ports"), i);
+    const json_t *port = json_array_get(yamljson_at(item, "spec.ports"), i);
     const char *name = apps_text(port, "protocol", NULL);
     enum apps_protocol protocol = strcmp(name, "UDP") == 0    ? APPS_UDP
                                   : strcmp(name, "SCTP") == 0 ? APPS_SCTP
@@ -94,8 +90,7 @@ static void set_standing(struct service *s)
 
 static void read_service(const struct apps_look *l, struct service *s, json_t *item)
 {
-    json_t *ingress =
-        json_object_get(json_object_get(json_object_get(item, "status"), "loadBalancer"), "ingress");
+    json_t *ingress = yamljson_at(item, "status.loadBalancer.ingress");
     size_t addresses = json_array_size(ingress);
     bool on_host = false;
     *s = (struct service){.item = item,
@@ -159,12 +154,12 @@ static bool name_service(char reason[static REASON_BYTES], uint32_t port, const 
 /* As a node port, or on a host's address in its externalIPs. */
 static bool opens_on_hosts(const struct apps_look *l, const json_t *item, uint32_t port)
 {
-    const json_t *external = spec_field(item, "externalIPs");
+    const json_t *external = yamljson_at(item, "spec.externalIPs");
     for (size_t i = 0; i < json_array_size(external); i++)
         if (is_hosts_address(l, apps_text(json_array_get(external, i), NULL)) && has_port(item, "port", port))
             return true;
     return has_port(item, "nodePort", port) ||
-           json_integer_value(spec_field(item, "healthCheckNodePort")) == port;
+           json_integer_value(yamljson_at(item, "spec.healthCheckNodePort")) == port;
 }
 
 static bool find_conflict(const struct apps_look *l, const struct service *all, const struct service *s,

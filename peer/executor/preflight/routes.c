@@ -24,11 +24,6 @@ static json_t *ask_ip(struct exec_ctx *ctx, const char *const *argv)
     return text ? json_loads(text, 0, NULL) : NULL;
 }
 
-static bool has_value(const json_t *entry, const char *key, const char *value)
-{
-    return strcmp(yamljson_text(entry, key), value) == 0;
-}
-
 /* A rule has the prefix length in a field of its own. "all", "default" and no value mean 0.0.0.0/0. */
 static struct parse_net net_of(const json_t *entry, const char *key)
 {
@@ -72,16 +67,16 @@ static const json_t *find_route(const struct search *q, const json_t *rule)
         struct parse_net to = net_of(route, "dst");
         const char *link = yamljson_text(route, "dev");
 
-        if (!has_value(route, "table", yamljson_text(rule, "table")) || strcmp(link, CNI_BRIDGE) == 0 ||
+        if (!yamljson_is(route, "table", yamljson_text(rule, "table")) || strcmp(link, CNI_BRIDGE) == 0 ||
             strcmp(link, "kube-ipvs0") == 0 || cni_builtin.owns_link(link) ||
             (suppress && __builtin_popcount(to.mask) <= json_integer_value(suppress)))
             continue;
-        if (net_covers(q->net, to) && !has_value(route, "type", "throw"))
+        if (net_covers(q->net, to) && !yamljson_is(route, "type", "throw"))
             return route;
         if (q->is_pods && net_covers(to, q->net) && (!around || to.mask > net_of(around, "dst").mask))
             around = route;
     }
-    return has_value(around, "type", "throw") ? NULL : around;
+    return yamljson_is(around, "type", "throw") ? NULL : around;
 }
 
 static void report_route(struct check_run *s, const struct search *q, const json_t *rule, const json_t *route)
@@ -110,11 +105,12 @@ static bool check_network(struct check_run *s, struct search *q, const char *cid
         return false;
     for (size_t i = 0; i < json_array_size(q->rules); i++) {
         const json_t *rule = json_array_get(q->rules, i);
-        bool is_own = (s->member || s->own_half) && has_value(rule, "table", "local"); /* a DNS cache, say */
+        bool is_own =
+            (s->member || s->own_half) && yamljson_is(rule, "table", "local"); /* a DNS cache, say */
 
         if (is_own || !*yamljson_text(rule, "table") || !rule_applies(q, rule))
             continue;
-        if (has_value(rule, "table", "main") && net_covers(net_of(rule, "dst"), q->net))
+        if (yamljson_is(rule, "table", "main") && net_covers(net_of(rule, "dst"), q->net))
             break;
         const json_t *route = find_route(q, rule);
         if (route) {
