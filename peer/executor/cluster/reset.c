@@ -14,6 +14,7 @@
 #include "peer/base/file.h"
 #include "peer/base/kubeconfigs.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/preflight/host.h"
 #include "peer/executor/etcd/aside.h"
@@ -127,8 +128,8 @@ static void remove_pods(struct exec_ctx *ctx)
  * its ports for another program's. */
 static bool stop_control_plane(struct exec_ctx *ctx)
 {
-    for (unsigned waited_ms = 0; host_kill_control_plane(ctx); waited_ms += KILL_MS)
-        if (waited_ms >= SHORT_MS || exec_pause(ctx, KILL_MS, NULL) != 0)
+    for (uint64_t until_ms = clock_ms() + SHORT_MS; host_kill_control_plane(ctx);)
+        if (!waiting_until(ctx, until_ms, KILL_MS))
             return false;
     return true;
 }
