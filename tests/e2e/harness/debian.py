@@ -5,11 +5,10 @@ import pathlib
 import shutil
 import subprocess
 import tempfile
-import threading
 
+from .cache import locked
 from .lab import Host, kubernetes
 
-LOCK = threading.Lock()
 UNPACK = """. /etc/os-release
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' "Codename: $VERSION_CODENAME" | head -1)
 echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" > sources.list
@@ -24,9 +23,8 @@ dpkg -x ./*.deb root"""
 def download(*names: str) -> pathlib.Path:
     """A cached directory: `debs` is an apt repository of exactly these packages, and `root` has their files."""
     directory = kubernetes.cache() / "debian" / hashlib.sha256(" ".join(names).encode()).hexdigest()[:16]
-    with LOCK:
+    with locked(directory):
         if not directory.exists():
-            directory.parent.mkdir(exist_ok=True)
             partial = pathlib.Path(tempfile.mkdtemp(dir=directory.parent))
             subprocess.run(["sh", "-ec", 'mkdir debs; cd debs; apt-get -qq -o APT::Sandbox::User=root download "$@"; '
                             'apt-ftparchive packages . > Packages; for each in *.deb; do dpkg -x "$each" ../root; done',
@@ -46,9 +44,8 @@ def download_with_dependencies(*names: str) -> pathlib.Path:
 def unpack_from(release: str, name: str) -> pathlib.Path:
     """A cached directory with the files of a package of another Debian release, from this machine's mirror."""
     directory = kubernetes.cache() / "debian" / f"{name}@{release}"
-    with LOCK:
+    with locked(directory):
         if not directory.exists():
-            directory.parent.mkdir(exist_ok=True)
             with tempfile.TemporaryDirectory(dir=directory.parent) as scratch:
                 subprocess.run(["bash", "-ec", UNPACK, "bash", release, name], check=True, cwd=scratch,
                                capture_output=True)

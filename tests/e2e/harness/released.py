@@ -6,8 +6,8 @@ import re
 import shutil
 import subprocess
 import tempfile
-import threading
 
+from .cache import locked
 from .full import CACHE, CTR
 from .lab import CONFIG, Skip, write_program
 
@@ -20,13 +20,12 @@ IMAGES = {"flannel": "docker.io/flannel/flannel:v0.22.3",
           "flannel-cni-plugin": "docker.io/flannel/flannel-cni-plugin:v1.2.0"}
 KUBELET_KEEP = "/etc/kubernetes/manifests/.kubelet-keep"  # of the package; that release takes it for a cluster
 TOP = pathlib.Path(__file__).resolve().parents[3]
-BUILDING = threading.Lock()
 
 
-def released(commit=COMMIT):
-    """Where its program is; built once."""
-    kept = CACHE / f"released/{commit}/kpeer"
-    with BUILDING:
+def released(commit=COMMIT, name="kpeer"):
+    """Where its program is, or with the name kpeer.deb its package; built once."""
+    kept = CACHE / f"released/{commit}/{name}"
+    with locked(kept):
         if not kept.exists():
             build(commit, kept)
     return kept
@@ -34,6 +33,7 @@ def released(commit=COMMIT):
 
 def build(commit, kept):
     """Without optimization, which takes half the time."""
+    target, pattern = ("package", "kpeer_*.deb") if kept.suffix == ".deb" else ("kpeer", "kpeer")
     configure = ["--preset", "dev", "-B", "build", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=",
                  "-DCMAKE_C_COMPILER_LAUNCHER=", "-DBUILD_TESTING=OFF"]
     with tempfile.TemporaryDirectory(prefix="kpeer-released-") as folder:
@@ -41,11 +41,10 @@ def build(commit, kept):
         if archive.returncode:
             raise Skip(f"this checkout has no commit {commit}: {archive.stderr.decode().strip()}")
         subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-        for words in (configure, ["--build", "build", "--target", "kpeer"]):
+        for words in (configure, ["--build", "build", "--target", target]):
             subprocess.run(["cmake", *words], cwd=folder, check=True, capture_output=True)
-        kept.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(f"{folder}/build/kpeer", kept.with_suffix(".new"))
-        kept.with_suffix(".new").rename(kept)
+        shutil.copy(next(pathlib.Path(folder, "build").glob(pattern)), kept.with_name(f"{kept.name}.new"))
+        kept.with_name(f"{kept.name}.new").rename(kept)
 
 
 def install_release(host, commit=BEFORE_CONFIG_APPLY):
