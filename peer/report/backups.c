@@ -78,10 +78,10 @@ void report_backup_conditions(const struct node *node, struct conditions *list)
     json_auto_t *r = report_backups(&status);
     const char *next = "on the master: `sudo kpeer backup`";
 
-    if (*writer_text(r, "damage") && !strstr(status.error, PHRASE_DAMAGED))
+    if (*writer_text(r, "damage"))
         conditions_add(list, CLUSTER_CONDITION("repository-damaged", CONDITION_BACKUP, SEVERITY_ERROR),
                        REPOSITORY_DAMAGE_HINT, PHRASE_DAMAGED "%s", writer_text(r, "damage"));
-    if (status.error[0])
+    if (status.error[0] && !(*writer_text(r, "damage") && strstr(status.error, PHRASE_DAMAGED)))
         conditions_add(list, CLUSTER_CONDITION("backup-failed", CONDITION_BACKUP, SEVERITY_WARNING),
                        status.hint[0] ? status.hint : next, "the last backup to the repository failed: %s",
                        status.error);
@@ -95,8 +95,9 @@ void report_backup_conditions(const struct node *node, struct conditions *list)
         list_claims(json_object_get(r, "claims"), list);
     if (*writer_text(r, "settings_warning"))
         conditions_add(list, CLUSTER_CONDITION("backup-settings", CONDITION_BACKUP, SEVERITY_WARNING),
-                       "correct that file on the master, then: `sudo kpeer backup`", "%s",
-                       writer_text(r, "settings_warning"));
+                       "correct the file, then: `sudo kpeer config set backup.credentials_file=FILE` and "
+                       "`sudo kpeer backup`",
+                       "%s", writer_text(r, "settings_warning"));
     if (json_is_false(json_object_get(r, "password_shown")))
         conditions_add(
             list, CLUSTER_CONDITION("backup-password", CONDITION_BACKUP, SEVERITY_WARNING), next,

@@ -93,6 +93,7 @@ def assert_damage_is_handled(master: Host, worker: Host, claim: str, made: str) 
     assert "is damaged" in worker.kpeer("status").text
     worker.kpeer("metrics").expect(0, "kpeer_repository_damaged 1")
     master.kpeer("backup", seconds=SECONDS).expect(1, "is damaged")
+    master.kpeer("metrics").expect(0, 'condition="repository-damaged".*severity="error"')
 
     failed = restore(master, "--all", "--from", made).expect(1, "such as big")
     salvaged, = {*re.findall(r"as volume (\S+)", failed.text)}

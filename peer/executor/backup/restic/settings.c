@@ -191,7 +191,9 @@ int settings_check(const json_t *settings, struct err *err)
         return 0;
     err_set(err, KPEER_EIO, "%s holds no repository (%s): is its drive mounted on this host?", location,
             strerror(errno));
-    return err_hint(err, "mount the drive; or to create a new repository there: " CREATE);
+    return err_hint(
+        err,
+        "mount the drive, or run this on the master that has it; to create a new repository there: " CREATE);
 }
 
 /* An empty mount point cannot be told from a directory that is meant to be on the host's disk. */
