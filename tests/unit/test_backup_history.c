@@ -211,6 +211,8 @@ static void test_the_policy_is_stored_with_the_backups(void **state)
     cfg.backup_keep = 1;
     cfg.backup_keep_is_default = false;
     expect_kept("04 02", 0);
+    json_object_set_new(ledger, "pruned", json_string("1")); /* a new day ends the hold, a setting does not */
+    expect_kept("04 02", 0);
     complete(3, NULL, ""); /* the clock is set back */
     expect_kept("03", 0);
 }

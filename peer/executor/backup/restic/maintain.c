@@ -121,15 +121,16 @@ static int prune_daily(struct exec_ctx *ctx, const json_t *settings, struct err 
     if (ledger_read(ctx, &ledger, err))
         return err->code;
     const struct executor_config *cfg = ctx->cfg;
-    const char *today = TEXTF("%lld %u %u %u %u", (long long)(time(NULL) / RETENTION_DAY_S), cfg->backup_keep,
-                              cfg->backup_keep_daily, cfg->backup_keep_weekly, cfg->backup_keep_monthly);
+    long long day = time(NULL) / RETENTION_DAY_S;
+    const char *today = TEXTF("%lld %u %u %u %u", day, cfg->backup_keep, cfg->backup_keep_daily,
+                              cfg->backup_keep_weekly, cfg->backup_keep_monthly);
     if (json_object_get(ledger, "damage") || yamljson_is(ledger, "pruned", today))
         return 0;
     if (history_open(&h, ctx, settings, err) || prune_run(&h, err))
         return err_wrap(err, "cannot delete old backups");
     for (size_t i = 0; (backup = json_array_get(h.backups, i)) != NULL; i++)
         inherited += yamljson_flag(backup, "ancestor") && !yamljson_flag(backup, "own");
-    json_t *changes = age_holds(ledger);
+    json_t *changes = number_in(ledger, "pruned") == day ? json_object() : age_holds(ledger);
     json_object_update_new(changes,
                            json_pack("{s:s,s:s}", "pruned", today, "inherited", TEXTF("%zu", inherited)));
     return ledger_update(ctx, changes, err);
