@@ -183,9 +183,13 @@ static void show_claims(const struct operating *op, const json_t *claims)
 
 int backup_repository_save(struct call *call, json_t **out, struct err *err)
 {
+    json_auto_t *status = backup_repository_status(call);
+    bool creates = command_flag(call, "init");
+    /* The backup's report says whether the password was shown, so the backup has to wait for that. */
+    bool waits = creates || !json_is_true(json_object_get(status, "password_shown"));
     cleanup_operating struct operating op = {
         call,
-        {.kind = OPERATION_BACKUP, .options = command_flag(call, "init") ? OPTION_FORCE : 0},
+        {.kind = OPERATION_BACKUP, .options = (creates ? OPTION_FORCE : 0) | (waits ? OPTION_ASK : 0)},
         show_password,
         is_manual,
         .only_detaches = true,
@@ -199,8 +203,7 @@ int backup_repository_save(struct call *call, json_t **out, struct err *err)
     if (!code && *writer_text(*out, "made")) {
         operate_say(
             &op, TEXTF("stored backup %s in %s", writer_text(*out, "made"), writer_text(*out, "location")));
-    } else if (!code &&
-               (json_object_size(*out) || call->cfg.executor.backup_repository[0] || op.order.options)) {
+    } else if (!code && (json_object_size(*out) || call->cfg.executor.backup_repository[0] || creates)) {
         err_set(err, KPEER_ESTATE, "the master's agent has no backup.repository, so no volume was backed up");
         return err_hint(err, "`sudo kpeer config set backup.repository=LOCATION`");
     }

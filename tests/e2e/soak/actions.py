@@ -69,6 +69,7 @@ def back_up(life: Life) -> None:
     saved = {name for backup in life.backups.values() for name in backup.claims}
     report = life.run(life.pick(), "kpeer", "backup", "-o", "json",
                       *(() if life.password else ("--init",))).json()["repository"]
+    assert report["password_shown"] or not life.is_current, report
     life.password = report.get("password", life.password)
     if not life.restored:  # else a host was wiped, before or after its part
         life.backups[report["made"]] = Backup(dict(life.claims), life.masters()[0], list(life.hosts), life.version,
