@@ -57,9 +57,9 @@ def perform(life: Life, line: str) -> str:
     return "; ".join([f"{time.time() - began:.0f} s", *life.remarks])
 
 
-def run(trial: Trial, source: Source, report: Callable[[str], None]) -> None:
+def run(trial: Trial, source: Source, report: Callable[[str], None], kind: type[Life] = Life) -> None:
     with tempfile.TemporaryDirectory(prefix="kpeer-soak-", ignore_cleanup_errors=True) as share:
-        life, lines = Life(trial, share), []
+        life, lines = kind(trial, share), []
         try:
             for line in source(life):
                 lines.append(line)
