@@ -49,7 +49,7 @@ def assert_the_right_data_returns(master: Host, worker: Host, claim: str, oldest
     """The claim has 100 MiB under three names."""
     delete_claim(master, worker)
     worker.sh(f"mount -o remount,size=200m {VOLUMES}").expect(0)
-    restore(master, "--missing").expect(0, "is created again", "restored 1 claim")
+    restore(master, "--missing").expect(0, "will be recreated", "restored 1 claim")
     worker.sh(f"mount -o remount,size=2g {VOLUMES}").expect(0)
     assert (bound_volume(master, worker) / "big").stat().st_nlink == 3
     newest = back_up(master)["made"]

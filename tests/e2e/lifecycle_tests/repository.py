@@ -346,7 +346,7 @@ def test_a_deleted_claim_and_power_cuts_with_sftp(trial: Any) -> None:
             db.kubectl("delete", "namespace", NAMESPACE)
             back_up(master)
             for claim in (CLAIM, f"{NAMESPACE}/db-recreate"):
-                restore(worker, claim).expect(0, "is created again")
+                restore(worker, claim).expect(0, "will be recreated")
             db.deploy()
             assert_holds(db, commits)
             assert {each["spec"]["persistentVolumeReclaimPolicy"] for each in db.get("persistentvolumes")} == {"Delete"}
