@@ -159,7 +159,9 @@ int file_put(const char *path, const void *bytes, size_t n, mode_t mode, uid_t u
              struct err *err)
 {
     const struct file_look look = {.mode = mode, .uid = uid, .gid = gid};
-    char *temp = TEXTF("%s.kpeer-XXXXXX", path);
+    const char *name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
+    /* The kubelet runs every file in its directory of manifests, unless the name starts with a dot. */
+    char *temp = TEXTF("%.*s.%s.kpeer-XXXXXX", (int)(name - path), path, name);
     cleanup_fd int fd = mkostemp(temp, O_CLOEXEC);
 
     if (fd < 0)

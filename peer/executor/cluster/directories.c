@@ -37,7 +37,7 @@ static const struct directory {
     {DIRECTORIES_NODE,
      LEFTOVERS_MANIFESTS,
      false,
-     {"etcd.*", "kube-apiserver.*", "kube-controller-manager.*", "kube-scheduler.*"}},
+     {"etcd.*", "kube-apiserver.*", "kube-controller-manager.*", "kube-scheduler.*", "*.kpeer-*"}},
     {DIRECTORIES_NODE,
      "/var/lib/kubelet",
      false,
