@@ -466,6 +466,7 @@ static void follow_settings(struct node *n, const char *keys)
     struct backup *b = &n->backup;
     if (!strstr(keys, "backup."))
         return;
+    b->unsent = false; /* the last one lacks these settings, and a new repository's password */
     b->unsent_ms = 0;
     if (b->due_ms > n->now_ms + SETTINGS_MS)
         b->due_ms = n->now_ms + SETTINGS_MS;

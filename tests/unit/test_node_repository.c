@@ -136,6 +136,21 @@ static void test_every_member_remembers_damage(void **state)
     assert_string_equal(status.verdict, verdict);
 }
 
+static void test_a_new_repository_waits_for_a_new_backup_of_etcd(void **state)
+{
+    struct node *master = world->peer[0].node;
+
+    master->cfg.repository = false;
+    master->cfg.backup_ms = 60 * MINUTE_MS;
+    world_run(world, 8 * MINUTE_MS);
+    master->cfg.repository = true;
+    part_backup.settings_changed(master, "backup.repository");
+    world_run(world, MINUTE_MS / 2);
+    assert_int_equal(runs[STEP_REPOSITORY_BEGIN], 0);
+    world_run(world, MINUTE_MS);
+    assert_int_equal(runs[STEP_REPOSITORY_BEGIN], 1);
+}
+
 static void begin_upload(void)
 {
     strcpy(hosts, "[{\"node2\":true}]");
@@ -208,6 +223,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_every_member_keeps_the_last_report, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_every_member_remembers_damage, start_cluster, stop_cluster),
+        cmocka_unit_test_setup_teardown(test_a_new_repository_waits_for_a_new_backup_of_etcd, start_cluster,
+                                        stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_scheduled_backup_gives_way, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_backup_continues_beside_dry_runs, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_backup_starts_again_after_an_operation, start_cluster,

@@ -140,6 +140,24 @@ static void test_only_a_working_password_replaces_the_stored_one(void **state)
                     yamljson_text(settings, "hosts.password")));
 }
 
+static void test_the_snapshot_before_the_first_backup_has_the_password(void **state)
+{
+    load("/a", "");
+    settings_store_new(&ctx);
+    run_shell("test ! -e a; cp kpeer-backup snapshot");
+    load("/a", "");
+    MUST(settings_open(&ctx, settings, true, &err));
+    MUST(run_query("{\"query\": \"password\", \"shown\": true}"));
+
+    run_shell("cp snapshot kpeer-backup"); /* the master keeps its copy */
+    load("/a", "");
+    assert_true(yamljson_flag(settings, "shown"));
+
+    run_shell("mv snapshot kpeer-backup; rm -r executor"); /* a worker replaces the master */
+    load("/a", "");
+    MUST(settings_open(&ctx, settings, false, &err));
+}
+
 /* An older kpeer took the rest of the line as the password. */
 static void test_a_misread_password_stays_usable(void **state)
 {
@@ -235,6 +253,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_a_working_password_replaces_the_stored_one, set_up,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_a_misread_password_stays_usable, set_up, remove_root),
+        cmocka_unit_test_setup_teardown(test_the_snapshot_before_the_first_backup_has_the_password, set_up,
+                                        remove_root),
         cmocka_unit_test_setup_teardown(test_commands_run_together, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_commands_have_a_total_limit, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_the_lock_of_a_host_with_the_same_name_is_kept, set_up,

@@ -167,6 +167,7 @@ def lose_master(life: Life) -> None:
                    lambda: "failed" in {each["state"] for each in host.members()["members"]}, 60)
     life.run(life.pick(master), "kpeer", "restore", "--yes")
     life.replace(master)
+    life.masters()[0].kpeer("backup", "--list", seconds=SECONDS).expect(0)  # it still has the password
 
 
 def recover(life: Life) -> None:

@@ -13,6 +13,7 @@
 #include "peer/executor/etcd/etcd.h"
 #include "peer/executor/backup/archive/keep.h"
 #include "peer/executor/backup/archive/parts.h"
+#include "peer/executor/backup/restic/settings.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/api/api.h"
@@ -184,8 +185,10 @@ int backup_step_take(struct exec_ctx *ctx, const struct step *step, struct step_
     /* etcdctl waits without a limit for an etcd that is down, and repairs of this host wait for a backup. */
     if (rc == 0)
         rc = api_get(ctx, API_BRIEF, API_SYSTEM "/configmaps/kubeadm-config", NULL, err);
-    if (rc == 0)
+    if (rc == 0) {
+        settings_store_new(ctx);
         rc = parts_make(ctx, &f, err);
+    }
     if (rc == 0)
         rc = etcd_save(ctx, f.path, err);
     if (rc)

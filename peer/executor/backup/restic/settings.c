@@ -87,7 +87,8 @@ static void take_credentials(struct exec_ctx *ctx, json_t *settings, const json_
 
 /* ---- the Secrets ---- */
 
-int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err)
+/* Does not contact the repository. */
+static int read_settings(struct exec_ctx *ctx, json_t **out, struct err *err)
 {
     json_auto_t *copy = json_load_file(RESTIC_STATE(ctx, KEY), 0, NULL);
     int code = access_read_secret(ctx, API_BRIEF, SETTINGS, KEY, out, err);
@@ -97,8 +98,16 @@ int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err)
     else if (code)
         return code;
     keys_remember(*out, copy); /* after a recovery, the Secret may be the older one */
+    if (yamljson_flag(copy, "shown") && yamljson_is(*out, "password", yamljson_text(copy, "password")))
+        json_object_set_new(*out, "shown", json_true());
     take_credentials(ctx, *out, copy);
-    code = settings_configure(ctx, *out, err);
+    return settings_configure(ctx, *out, err);
+}
+
+int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err)
+{
+    int code = read_settings(ctx, out, err);
+
     if (!code && yamljson_text(*out, "location")[0] && keys_have_choice(*out))
         (void)keys_choose_password(ctx, *out, &(struct err){0}); /* the next use reports a failure */
     return code;
@@ -235,16 +244,22 @@ static int create_repository(struct exec_ctx *ctx, json_t *settings, struct err 
     return code ? code : keys_choose_password(ctx, settings, err);
 }
 
-/* The password is stored before anything is encrypted with it. */
-static int find_or_create(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)
+static int store_with_password(struct exec_ctx *ctx, json_t *settings, struct err *err)
 {
-    const char *location = yamljson_text(settings, "location");
     char password[BACKUP_CODE_BYTES];
 
     backup_lock_code(password);
     if (!offered_password(settings))
         json_object_update_missing_new(settings, json_pack("{s:s}", "password", password));
-    if (settings_store(ctx, settings, err) ||
+    return settings_store(ctx, settings, err);
+}
+
+/* The password is stored before anything is encrypted with it. */
+static int find_or_create(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)
+{
+    const char *location = yamljson_text(settings, "location");
+
+    if (store_with_password(ctx, settings, err) ||
         (!create && settings_check(settings, err) && check_new_directory(ctx, location, err)))
         return err->code;
     int code = keys_choose_password(ctx, settings, err);
@@ -254,6 +269,16 @@ static int find_or_create(struct exec_ctx *ctx, json_t *settings, bool create, s
 static bool was_opened(const json_t *settings)
 {
     return yamljson_is(settings, "opened", yamljson_text(settings, "location"));
+}
+
+void settings_store_new(struct exec_ctx *ctx)
+{
+    json_auto_t *settings = NULL;
+    struct err ignored = {0};
+
+    if (ctx->cfg->backup_repository[0] && read_settings(ctx, &settings, &ignored) == 0 &&
+        !was_opened(settings))
+        (void)store_with_password(ctx, settings, &ignored);
 }
 
 static int prepare_writing(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err)

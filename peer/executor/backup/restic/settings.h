@@ -37,6 +37,11 @@ int settings_check(const json_t *settings, struct err *err);
 int settings_store(struct exec_ctx *ctx, const json_t *settings, struct err *err);
 int settings_store_copy(const struct exec_ctx *ctx, const json_t *settings, struct err *err);
 
+/* Before a snapshot of etcd: stores the location, credentials and password of a repository that has not been
+ * opened yet. A master that is restored from that snapshot can then open it. This does not contact the
+ * repository, and leaves it to settings_open to report a failure. */
+void settings_store_new(struct exec_ctx *ctx);
+
 /* Creates the repository at a new location, or with `create` at any, and removes stale locks. */
 int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct err *err);
 
