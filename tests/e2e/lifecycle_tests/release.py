@@ -47,7 +47,7 @@ def upgrade_and_restore(trial: Trial, commit: str) -> None:
     wait_until("the agent has exited", lambda: not heir.agents(), 30)
     heir.kpeer("up", seconds=180).expect(0)
     new = heir.kpeer("version", "-o", "json").json()["version"]
-    assert new != old or commit == LATEST  # the version changes only with the next release
+    assert new != old
     wait_until("kpeer members tells them apart", lambda: versions_of(heir) == {old, new}, 30)
     done = heir.kpeer("upgrade", "--kpeer", seconds=400).expect(0)
     all_ready(lab.hosts, 180)
