@@ -14,6 +14,7 @@ from .checks import bound_volumes
 from .life import ALL, CREDENTIALS, KUBELET, REPOSITORY, SECONDS, Backup, Life, application_of
 
 SHOP = "shop/data-shop-0"
+POLICY = "persistentVolumeReclaimPolicy"
 
 
 def start(life: Life, is_released: bool = False, is_bare: bool = False) -> None:
@@ -40,6 +41,10 @@ def deploy(life: Life) -> None:
 def delete(life: Life) -> None:
     claim = life.claims.pop(SHOP)
     life.concerned.add("shop")
+    if bound_volumes(life)[SHOP]["spec"][POLICY] == "Retain":
+        assert life.has_reserved, f"{claim.volume} has the policy Retain, although no rollback has reserved a volume"
+        life.cluster.master.kubectl("patch", "pv", claim.volume, "-p", f"spec: {{{POLICY}: Delete}}").expect(0)
+        life.remarks.append("set the reserved volume's policy to Delete")
     life.cluster.master.kubectl("delete", "namespace", "shop", seconds=SECONDS).expect(0)
     wait_until("its data is deleted",
                lambda: not life.host(claim.host).has(f"{VOLUMES}/{claim.volume.removeprefix('local-')}"), SECONDS)
@@ -153,6 +158,8 @@ def roll_back(life: Life) -> None:
     kept = {name for name in saved if any(host.has(f"{VOLUMES}/{saved[name].volume.removeprefix('local-')}")
                                           for host in life.hosts)}
     assert kept == set(saved), f"no host has the volumes of {set(saved) - kept}"
+    if SHOP in life.claims and (SHOP not in saved or saved[SHOP].volume != life.claims[SHOP].volume):
+        life.has_reserved = True
     life.claims = {name: life.claims[name] if name in life.claims and life.claims[name].volume == claim.volume
                    else claim for name, claim in saved.items()}
 
