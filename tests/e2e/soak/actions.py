@@ -42,7 +42,7 @@ def delete(life: Life) -> None:
     claim = life.claims.pop(SHOP)
     life.concerned.add("shop")
     if bound_volumes(life)[SHOP]["spec"][POLICY] == "Retain":
-        assert life.has_reserved, f"{claim.volume} has the policy Retain, although no rollback has reserved a volume"
+        assert life.reserved, f"{claim.volume} has the policy Retain, although no rollback has reserved a volume"
         life.cluster.master.kubectl("patch", "pv", claim.volume, "-p", f"spec: {{{POLICY}: Delete}}").expect(0)
         life.remarks.append("set the reserved volume's policy to Delete")
     life.cluster.master.kubectl("delete", "namespace", "shop", seconds=SECONDS).expect(0)
@@ -146,8 +146,14 @@ def restore_namespace(life: Life) -> None:
     made = life.pick_backup(has_shop)
     if SHOP in life.claims:
         delete(life)
+    retained = {each["metadata"]["name"] for each in life.cluster.get("persistentvolumes")
+                if each["spec"][POLICY] == "Retain"} & life.reserved.keys()
     restore(life, life.chance.choice(life.masters()), "restore", "--to", made, "--namespace", "shop")
     life.expect_restored(made, [SHOP])
+    volume = wait_until("the claim is bound", lambda: bound_volumes(life).get(SHOP), SECONDS)["metadata"]["name"]
+    if volume in retained:
+        life.claims[SHOP] = life.reserved[volume]
+        life.remarks.append("has the reserved volume, with its current data")
 
 
 def roll_back(life: Life) -> None:
@@ -159,7 +165,7 @@ def roll_back(life: Life) -> None:
                                           for host in life.hosts)}
     assert kept == set(saved), f"no host has the volumes of {set(saved) - kept}"
     if SHOP in life.claims and (SHOP not in saved or saved[SHOP].volume != life.claims[SHOP].volume):
-        life.has_reserved = True
+        life.reserved[life.claims[SHOP].volume] = life.claims[SHOP]
     life.claims = {name: life.claims[name] if name in life.claims and life.claims[name].volume == claim.volume
                    else claim for name, claim in saved.items()}
 

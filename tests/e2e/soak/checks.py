@@ -1,5 +1,6 @@
 """What must be true after each action. Life.run checks the commands themselves."""
 
+import contextlib
 import os
 import pathlib
 import re
@@ -26,7 +27,9 @@ def own(items: list[Object]) -> list[Object]:
 def leftovers(host: Host) -> list[str]:
     found = [str(path) for pattern in TEMPORARY for path in host.path("/").glob(pattern[1:])]
     found += [f"{path} is frozen" for path in frozen_pods(host)]
-    found += re.findall(r"\S*/kpeer-backup\S*", host.get("/proc/1/mountinfo"))
+    for pid in host.pids():  # a backup has a mount namespace of its own
+        with contextlib.suppress(OSError):
+            found += re.findall(r"\S*/kpeer-backup\S*", pathlib.Path(f"/proc/{pid}/mountinfo").read_text())
     for pid in (host.agent(), host.executor()):
         kib = int(re.findall(r"RssAnon:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[0])
         if kib > AGENT_KIB or (len(os.listdir(f"/proc/{pid}/fd"))) > AGENT_DESCRIPTORS:
@@ -111,6 +114,8 @@ def check_all(life: Life, began: float, containers: dict[str, set[str]]) -> None
     volumes = wait_until(f"{[*life.claims]} are bound",
                          lambda: set(life.claims) <= set(found := bound_volumes(life)) and found, 10)
     life.claims = {name: check_claim(life, name, volume) for name, volume in volumes.items()}
-    assert not (twice := second_writers(life.workload.heartbeats(), began, time.time())), f"two writers: {twice}"
+    heartbeats = life.workload.heartbeats()
+    assert {line.split()[0] for line in heartbeats} >= set(DATABASES), "the databases' heartbeats were not found"
+    assert not (twice := second_writers(heartbeats, began, time.time())), f"two writers: {twice}"
     stopped = [tags for each, tags in containers.items() if each not in life.containers and not tags & life.concerned]
     assert ALL in life.concerned or not stopped, f"these were not concerned, but have stopped: {stopped}"

@@ -91,7 +91,7 @@ class Life:
         self.has_files = True  # else the hosts have no settings of their own
         self.shared: dict[str, str] = {}  # by `kpeer config set`
         self.claims: dict[str, Claim] = {}  # what must exist
-        self.has_reserved = False  # a rollback has kept the volume of a newer claim, with the policy Retain
+        self.reserved: dict[str, Claim] = {}  # by volume: newer than a rollback, so kept with the policy Retain
         self.backups: dict[str, Backup] = {}
         self.containers: dict[str, set[str]] = {}  # each with its application and host
         # Of the current action:

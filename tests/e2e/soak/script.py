@@ -38,10 +38,14 @@ def draw(seed: int, count: int) -> Source:
 def replay(text: str) -> Source:
     rows = [words for line in text.splitlines() if (words := line.partition("#")[0].split())]
     for name, *rest in rows:
-        if name not in ACTIONS or len(rest) not in (1, 2) or not set(rest[1:]) <= set(FAULTS):
+        if name not in ACTIONS:
+            raise ValueError(f"{name} is not one of the actions: {', '.join(ACTIONS)}")
+        if len(rest) not in (1, 2) or not rest[0].isdigit():
             raise ValueError(f"expected ACTION NUMBER [FAULT], got: {name} {' '.join(rest)}")
-    if not rows or not rows[0][0].startswith("start"):
-        raise ValueError("the first action must be a start")
+        if not set(rest[1:]) <= set(faults := ACTIONS[name].faults):
+            raise ValueError(f"{rest[1]} is not one of the faults of {name}: {', '.join(faults) or 'none'}")
+    if [at for at, row in enumerate(rows) if row[0].startswith("start")] != [0]:
+        raise ValueError("the first action must be a start, and no other")
     return lambda life: map(" ".join, rows)
 
 
@@ -53,6 +57,8 @@ def perform(life: Life, line: str) -> str:
     life.concerned, life.restored, life.remarks = set(), set(), []
     began, before = time.time(), life.containers
     ACTIONS[name].run(life)
+    if life.fault:
+        life.remarks.append("the fault did not strike")
     checks.check_all(life, began, before)
     return "; ".join([f"{time.time() - began:.0f} s", *life.remarks])
 
