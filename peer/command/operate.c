@@ -260,8 +260,10 @@ static int start_plan(struct operating *op, struct display *d, struct err *err)
     if (code == 0 && asks && plan_is(op, "checked"))
         code = send_order(op, ORDER_CONFIRM, op->order.options, err);
     sigprocmask(SIG_SETMASK, &before, NULL);
-    if (code && asks && send_order(op, ORDER_CANCEL, 0, &ignored) == 0)
+    if (code && asks && send_order(op, ORDER_CANCEL, 0, &ignored) == 0) {
+        op->only_detaches = false; /* nothing continues */
         (void)follow_plan(op, d, false, &ignored);
+    }
     return code;
 }
 

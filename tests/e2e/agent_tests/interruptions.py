@@ -124,3 +124,16 @@ def test_upgrade_kpeer(trial: Trial) -> None:
 
     prepare(b"newer").survive_hangup()
     trial.note(prepare(b"newest").survive_power_cut())
+
+
+@seldom
+def test_ctrl_c_before_the_password_is_shown_says_canceled(trial: Trial) -> None:
+    lab = trial.lab(1)
+    master, = lab.hosts
+    master.put("/usr/bin/restic", "#!/bin/sh\nexec sleep infinity\n", 0o755)  # a stand-in that hangs
+    master.configure("backup: {repository: /srv/repository}\n")
+    lab.form("--expect", "1")
+    job = master.start("kpeer", "backup", "--init")
+    wait_until("the backup has started", lambda: "opening the repository" in job.text(), 60)
+    job.process.send_signal(signal.SIGINT)
+    assert "continues" not in job.wait().expect(1, "canceled").text
