@@ -94,6 +94,7 @@ class Life:
         self.reserved: dict[str, Claim] = {}  # by volume: newer than a rollback, so kept with the policy Retain
         self.backups: dict[str, Backup] = {}
         self.containers: dict[str, set[str]] = {}  # each with its application and host
+        self.accepted: set[tuple[str, ...]] = set()  # commands whose dry run has passed
         # Of the current action:
         self.chance = random.Random()
         self.fault: Callable[[Life, Job, Host], None] | None = None
@@ -234,6 +235,9 @@ class Life:
             self.await_idle()
             if effect and effect():
                 return done
+            if words in self.accepted:  # a budget refuses it until the fault's victims run again
+                wait_until("its dry run passes again",
+                           lambda: host.run(*words, "--dry-run", seconds=SECONDS).status != REFUSED, SECONDS / 2)
             self.remarks.append(f"repeated after status {done.status}")
             return self.run(host, *words, effect=effect, seconds=seconds)
         done.expect(0)
@@ -251,6 +255,8 @@ class Life:
             plan.expect(REFUSED)
             host.run(*words, seconds=SECONDS).expect(REFUSED)
             self.remarks.append("refused: " + plan.err.splitlines()[0][:100])
+        else:
+            self.accepted.add(words)
         return plan.status != 0
 
 
