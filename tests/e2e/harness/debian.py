@@ -9,6 +9,8 @@ import tempfile
 from .cache import locked
 from .lab import Host, kubernetes
 
+COMPLETE = ("containerd", "conntrack", "ebtables", "ethtool", "iproute2", "iptables", "mount", "socat", "util-linux",
+            "restic", "openssh-client", "rsync", "tree")
 UNPACK = """. /etc/os-release
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' "Codename: $VERSION_CODENAME" | head -1)
 echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" > sources.list
@@ -63,3 +65,9 @@ def add(host: Host, *names: str) -> None:
     """The same for a bare host, beside its other sources."""
     host.put("/etc/apt/sources.list.d/added.list", "deb [trusted=yes] copy:/srv/debs ./\n")
     shutil.copytree(download(*names) / "debs", host.path("/srv/debs"))
+
+
+def use_complete_mirror(host: Host) -> None:
+    """The lab's usual Debian mirror lacks the backup tools, and the packages that a bare host already has."""
+    (host.lab.mirrors.folder / "complete").symlink_to(download_with_dependencies(*COMPLETE) / "debs")
+    host.put("/etc/apt/sources.list", "deb [trusted=yes] http://192.168.56.1/complete ./\n")

@@ -2,6 +2,7 @@
 
 import shutil
 
+from harness import debian
 from harness.document import furnish
 from harness.lab import TESTS
 from harness.run import Trial, seldom
@@ -64,6 +65,7 @@ def test_a_directory_until_the_key_is_renewed(trial: Trial) -> None:
     section = (TESTS.parent / "docs/troubleshooting.md").read_text().split("### The signing key is not renewed yet")[1]
     commands = section.split("```")[1].removeprefix("sh").replace("https://pkgs.k8s.io", lab.mirrors.url)
     furnish(host)
+    debian.use_complete_mirror(host)
     host.run("bash", "-ec", commands.replace("v1.36", "v1.31"), seconds=SECONDS).expect(0)
     configure(lab, "kubernetes: 1.31\npackages:\n  folder: /srv/debs\n")
     assert_installed(host, fix(host), "1.31.5-1.1")

@@ -15,17 +15,13 @@ from .upgrade import NEXT, OWN, UP_SECONDS, UPGRADE_SECONDS, offer
 
 FILE = "/srv/site.tar"
 WEB = "docker.io/kpeer/web:1"
-DEBIAN = ("containerd", "conntrack", "ebtables", "ethtool", "iproute2", "iptables", "mount", "socat", "util-linux",
-          "restic", "openssh-client", "rsync", "tree")
 
 
 def connected_machine(trial: Trial, *versions: str) -> Host:
-    """The lab's usual Debian mirror lacks the packages that its hosts already have."""
     lab = trial.bare(1, keys=False)
     internet.connect(lab)
     offer(lab, *versions)
-    (lab.mirrors.folder / "complete").symlink_to(debian.download_with_dependencies(*DEBIAN) / "debs")
-    lab.hosts[0].put("/etc/apt/sources.list", "deb [trusted=yes] http://192.168.56.1/complete ./\n")
+    debian.use_complete_mirror(lab.hosts[0])
     return lab.hosts[0]
 
 
