@@ -7,6 +7,7 @@
 
 #define HOST         (PROBE_HEALTH | PROBE_REPAIRS)
 #define APPS         (PROBE_HEALTH | PROBE_VERIFY | PROBE_APPS | PROBE_SHARED)
+#define DAMAGE       (PROBE_HEALTH | PROBE_DAMAGE)
 #define PODS         "`kubectl -n kube-system get pods -o wide`"
 #define REBOOT       "restart this host: `sudo systemctl reboot`"
 #define PROXY        "check the Service proxy on this host: " PODS
@@ -41,11 +42,17 @@ const struct probe probes[PROBE_COUNT] = {
     [PROBE_BRIDGE_NETFILTER] = {"bridge-netfilter", HOST, "bridged packets are filtered", NULL},
     [PROBE_IP_FORWARD] = {"ip-forward", HOST, "packets are forwarded", NULL},
     [PROBE_SWAP] = {"swap", HOST, "swap is off", NULL},
+    [PROBE_PROGRAMS] = {"programs", DAMAGE, .next = PROBE_REPAIR},
+    [PROBE_FILES] = {"files", DAMAGE, .next = PROBE_REPAIR},
     [PROBE_CERTIFICATE] = {"kubelet-certificate", HOST, "the kubelet's certificate is valid", NULL},
     [PROBE_STOPPED] = {"stopped", PROBE_HEALTH, .next = NULL},
     [PROBE_RUNTIME] = {"runtime", HOST, "the container runtime runs", NULL},
     [PROBE_KUBELET] = {"kubelet", HOST, "the kubelet runs", NULL},
+    [PROBE_ETCD] = {"etcd", PROBE_HEALTH, .next = PROBE_REPAIR},
     [PROBE_API] = {"api", PROBE_HEALTH, "the API server responds", HINT_ON "the master: `sudo kpeer why`"},
+    [PROBE_API_WRITE] = {"api-write", DAMAGE, .next = PROBE_REPAIR},
+    [PROBE_ADMISSION] = {"admission", DAMAGE, .next = NULL},
+    [PROBE_COMPONENTS] = {"components", DAMAGE, .next = PROBE_REPAIR},
     [PROBE_DISK] = {"disk", PROBE_HEALTH,
                     .next = "see what fills it: `sudo du -xh --max-depth=3 / | sort -h | tail`"},
     [PROBE_MEMORY] = {"memory", PROBE_HEALTH, .next = "see what uses it: `ps aux --sort=-rss | head`"},
@@ -76,6 +83,8 @@ const struct probe probes[PROBE_COUNT] = {
          "`sudo kpeer preflight`; the agent's log has the error: `sudo journalctl -u kpeer`"},
     [PROBE_DNS_REDUNDANCY] = {"dns-redundancy", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = NULL},
     [PROBE_LOADED_IMAGES] = {"loaded-images", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = NULL},
+    [PROBE_ETCD_SPACE] = {"etcd-space", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = PROBE_REPAIR},
+    [PROBE_MOUNT_HELPER] = {"mount-helper", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = NULL},
     [PROBE_NODE_PORT] = {"node-port", PROBE_VERIFY, "pods reach a node port", PROXY},
     [PROBE_LOAD_BALANCER] = {"load-balancer", PROBE_VERIFY, "pods reach a LoadBalancer address", PROXY},
     [PROBE_POLICY] = {"network-policy", PROBE_VERIFY | PROBE_APPS,

@@ -31,11 +31,17 @@ enum probe_id {
     PROBE_BRIDGE_NETFILTER,
     PROBE_IP_FORWARD,
     PROBE_SWAP,
+    PROBE_PROGRAMS,
+    PROBE_FILES,
     PROBE_CERTIFICATE,
     PROBE_STOPPED, /* a user has stopped, disabled or masked a service, which stays so */
     PROBE_RUNTIME,
     PROBE_KUBELET,
+    PROBE_ETCD,
     PROBE_API,
+    PROBE_API_WRITE,
+    PROBE_ADMISSION,
+    PROBE_COMPONENTS,
     PROBE_DISK,
     PROBE_MEMORY,
     PROBE_PROCESSES,
@@ -56,6 +62,8 @@ enum probe_id {
     PROBE_REGISTRIES,
     PROBE_DNS_REDUNDANCY,
     PROBE_LOADED_IMAGES,
+    PROBE_ETCD_SPACE,
+    PROBE_MOUNT_HELPER,
     PROBE_NODE_PORT,
     PROBE_LOAD_BALANCER,
     PROBE_POLICY,
@@ -77,6 +85,7 @@ enum probe_flag {
     PROBE_REPAIRS = 1 << 3, /* a repair on this host may help */
     PROBE_APPS = 1 << 4,    /* applications need it; the Node itself works without it */
     PROBE_SHARED = 1 << 5,  /* one fault elsewhere in the cluster can make it fail on every host */
+    PROBE_DAMAGE = 1 << 6,  /* an error that explains other faults, but does not fail the host by itself */
 };
 
 struct probe {
@@ -86,6 +95,7 @@ struct probe {
     const char *next;   /* what to do when it fails, unless the probe knows better; may be NULL */
 };
 
+#define PROBE_REPAIR     "`sudo kpeer repair`"
 #define PROBE_NO_NETWORK "no pod network is installed: the Node is not Ready, and pods cannot start"
 #define PROBE_INSTALL_NETWORK                                                                                \
     "install one, such as Cilium or Calico (see docs/networking.md), then: `sudo kpeer up`"
