@@ -175,7 +175,7 @@ static void do_open(struct reach *r, const struct reach_order *order)
     r->told = (struct reach_report){.what = REACH_OPEN, .survey = order->survey};
     r->told.mtu = mtu_of(order->interface);
     for (unsigned p = 0; p < SURVEY_TCP_PORTS; p++)
-        r->told.listen[p] = open_tcp(r, p);
+        r->told.listen[p] = order->no_tcp ? LISTEN_NOT : open_tcp(r, p);
     r->told.listen[SURVEY_UDP] = open_udp(r);
     r->due = true;
 }

@@ -92,6 +92,7 @@ struct reach_order {
     char interface[STEP_INTERFACE_BYTES]; /* that carries it */
     uint16_t mtu;                         /* of it, as reported */
     uint16_t tunnel;                      /* as survey_port wants it */
+    bool no_tcp;                          /* REACH_OPEN: a running kubeadm join needs these ports */
     uint32_t limit_ms;                    /* REACH_TRY: report by then */
     size_t count;
     struct reach_host next[SURVEY_SPREAD];

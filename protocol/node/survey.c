@@ -96,6 +96,7 @@ static struct reach_order *give_order(struct node *n, enum reach_what what)
     memcpy(o->interface, n->interface, sizeof o->interface);
     o->mtu = n->survey_part.mtu;
     o->tunnel = n->cfg.tunnel_port;
+    o->no_tcp = n->work.main_step && n->work.main_kind == STEP_JOIN;
     o->limit_ms = TRY_MS;
     out_action(n, ACT_REACH)->reach = o;
     return o;
@@ -176,8 +177,8 @@ static void take_ask(struct node *n, const struct member *asker, uint64_t survey
         return;
     }
     bool too_soon = asker->surveyed_ms && n->now_ms < asker->surveyed_ms + GAP_TAKEN_MS;
-    /* Steps but this one may need the ports, or look whether they are free. */
-    bool works = n->work.main_step && n->work.main_kind != STEP_PROVE;
+    /* Other steps may need the ports, or look whether they are free. */
+    bool works = n->work.main_step && n->work.main_kind != STEP_PROVE && n->work.main_kind != STEP_JOIN;
     if (works || too_soon || !gives_way(n, &asker->id)) {
         say_ready(n, asker, survey, true);
         return;
