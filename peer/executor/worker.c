@@ -1,5 +1,6 @@
 #include "peer/executor/worker.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -291,7 +292,13 @@ static int open_journal(struct exec_ctx *ctx, struct err *err)
     if (code == 0 || !step_has(ctx->kind, STEP_DIAGNOSTIC))
         return code;
     exec_say(ctx, "journal", -1, "cannot be read: %s", err ? err->text : "");
-    return journal_open(NULL, &ctx->journal, err);
+    code = journal_open(NULL, &ctx->journal, err);
+    /* Unreadable is not absent: the checks must not take a member's files for an old cluster's. */
+    if (code == 0 && (ctx->kind == STEP_PREFLIGHT || ctx->kind == STEP_RECHECK) &&
+        files_exists(ctx, KUBE_KUBELET) && (access(TEXTF("%s/journal", dir), F_OK) == 0 || errno != ENOENT) &&
+        journal_begin(ctx->journal, STEP_JOIN, "", NULL) == 0)
+        code = journal_end(ctx->journal, STEP_JOIN, 0, err);
+    return code;
 }
 
 /* The step between its entries in the journal. The result of the step matters more than a failure to note it.

@@ -1,5 +1,7 @@
 #include "protocol/node/recheck.h"
 
+#include <string.h>
+
 #include "protocol/check/probe.h"
 #include "protocol/node/state.h"
 
@@ -9,7 +11,8 @@ enum { INTERVAL_MS = 5 * 60 * 1000, ERROR_INTERVAL_MS = 60 * 1000 };
 static bool is_reported_here(const struct node *n, const struct finding *f)
 {
     if (f->level == FINDING_RED)
-        return n->work.joined[0] && !(probe_find(f->check)->flags & PROBE_REPAIRS);
+        return n->work.joined[0] && !(probe_find(f->check)->flags & PROBE_REPAIRS) &&
+               strcmp(f->check, "leftovers") != 0; /* its own cluster, if the journal is lost */
     return f->level == FINDING_WARN;
 }
 

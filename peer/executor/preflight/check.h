@@ -46,6 +46,9 @@ struct check {
 void check_tell(struct check_run *s, enum finding_level level, const char *next, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
+/* The next step for a broken program or runtime: `kpeer repair` on a member, else `next`. */
+const char *check_repair_or(const struct check_run *s, const char *next);
+
 /* A run that has seen nothing yet. */
 struct check_run check_begin(struct exec_ctx *ctx, enum step_role role, struct facts *facts,
                              struct finding *findings);
@@ -57,6 +60,7 @@ bool check_ignored(const struct executor_config *cfg, const struct check *check)
 extern const struct check *const check_table[];
 extern const size_t check_count;
 
+extern const struct check check_writable; /* the part of check_filesystems that the health check repeats */
 extern const struct check check_root, check_cpu, check_memory, check_disk, check_cgroups, check_clock;
 extern const struct check check_kmsg, check_inotify, check_limits, check_localhost, check_dns;
 extern const struct check check_hostname, check_resolves, check_machine_id;

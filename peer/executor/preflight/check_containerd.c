@@ -205,11 +205,12 @@ static void tell_running(struct check_run *s, const struct containerd_wish *wish
     if (!has_config)
         cri_ask(s, &status);
     if (status.state == CRI_OFF)
-        check_tell(s, FINDING_RED,
-                   "see why: `sudo journalctl -u containerd`; fix its configuration, then: `sudo systemctl "
-                   "restart containerd`",
-                   "containerd has not loaded its CRI plugin%s%s", status.reason[0] ? ": " : "",
-                   status.reason);
+        check_tell(
+            s, FINDING_RED,
+            check_repair_or(
+                s, "see why: `sudo journalctl -u containerd`; fix its configuration, then: `sudo systemctl "
+                   "restart containerd`"),
+            "containerd has not loaded its CRI plugin%s%s", status.reason[0] ? ": " : "", status.reason);
     else if (has_config && wish->systemd && !config.systemd_cgroup)
         check_tell(s, FINDING_WARN, "`sudo systemctl restart containerd`",
                    "containerd is running with a different cgroup driver than configured");

@@ -61,7 +61,11 @@ static bool report_unwritable(struct check_run *s, const char *path)
     if (access(exec_at(s->ctx, at), W_OK) == 0 || (errno != EROFS && errno != EPERM))
         return false;
     bool read_only = errno == EROFS;
-    if (read_only)
+    if (read_only && s->member) /* it was writable, and the kernel remounts it after errors */
+        snprintf(next, sizeof(next),
+                 "look for disk errors: `sudo dmesg -l err,crit`; then restart, which runs fsck: `sudo "
+                 "systemctl reboot`");
+    else if (read_only)
         write_remount("rw", at, next);
     else
         snprintf(next, sizeof(next), "`sudo chattr -i %.100s`", at);
@@ -196,6 +200,23 @@ static void look_filesystems(struct check_run *s)
         check_tell(s, FINDING_GREEN, "", "the directories of the kubelet, the runtime and CNI are usable");
     }
 }
+
+static void look_writable(struct check_run *s)
+{
+    char root[256];
+
+    host_containerd_root(s->ctx, root, sizeof(root));
+    const char *const written[] = {KUBELET_DIR, root, "/var/log/pods", "/var/lib/etcd"};
+    for (size_t i = 0; i < COUNT_OF(written); i++)
+        if (access(exec_at(s->ctx, written[i]), W_OK) && errno == EROFS && report_unwritable(s, written[i]))
+            return;
+}
+
+const struct check check_writable = {
+    .name = "filesystems",
+    .why = "pods need these directories",
+    .look = look_writable,
+};
 
 const struct check check_filesystems = {
     .name = "filesystems",

@@ -35,10 +35,10 @@ static void look_kubeadm(struct check_run *s)
     struct version w;
 
     if (!exec_has_program(program))
-        check_tell(s, FINDING_RED, "install kubeadm, kubelet and kubectl", "there is no program %.60s",
-                   program);
+        check_tell(s, FINDING_RED, check_repair_or(s, "install kubeadm, kubelet and kubectl"),
+                   "there is no program %.60s", program);
     else if (!version[0])
-        check_tell(s, FINDING_RED, "check the output of \"kubeadm version\"",
+        check_tell(s, FINDING_RED, check_repair_or(s, "check the output of \"kubeadm version\""),
                    "%.60s does not report its version", program);
     else if (wanted_minor(wanted, &w) && !version_same_minor(wanted, version))
         check_tell(s, FINDING_RED, "install the wanted version, or change it in the configuration",
@@ -56,10 +56,11 @@ static void look_kubelet(struct check_run *s)
     int code = look_version(s->ctx, program, argv, version, sizeof(version), &e);
 
     if (code == KPEER_ENOTFOUND)
-        check_tell(s, FINDING_RED, "install kubelet in kubeadm's version", "there is no program %.60s",
-                   program);
+        check_tell(s, FINDING_RED, check_repair_or(s, "install kubelet in kubeadm's version"),
+                   "there is no program %.60s", program);
     else if (code)
-        check_tell(s, FINDING_RED, "install kubelet in kubeadm's version", "kubelet: %.80s", e.text);
+        check_tell(s, FINDING_RED, check_repair_or(s, "install kubelet in kubeadm's version"),
+                   "kubelet: %.80s", e.text);
     else if (s->facts->kubernetes_version[0] && !version_same_minor(version, s->facts->kubernetes_version))
         check_tell(s, FINDING_RED, "install kubelet in kubeadm's version", "kubelet is %s, kubeadm %s",
                    version, s->facts->kubernetes_version);
@@ -73,8 +74,8 @@ static void look_kubectl(struct check_run *s)
     if (exec_has_program(program))
         check_tell(s, FINDING_GREEN, "", "kubectl is installed");
     else
-        check_tell(s, s->role == STEP_ROLE_MASTER ? FINDING_RED : FINDING_WARN, "install kubectl",
-                   "there is no program %.60s", program);
+        check_tell(s, s->role == STEP_ROLE_MASTER ? FINDING_RED : FINDING_WARN,
+                   check_repair_or(s, "install kubectl"), "there is no program %.60s", program);
 }
 
 /* Of the kubeadm that is here, else of the one that is wanted. */

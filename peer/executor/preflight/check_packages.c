@@ -24,7 +24,8 @@ static void look_packages(struct check_run *s)
                    "`sudo kpeer preflight --fix`  # or change kubernetes in the configuration",
                    "of another version: %.135s", p.wrong);
     else if (p.missing[0] && p.can_install)
-        check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`", "not installed: %.140s", p.missing);
+        check_tell(s, FINDING_RED, check_repair_or(s, "`sudo kpeer preflight --fix`"),
+                   "not installed: %.140s", p.missing);
     else if (p.unheld[0] && p.can_install)
         check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`", "free to be upgraded: %.135s", p.unheld);
     else if (p.cut_short)

@@ -6,6 +6,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/system/look.h"
+#include "protocol/check/probe.h"
 
 bool check_ignored(const struct executor_config *cfg, const struct check *check)
 {
@@ -48,6 +49,11 @@ void check_tell(struct check_run *s, enum finding_level level, const char *next,
     if (level == FINDING_RED && s->no_packages && s->check->by_packages)
         next = s->no_packages;
     snprintf(f->next, sizeof(f->next), "%s", next);
+}
+
+const char *check_repair_or(const struct check_run *s, const char *next)
+{
+    return s->member ? PROBE_REPAIR : next;
 }
 
 struct check_run check_begin(struct exec_ctx *ctx, enum step_role role, struct facts *facts,

@@ -22,10 +22,10 @@ static void look_container_runtime(struct check_run *s)
 
     cri_ask(s, &status);
     if (status.state == CRI_OFF)
-        check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`", "%s runs, but not for Kubernetes: %s",
-                   name, status.reason[0] ? status.reason : "its CRI is off, or too old");
+        check_tell(s, FINDING_RED, check_repair_or(s, CHECK_FIX), "%s runs, but not for Kubernetes: %s", name,
+                   status.reason[0] ? status.reason : "its CRI is off, or too old");
     else if (status.state == CRI_SILENT)
-        check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`",
+        check_tell(s, FINDING_RED, check_repair_or(s, CHECK_FIX),
                    "%s does not answer, though its socket exists", name);
     else if (name && unit_find(s->ctx, units, COUNT_OF(units), &unit) < COUNT_OF(units) && unit_runs(&unit) &&
              !unit_enabled(&unit))
@@ -34,7 +34,7 @@ static void look_container_runtime(struct check_run *s)
     else if (name)
         check_tell(s, FINDING_GREEN, "", "%s answers for containers", name);
     else if (unit_find(s->ctx, units, COUNT_OF(units), &unit) < COUNT_OF(units))
-        check_tell(s, FINDING_RED, "`sudo kpeer preflight --fix`",
+        check_tell(s, FINDING_RED, check_repair_or(s, CHECK_FIX),
                    "the container runtime does not run: no socket of containerd, CRI-O or cri-dockerd");
     else
         check_tell(s, FINDING_RED,

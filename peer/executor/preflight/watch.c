@@ -4,8 +4,8 @@
 #include "peer/executor/preflight/host.h"
 #include "protocol/base/mem.h"
 
-static const struct check *const watched[] = {&check_disk, &check_modules, &check_bridge, &check_ip_forward,
-                                              &check_swap};
+static const struct check *const watched[] = {&check_writable, &check_disk,       &check_modules,
+                                              &check_bridge,   &check_ip_forward, &check_swap};
 
 static bool is_red(const struct check_run *s, size_t at)
 {
