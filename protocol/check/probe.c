@@ -2,15 +2,12 @@
 
 #include <string.h>
 
-#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define HOST         (PROBE_HEALTH | PROBE_REPAIRS)
 #define APPS         (PROBE_HEALTH | PROBE_VERIFY | PROBE_APPS | PROBE_SHARED)
 #define DAMAGE       (PROBE_HEALTH | PROBE_DAMAGE)
-#define PODS         "`kubectl -n kube-system get pods -o wide`"
-#define REBOOT       "restart this host: `sudo systemctl reboot`"
-#define PROXY        "check the Service proxy on this host: " PODS
+#define PODS         PROBE_REPAIR "; if it still fails, on a master: `kubectl -n kube-system get pods -o wide`"
 #define KUBELET      "let TCP 10250 pass from the master to this host; check its certificate: `kubectl get csr`"
 #define EVERYWHERE   " in kpeer.yaml, the same on every host, then on each: `sudo kpeer up`"
 #define OTHER_RANGES "choose other values for pod_cidr or service_cidr" EVERYWHERE
@@ -46,31 +43,32 @@ const struct probe probes[PROBE_COUNT] = {
     [PROBE_FILES] = {"files", DAMAGE, .next = PROBE_REPAIR},
     [PROBE_CERTIFICATE] = {"kubelet-certificate", HOST, "the kubelet's certificate is valid", NULL},
     [PROBE_STOPPED] = {"stopped", PROBE_HEALTH, .next = NULL},
-    [PROBE_RUNTIME] = {"runtime", HOST, "the container runtime runs", NULL},
-    [PROBE_KUBELET] = {"kubelet", HOST, "the kubelet runs", NULL},
+    [PROBE_RUNTIME] = {"runtime", HOST, "the container runtime runs", PROBE_REPAIR},
+    [PROBE_KUBELET] = {"kubelet", HOST, "the kubelet runs", PROBE_REPAIR},
     [PROBE_ETCD] = {"etcd", PROBE_HEALTH, .next = PROBE_REPAIR},
-    [PROBE_API] = {"api", PROBE_HEALTH, "the API server responds", HINT_ON "the master: `sudo kpeer why`"},
+    [PROBE_API] = {"api", PROBE_HEALTH, "the API server responds", PROBE_REPAIR},
     [PROBE_API_WRITE] = {"api-write", DAMAGE, .next = PROBE_REPAIR},
     [PROBE_ADMISSION] = {"admission", DAMAGE, .next = NULL},
     [PROBE_COMPONENTS] = {"components", DAMAGE, .next = PROBE_REPAIR},
-    [PROBE_DISK] = {"disk", PROBE_HEALTH,
-                    .next = "see what fills it: `sudo du -xh --max-depth=3 / | sort -h | tail`"},
-    [PROBE_MEMORY] = {"memory", PROBE_HEALTH, .next = "see what uses it: `ps aux --sort=-rss | head`"},
-    [PROBE_PROCESSES] = {"processes", PROBE_HEALTH,
-                         .next = "see who owns them: `ps -eo user= | sort | uniq -c | sort -n | tail`"},
+    [PROBE_DISK] =
+        {"disk", PROBE_HEALTH,
+         .next = "free up space; to see what fills it: `sudo du -xh --max-depth=3 / | sort -h | tail`"},
+    [PROBE_MEMORY] = {"memory", PROBE_HEALTH,
+                      .next = "free up memory; to see what uses it: `ps aux --sort=-rss | head`"},
+    [PROBE_PROCESSES] =
+        {"processes", PROBE_HEALTH,
+         .next = "stop some; to see who owns them: `ps -eo user= | sort | uniq -c | sort -n | tail`"},
     [PROBE_IDENTITY] = {.check = "identity"},
-    [PROBE_NODE] = {"node", PROBE_HEALTH, "the Node is Ready", "`sudo journalctl -u kubelet -n 50`"},
-    [PROBE_FLANNEL] = {"flannel", HOST, "Flannel has set up this host", REBOOT},
-    [PROBE_POD_NETWORK] = {"pod-network", HOST, "pods on this host respond", REBOOT},
-    [PROBE_CONTROLLERS] = {"controllers", PROBE_HEALTH,
-                           .next = "`sudo journalctl -u kubelet -n 50`; `ls /etc/kubernetes/manifests`"},
+    [PROBE_NODE] = {"node", PROBE_HEALTH, "the Node is Ready", PROBE_REPAIR},
+    [PROBE_FLANNEL] = {"flannel", HOST, "Flannel has set up this host", PROBE_REPAIR},
+    [PROBE_POD_NETWORK] = {"pod-network", HOST, "pods on this host respond", PROBE_REPAIR},
+    [PROBE_CONTROLLERS] = {"controllers", PROBE_HEALTH, .next = PROBE_REPAIR},
     [PROBE_REACHED] = {"reached", PROBE_VERIFY, "pods reach the test pod", "`sudo kpeer preflight`"},
     [PROBE_MTU] = {"mtu", APPS, "full-size packets reach pods on other hosts",
                    "give all hosts, and the network between them, the same MTU; compare: `ip link`"},
-    [PROBE_API_SERVICE] = {"api-service", APPS, "pods reach the API server at its Service", PROXY},
-    [PROBE_SERVICE] = {"service", APPS, "pods reach a new Service at its cluster address", PROXY},
-    [PROBE_CLUSTER_DNS] = {"cluster-dns", APPS, "pods resolve a Service's name",
-                           "check the cluster's DNS pods: " PODS},
+    [PROBE_API_SERVICE] = {"api-service", APPS, "pods reach the API server at its Service", PODS},
+    [PROBE_SERVICE] = {"service", APPS, "pods reach a new Service at its cluster address", PODS},
+    [PROBE_CLUSTER_DNS] = {"cluster-dns", APPS, "pods resolve a Service's name", PODS},
     [PROBE_OUTSIDE_NAME] =
         {"outside-name", APPS | PROBE_WARNS, "pods resolve names outside the cluster",
          "unless the site is offline, check the upstream name server: `cat /etc/resolv.conf`"},
@@ -80,13 +78,13 @@ const struct probe probes[PROBE_COUNT] = {
                              "the Node has the labels and taints of the settings", NULL},
     [PROBE_REGISTRIES] =
         {"registries", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, "containerd has the cluster's registries",
-         "`sudo kpeer preflight`; the agent's log has the error: `sudo journalctl -u kpeer`"},
+         "to retry: `sudo kpeer preflight --fix`; the agent's log has the error: `sudo journalctl -u kpeer`"},
     [PROBE_DNS_REDUNDANCY] = {"dns-redundancy", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = NULL},
     [PROBE_LOADED_IMAGES] = {"loaded-images", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = NULL},
     [PROBE_ETCD_SPACE] = {"etcd-space", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = PROBE_REPAIR},
     [PROBE_MOUNT_HELPER] = {"mount-helper", PROBE_HEALTH | PROBE_APPS | PROBE_WARNS, .next = NULL},
-    [PROBE_NODE_PORT] = {"node-port", PROBE_VERIFY, "pods reach a node port", PROXY},
-    [PROBE_LOAD_BALANCER] = {"load-balancer", PROBE_VERIFY, "pods reach a LoadBalancer address", PROXY},
+    [PROBE_NODE_PORT] = {"node-port", PROBE_VERIFY, "pods reach a node port", PODS},
+    [PROBE_LOAD_BALANCER] = {"load-balancer", PROBE_VERIFY, "pods reach a LoadBalancer address", PODS},
     [PROBE_POLICY] = {"network-policy", PROBE_VERIFY | PROBE_APPS,
                       "a NetworkPolicy blocks one port of a pod and allows another",
                       "`kubectl -n kube-system logs -l app=kpeer-network-policy`; check for policies of your "

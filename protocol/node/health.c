@@ -17,6 +17,7 @@
 #define LASTING_TIMES  4  /* … or so many, once a fault of Services or DNS is reported */
 #define STARTING_TIMES 15 /* usual times for Services and DNS to start, on a slow host … */
 #define FAILING_TIMES  6  /* … or where a pod fails: it may only have started before what it needs */
+#define ETCD_TIMES     2  /* … or where etcd has logged an error */
 #define CLOCK_SET_MS   1000
 #define REPAIR_MS      30000 /* after a repair that did not help; doubles … */
 #define REPAIR_MAX_MS  ((uint64_t)3600 * 1000)
@@ -85,6 +86,8 @@ static uint64_t tolerance_ms(const struct node *n)
     uint64_t usual_ms = n->cfg.health_ms;
     if (!h->passed && is_of_apps(h->check))
         return usual_ms * (is_cause_known(n) ? FAILING_TIMES : STARTING_TIMES);
+    if (!h->passed && probe_is(h->check, PROBE_ETCD))
+        return usual_ms * (h->cause[0] ? ETCD_TIMES : STARTING_TIMES);
     bool is_pod = probe_is(h->check, PROBE_SYSTEM_POD);
     return is_pod || (!h->passed && h->of_proven) ? usual_ms / 2 : 0;
 }
@@ -105,7 +108,8 @@ static void note_fault(struct node *n, const struct finding *f, const char *caus
 {
     struct health *h = &n->health;
     bool same = strcmp(h->check, f->check) == 0, told = health_is_lost(h);
-    if (!h->check[0] || is_of_apps(h->check) != is_of_apps(f->check))
+    if (!h->check[0] || is_of_apps(h->check) != is_of_apps(f->check) ||
+        (!same && probe_is(h->check, PROBE_ETCD)))
         h->since_ms = n->now_ms;
     mem_copy_text(h->check, sizeof h->check, f->check);
     mem_clip_text(h->error, sizeof h->error, f->detail);
@@ -135,7 +139,7 @@ static void publish_fault(struct node *n)
     uint64_t quiet_ms = (uint64_t)n->cfg.health_ms * (h->cause[0] ? 1 : STARTING_TIMES) / 2;
     bool lasts = health_is_lost(h) || h->asked || (!h->passed && n->now_ms >= h->since_ms + quiet_ms);
     memset(&report, 0, sizeof report);
-    if (h->check[0] && lasts && (h->cause[0] || is_of_apps(h->check))) {
+    if (h->check[0] && lasts && (h->cause[0] || is_of_apps(h->check) || probe_is(h->check, PROBE_API))) {
         mem_copy_text(report.check, sizeof report.check, h->check);
         mem_copy_text(report.text, sizeof report.text, h->error);
         mem_copy_text(report.cause, sizeof report.cause, h->cause);
@@ -190,8 +194,10 @@ static bool find_clock(struct node *n, struct finding *out)
  * master; and a network that never had a name server needs none. */
 static bool counts_here(const struct node *n, const struct finding *f)
 {
-    if (f->level != FINDING_RED)
+    if (f->level != FINDING_RED || probe_find(f->check)->flags & PROBE_DAMAGE)
         return false;
+    if (probe_is(f->check, PROBE_ETCD))
+        return node_is_master(n);
     if (probe_is(f->check, PROBE_NAME_SERVER))
         return n->health.named;
     if (!probe_is(f->check, PROBE_API) || node_is_master(n))
@@ -203,32 +209,50 @@ static bool counts_here(const struct node *n, const struct finding *f)
 /* Pods of a site that is offline need no outside names. */
 static bool is_warning(const struct health *h, const struct finding *f)
 {
-    return f->level == FINDING_WARN && is_of_apps(f->check) &&
+    return f->level == FINDING_WARN && probe_find(f->check)->flags & (PROBE_APPS | PROBE_DAMAGE) &&
            (h->named || !probe_is(f->check, PROBE_OUTSIDE_NAME));
 }
 
-/* A fault makes the check skip probes, so it ends no warning. True: a new one awaits confirmation. */
-static bool note_warnings(struct health *h, const struct step_result *r)
+static bool is_damage(const struct health *h, const struct finding *f)
 {
-    struct health_warning found[HEALTH_WARNINGS_MAX];
-    size_t count = 0;
-    bool is_new = false, has_fault = false;
+    (void)h;
+    return f->level == FINDING_RED && probe_find(f->check)->flags & PROBE_DAMAGE;
+}
+
+/* A finding is confirmed by a later check, once it has lasted for `lasts_ms`. True: one awaits that. */
+static bool note_findings(const struct node *n, const struct step_result *r, struct health_warnings *list,
+                          bool (*is_wanted)(const struct health *, const struct finding *), uint64_t lasts_ms)
+{
+    struct health_warnings found = {.count = 0};
+    bool is_new = false;
+    for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
+        struct health_warning each = {r->findings[i], false, n->now_ms};
+        if (!is_wanted(&n->health, &each.finding) || found.count == HEALTH_WARNINGS_MAX)
+            continue;
+        for (const struct health_warning *old = list->item; old < list->item + list->count; old++)
+            if (strcmp(old->finding.check, each.finding.check) == 0) {
+                each.since_ms = old->since_ms;
+                each.confirmed = old->confirmed || n->now_ms >= old->since_ms + lasts_ms;
+            }
+        found.item[found.count++] = each;
+        is_new |= !each.confirmed;
+    }
+    *list = found;
+    return is_new;
+}
+
+/* A fault makes the check skip probes, so it ends no warning. Damage without a fault gets some time: a write
+ * may be slow, or a user may be replacing a component. True: a new finding awaits confirmation. */
+static bool note_warnings(struct node *n, const struct step_result *r)
+{
+    struct health *h = &n->health;
+    bool is_new = note_findings(n, r, &h->damage, is_damage, health_is_lost(h) ? 0 : n->cfg.health_ms / 2);
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
         const struct finding *f = &r->findings[i];
-        bool confirmed = false;
-        has_fault |= f->level == FINDING_RED && !probe_is(f->check, PROBE_NAME_SERVER);
-        if (!is_warning(h, f) || count == HEALTH_WARNINGS_MAX)
-            continue;
-        for (size_t k = 0; k < h->warning_count; k++)
-            confirmed |= strcmp(h->warnings[k].finding.check, f->check) == 0;
-        found[count++] = (struct health_warning){*f, confirmed};
-        is_new |= !confirmed;
+        if (f->level == FINDING_RED && !is_damage(h, f) && !probe_is(f->check, PROBE_NAME_SERVER))
+            return is_new;
     }
-    if (has_fault)
-        return false;
-    memcpy(h->warnings, found, count * sizeof *found);
-    h->warning_count = count;
-    return is_new;
+    return note_findings(n, r, &h->warnings, is_warning, 0) || is_new;
 }
 
 /* The result's text and hint are the cause of its first red finding, unless that is the name server. */
@@ -240,13 +264,14 @@ static void judge_findings(struct node *n, const struct step_result *r)
         note_fault(n, &clock, "", "");
         return;
     }
-    for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
-        const struct finding *f = &r->findings[i];
-        bool is_dns = probe_is(f->check, PROBE_NAME_SERVER);
-        if (f->level == FINDING_RED && probe_is(f->check, PROBE_API)) {
+    for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++)
+        if (r->findings[i].level == FINDING_RED && probe_is(r->findings[i].check, PROBE_API)) {
             masters_way_avoid(n);
             probed = false;
         }
+    for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
+        const struct finding *f = &r->findings[i];
+        bool is_dns = probe_is(f->check, PROBE_NAME_SERVER);
         n->health.named |= f->level == FINDING_GREEN && is_dns;
         if (counts_here(n, f)) {
             note_fault(n, f, is_dns ? "" : r->text, is_dns ? "" : r->hint);
@@ -392,7 +417,7 @@ static void health_result(struct node *n, const struct running *run, const struc
     if (network_is_awaited(n) && (r->network == STEP_NETWORK_OTHER || r->network == STEP_NETWORK_FLANNEL))
         n->work.proved = false; /* a pod network has been installed: verify it */
     judge_findings(n, r);
-    bool has_new_warning = note_warnings(h, r);
+    bool has_new_warning = note_warnings(n, r);
     disk_note(n, &r->health.disk);
     images_note(n, r);
     publish_fault(n);
@@ -402,6 +427,8 @@ static void health_result(struct node *n, const struct running *run, const struc
         h->look_ms = h->began_ms + n->cfg.health_ms / AGAIN_TIMES;
     else if (h->check[0] || has_new_warning)
         h->look_ms = soon_ms(n);
+    else if (h->damage.count)
+        h->look_ms = n->now_ms + n->cfg.health_ms / LASTING_TIMES;
     if (!h->check[0] && n->now_ms >= h->repair_ms)
         h->repairs = 0; /* it has lasted */
     if (health_is_lost(h) && h->recovered && is_other_fault(h)) {
@@ -440,9 +467,9 @@ static void list_conditions(const struct node *n, struct conditions *list)
     if (network_is_awaited(n))
         conditions_add(list, HOST_CONDITION("pod-network", CONDITION_HEALTH, SEVERITY_WARNING),
                        PROBE_INSTALL_NETWORK, PROBE_NO_NETWORK);
-    for (size_t i = 0; i < n->health.warning_count; i++) {
-        const struct finding *f = &n->health.warnings[i].finding;
-        if (n->health.warnings[i].confirmed)
+    for (size_t i = 0; i < n->health.warnings.count; i++) {
+        const struct finding *f = &n->health.warnings.item[i].finding;
+        if (n->health.warnings.item[i].confirmed)
             conditions_add(list, HOST_CONDITION(f->check, CONDITION_HEALTH, SEVERITY_WARNING), f->next, "%s",
                            f->detail);
     }

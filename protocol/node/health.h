@@ -9,7 +9,13 @@
 
 struct health_warning {
     struct finding finding;
-    bool confirmed; /* by the check before it */
+    bool confirmed; /* by the checks before it */
+    uint64_t since_ms;
+};
+
+struct health_warnings {
+    struct health_warning item[HEALTH_WARNINGS_MAX];
+    size_t count;
 };
 
 /* How this host's Node, and what it stands on, were when last looked at. */
@@ -27,8 +33,8 @@ struct health {
     bool of_proven;    /* the check that runs includes the probes in the pod */
     bool passed;       /* such a check has passed since the Node was verified */
     uint64_t began_ms; /* the last check */
-    struct health_warning warnings[HEALTH_WARNINGS_MAX];
-    size_t warning_count;
+    struct health_warnings warnings;
+    struct health_warnings damage; /* errors of probes with PROBE_DAMAGE */
     struct health_report report; /* as last published */
     bool asked;                  /* the user wants what was told to be mended, and to know how it is then */
     bool repair_asked;           /* … which has not begun */

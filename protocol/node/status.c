@@ -346,6 +346,18 @@ static void show_health(const struct node *n, struct node_status *out)
                        "%s", h->cause[0] ? h->cause : h->error);
 }
 
+static void show_damage(const struct node *n, struct node_status *out)
+{
+    for (size_t i = 0; i < n->health.damage.count; i++) {
+        const struct finding *f = &n->health.damage.item[i].finding;
+        if (!n->health.damage.item[i].confirmed)
+            continue;
+        status_error(out, MATTER_HEALTH, f->next, "%s", f->detail);
+        conditions_add(out->conditions, HOST_CONDITION(f->check, CONDITION_HEALTH, SEVERITY_ERROR), f->next,
+                       "%s", f->detail);
+    }
+}
+
 void status_own_error(const struct node *n, struct node_status *out)
 {
     const struct work *w = &n->work;
@@ -372,6 +384,7 @@ void status_own_error(const struct node *n, struct node_status *out)
                      n->operation.stopped_upgrade.text);
     show_backup(n, out);
     show_health(n, out); /* a fault of Services or DNS comes last, so that it hides no other */
+    show_damage(n, out);
 }
 
 static void show_step(const struct node *n, struct node_status *out)

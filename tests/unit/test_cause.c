@@ -82,6 +82,10 @@ static void expect(const char *text, const char *next)
         fail_msg("\"%s\" is not in \"%s\"", text, result.text);
     if (!strstr(result.hint, next) || !*next != !result.hint[0])
         fail_msg("\"%s\" is not in \"%s\"", next, result.hint);
+    /* A step that shows more must also offer a cure. */
+    if (strstr(result.hint, "describe pod") || strstr(result.hint, " get ") ||
+        strstr(result.hint, "journalctl"))
+        assert_ptr_equal(strstr(result.hint, PROBE_REPAIR), result.hint);
 }
 
 static void test_dns_server(void **state)
@@ -105,8 +109,7 @@ static void test_dns_server(void **state)
     explain("cluster-dns", POD(DNS, CRASHING("OOMKilled")), LINE ".:53\n");
     expect("it ran out of memory", KUBECTL "set resources deployment/names -c c --limits=memory=340Mi");
     explain("cluster-dns", POD(DNS, WAITING("ImagePullBackOff", "Back-off pulling image x")), "");
-    expect("cannot start: its image cannot be pulled; last error: ImagePullBackOff: Back-off",
-           "sudo kpeer images pull");
+    expect("cannot start: its image cannot be pulled; last error: ImagePullBackOff: Back-off", PROBE_REPAIR);
 }
 
 static void test_a_corefile_that_was_not_loaded(void **state)
@@ -237,6 +240,13 @@ static void test_control_plane_without_the_api(void **state)
     expect("pod kube-system/etcd-node1 on node1 does not run: another program uses its port; last error: "
            "discovery failed: bind: address already in use",
            "ss -ltunp");
+    world_write(&w, "/var/log/pods/kube-system_etcd-node1_1/etcd/2.log",
+                LINE "panic: freepages: failed to get all reachable pages\n", 0600);
+    begin("files");
+    health_etcd(&h);
+    assert_string_equal(health_first_fault(&result), "etcd");
+    cause_explain(&h);
+    expect("etcd-node1 on node1 does not run: panic: freepages", PROBE_REPAIR "; or: ");
     begin("controllers");
     cause_explain_plane(&h, false);
     expect("/etc/kubernetes/manifests/kube-controller-manager.yaml is missing",

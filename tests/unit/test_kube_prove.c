@@ -260,7 +260,7 @@ static void test_not_ready(void **state)
 {
     put_node(UUID, "False", "192.168.56.12", "192.168.56.12");
     not_proven("not Ready: why");
-    proven_when_mended("journalctl -u kubelet");
+    proven_when_mended("sudo kpeer repair");
 }
 
 /* The kubelet lists what is open in changing order; each time would be one more line on the terminal. */
@@ -291,7 +291,7 @@ static void test_wrong_flannel(void **state)
 {
     put_node(UUID, "True", "192.168.56.12", "10.0.2.15");
     not_proven("Flannel's address on this Node is 10.0.2.15");
-    proven_when_mended("check Flannel: `kubectl get pods -A -o wide`");
+    proven_when_mended("`sudo kpeer repair`");
 }
 
 static void run_flannel(void)
@@ -340,13 +340,13 @@ static void test_pod(void **state)
 {
     put_pod("Pending", "False", "");
     not_proven("the probe pod does not run: Pending");
-    proven_when_mended("journalctl -u kubelet");
+    proven_when_mended("sudo kpeer repair");
     put_pod("Running", "True", "127.88.0.2");
     not_proven("127.88.0.2 is not in this Node's range 127.10.1.0/24");
-    proven_when_mended("`sudo kpeer leave`, then `sudo kpeer up`");
+    proven_when_mended("out of /etc/cni/net.d");
     put_program("/pods", "{\"items\": []}");
     not_proven("no probe pod");
-    proven_when_mended("describe daemonset kpeer-probe");
+    proven_when_mended("sudo kpeer repair");
     put_program("/pods", "<html>");
     not_proven("the API server responds with an error");
 }
@@ -356,7 +356,7 @@ static void test_silent_pod(void **state)
     put_pod("Running", "True", SILENT);
     not_proven("pods on this host do not answer: the bridge cni0 of " SILENT " is gone");
     assert_non_null(strstr(told, "restarting the pods on this host"));
-    proven_when_mended("restart this host");
+    proven_when_mended("`sudo kpeer repair`");
 }
 
 /* Four sandboxes: of a database, of a Job, on the host's network, and one that is being stopped. */
@@ -515,7 +515,7 @@ static void test_no_api_server(void **state)
     not_proven("the API server at 127.0.0.1:9 does not answer: Connection refused");
     assert_non_null(strstr(err.text, "; etcd exited 4 times: "));
     assert_non_null(strstr(err.text, "cannot assign requested address"));
-    proven_when_mended("on the master: `sudo kpeer why`");
+    proven_when_mended("`sudo kpeer repair`");
 }
 
 static void test_no_node(void **state)

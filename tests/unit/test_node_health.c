@@ -119,6 +119,25 @@ static struct member_view seen_by(const struct world *w, size_t other, size_t wh
     return m;
 }
 
+static void test_damage_is_an_error_of_a_host_that_still_works(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s);
+    break_it(&s, "files", "a file is missing");
+    world_run(w, 2 * HEALTH_MS);
+    assert_false(status_of(w, s.sick).healthy);
+    assert_string_equal(condition_of(w, s.sick).name, "files");
+    assert_int_equal(condition_of(w, s.sick).severity, SEVERITY_ERROR);
+    struct member_view m = seen_by(w, 1 - s.sick, s.sick);
+    assert_string_equal(m.note, "a file is missing");
+    assert_int_equal(m.phase, PHASE_READY);
+    assert_int_equal(s.repairs, 0);
+    s.find.check[0] = '\0';
+    world_run(w, HEALTH_MS / 2);
+    assert_true(status_of(w, s.sick).healthy);
+    world_free(w);
+}
+
 static void test_told_everywhere_within_a_minute(void **state)
 {
     struct seen s;
@@ -377,6 +396,7 @@ static void test_a_clock_that_was_set(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_damage_is_an_error_of_a_host_that_still_works),
         cmocka_unit_test(test_told_everywhere_within_a_minute),
         cmocka_unit_test(test_once_is_not_told),
         cmocka_unit_test(test_repairs_pause_longer_and_longer),

@@ -20,6 +20,7 @@
 #define CANARY   PROBE_PATH "/services/" PROBE_NAME
 #define BACKENDS PROBE_PATH "/endpoints/" PROBE_NAME
 #define SERVERS  "/api/v1/namespaces/default/endpoints/kubernetes"
+#define UNAUTHORIZED 401
 #define API_PORT 6443
 /* The port follows from the time, so several masters agree on it. */
 #define PORT_S     15
@@ -27,11 +28,13 @@
 #define PORTS      50000
 #define ROUNDS     2 /* the port may change during the first */
 
-static void apply_object(struct exec_ctx *ctx, const char *path, const char *kind, json_t *object)
+static int apply_object(struct exec_ctx *ctx, const char *path, const char *kind, json_t *object,
+                        struct err *err)
 {
     json_object_set_new(object, "kind", json_string(kind));
-    (void)api_apply(ctx, API_QUICK, path, object, NULL); /* the next check tries again */
+    int code = api_apply(ctx, API_QUICK, path, object, err);
     json_decref(object);
+    return code;
 }
 
 /* The Node authorizer allows this only for GlusterFS, which Kubernetes has dropped, so it may end. */
@@ -43,37 +46,37 @@ static void allow_endpoints(struct exec_ctx *ctx)
         (void)access_grant_kubelets(ctx, API_QUICK, "default", PROBE_NAME, "endpoints", "kubernetes", NULL);
 }
 
-bool canary_exists(const struct exec_ctx *ctx)
-{
-    json_auto_t *canary = api_read(ctx, CANARY);
-
-    return canary != NULL;
-}
-
-void canary_renew(struct exec_ctx *ctx)
+int canary_renew(struct exec_ctx *ctx, struct err *err)
 {
     json_auto_t *canary = api_read(ctx, CANARY);
     int port = PORT_FIRST + (int)(time(NULL) / PORT_S % PORTS);
 
     if (probes_port(canary, "port") == port)
-        return;
+        return 0;
     allow_endpoints(ctx);
-    json_auto_t *servers = api_read_as_admin(ctx, SERVERS);
-    if (!probes_addresses(servers))
-        return;
+    json_auto_t *servers = NULL;
+    int code = api_get(ctx, API_QUICK, SERVERS, &servers, err);
+    if (code)
+        return ctx->api_status == UNAUTHORIZED || ctx->api_status == WEB_FORBIDDEN ? KPEER_EAUTH : code;
+    if (!canary && !probes_addresses(servers))
+        return 0;
     if (!canary)
         policy_apply_for_probes(ctx);
     apply_object(ctx, PROBE_PATH "/services/" PROBE_PODS, "Service",
                  json_pack("{s:s,s:{s:s},s:{s:s,s:{s:s}}}", "apiVersion", "v1", "metadata", "name",
-                           PROBE_PODS, "spec", "clusterIP", "None", "selector", "app", PROBE_NAME));
-    apply_object(ctx, BACKENDS, "Endpoints",
-                 json_pack("{s:s,s:{s:s},s:[{s:O,s:[{s:i}]}]}", "apiVersion", "v1", "metadata", "name",
-                           PROBE_NAME, "subsets", "addresses", probes_addresses(servers), "ports", "port",
-                           API_PORT));
-    apply_object(ctx, CANARY, "Service",
-                 json_pack("{s:s,s:{s:s,s:o},s:{s:[{s:i,s:s,s:i}]}}", "apiVersion", "v1", "metadata", "name",
-                           PROBE_NAME, "annotations", policy_annotations(ctx), "spec", "ports", "port", port,
-                           "protocol", "TCP", "targetPort", API_PORT));
+                           PROBE_PODS, "spec", "clusterIP", "None", "selector", "app", PROBE_NAME),
+                 NULL);
+    if (probes_addresses(servers))
+        apply_object(ctx, BACKENDS, "Endpoints",
+                     json_pack("{s:s,s:{s:s},s:[{s:O,s:[{s:i}]}]}", "apiVersion", "v1", "metadata", "name",
+                               PROBE_NAME, "subsets", "addresses", probes_addresses(servers), "ports", "port",
+                               API_PORT),
+                     NULL);
+    return apply_object(ctx, CANARY, "Service",
+                        json_pack("{s:s,s:{s:s,s:o},s:{s:[{s:i,s:s,s:i}]}}", "apiVersion", "v1", "metadata",
+                                  "name", PROBE_NAME, "annotations", policy_annotations(ctx), "spec", "ports",
+                                  "port", port, "protocol", "TCP", "targetPort", API_PORT),
+                        err);
 }
 
 /* Not so after a restore, or when a master has moved or failed, until a master's next check. */

@@ -29,14 +29,6 @@ static const struct suspects {
     {PROBE_CLUSTER_DNS, {POD_DNS}},
 };
 
-static const char *red_check(const struct step_result *r)
-{
-    for (size_t i = 0; i < r->finding_count; i++)
-        if (r->findings[i].level == FINDING_RED)
-            return r->findings[i].check;
-    return "";
-}
-
 static const struct suspects *find_suspects(const char *check)
 {
     for (size_t i = 0; i < COUNT_OF(suspects); i++)
@@ -68,7 +60,7 @@ static bool find_failure(struct health *h, const json_t *pods, enum pod_role rol
     size_t at = 0;
 
     for (const json_t *pod; (pod = next_pod(pods, role, &at)) != NULL;)
-        if (cause_find_failure(h->ctx, pod, *red_check(h->result), now, out))
+        if (cause_find_failure(h->ctx, pod, *health_first_fault(h->result), now, out))
             return true;
     return false;
 }
@@ -89,15 +81,17 @@ static void explain_silent_proxy(struct health *h, const json_t *pods)
     } else if (!next_pod(pods, POD_AGENT, &any)) {
         snprintf(r->text, sizeof r->text,
                  "no Service proxy pod is on %s, unless the pod network includes one", h->step->node_name);
-        snprintf(r->hint, sizeof r->hint,
-                 HINT_ON "a master, check that its DaemonSet exists and selects this host: `" CAUSE_KUBECTL
-                         " get daemonsets -A`");
+        snprintf(
+            r->hint, sizeof r->hint,
+            PROBE_REPAIR
+            "; if it still fails, on a master, check that its DaemonSet selects this host: `" CAUSE_KUBECTL
+            " get daemonsets -A`");
     }
 }
 
 bool cause_explain_pods(struct health *h, const json_t *pods, time_t now)
 {
-    const struct suspects *s = find_suspects(red_check(h->result));
+    const struct suspects *s = find_suspects(health_first_fault(h->result));
     struct pod_failure f, proxy;
 
     for (size_t i = 0; s && i < ROLES_MAX && s->roles[i] != POD_OTHER; i++) {
@@ -178,12 +172,12 @@ bool cause_explain_dns(struct health *h, const json_t *deployments, const json_t
 
 void cause_explain(struct health *h)
 {
-    const char *check = red_check(h->result);
+    const char *check = health_first_fault(h->result);
 
     if (!*check && exec_ignores(h->ctx->cfg, probes[PROBE_SYSTEM_POD].check, NULL))
         return;
-    if (probe_is(check, PROBE_API) || probe_is(check, PROBE_CONTROLLERS)) {
-        cause_explain_plane(h, probe_is(check, PROBE_API));
+    if (probe_is(check, PROBE_ETCD) || probe_is(check, PROBE_API) || probe_is(check, PROBE_CONTROLLERS)) {
+        cause_explain_plane(h, !probe_is(check, PROBE_CONTROLLERS));
         return;
     }
     const json_t *pods = find_suspects(check) ? h->pods : NULL;

@@ -152,17 +152,6 @@ bool cause_take_running(struct pod_failure *f, const char *log, bool suspected)
 
 /* ---- the next step ---- */
 
-static void word_static_step(const struct pod_failure *f, enum remedy remedy,
-                             char next[static ERR_HINT_BYTES])
-{
-    if (remedy == PULL_IMAGE)
-        snprintf(next, ERR_HINT_BYTES, "`sudo kpeer images pull`; if the image name is wrong: `sudoedit %s`",
-                 f->manifest);
-    else
-        snprintf(next, ERR_HINT_BYTES, "%s`sudoedit %s`",
-                 remedy == READ_LOG ? "if the error is in the pod's manifest: " : "", f->manifest);
-}
-
 /* "170Mi" becomes "340Mi". */
 static int word_memory_step(const struct pod_failure *f, const char *kubectl,
                             char next[static ERR_HINT_BYTES])
@@ -193,10 +182,9 @@ static int word_step(const struct pod_failure *f, enum remedy remedy, const char
                         HINT_ON "a master, revert the last change: `%s rollout undo %s`; or: `%s edit %s`",
                         kubectl, f->owner, kubectl, f->owner);
     case PULL_IMAGE:
-        return snprintf(
-            next, ERR_HINT_BYTES,
-            "`sudo kpeer images pull`; if the image name is wrong, on a master: `%s rollout undo %s`",
-            kubectl, f->owner);
+        return snprintf(next, ERR_HINT_BYTES,
+                        PROBE_REPAIR "; if the image name is wrong, on a master: `%s rollout undo %s`",
+                        kubectl, f->owner);
     case FIX_HOST:
         return snprintf(next, ERR_HINT_BYTES,
                         "`sudo kpeer preflight --fix`; then on a master: `%s delete pod %s`", kubectl,
@@ -209,8 +197,8 @@ static int word_step(const struct pod_failure *f, enum remedy remedy, const char
                         kubectl, kubectl, f->owner);
     default:
         return snprintf(next, ERR_HINT_BYTES,
-                        HINT_ON "a master: `%s describe pod %s`; after a fix: `%s delete pod %s`", kubectl,
-                        f->name, kubectl, f->name);
+                        PROBE_REPAIR "; if it still fails, on a master: `%s describe pod %s`", kubectl,
+                        f->name);
     }
 }
 
@@ -228,7 +216,7 @@ static void word_next(const struct pod_failure *f, char next[static ERR_HINT_BYT
         snprintf(next, ERR_HINT_BYTES,
                  "it restarts automatically; if this recurs, check the CPU and disk load: `top`");
     else if (f->manifest[0])
-        word_static_step(f, remedy, next);
+        snprintf(next, ERR_HINT_BYTES, PROBE_REPAIR "; or: `sudoedit %s`", f->manifest);
     else if (!f->owner[0] || word_step(f, remedy, kubectl, next) >= ERR_HINT_BYTES) /* never half a command */
         snprintf(next, ERR_HINT_BYTES, HINT_ON "a master: `%s %s %.90s`", kubectl,
                  f->owner[0] && remedy == EDIT_CONFIG ? "edit configmap" : "describe pod",

@@ -38,6 +38,12 @@ static bool is_listening(const struct exec_ctx *ctx, uint16_t port)
     return false;
 }
 
+void health_etcd(struct health *h)
+{
+    if (files_exists(h->ctx, HEALTH_API_MANIFEST) && !is_listening(h->ctx, components[0].port))
+        health_fail(h, PROBE_ETCD, NULL, "this master's etcd member is down");
+}
+
 /* Without these, everything looks well until a host or a pod is lost. */
 void health_controllers(struct health *h)
 {
@@ -76,7 +82,8 @@ static bool explain_component(struct health *h, const struct component *c)
     if (stat(exec_at(h->ctx, f.manifest), &manifest) != 0) {
         snprintf(f.error, sizeof f.error, "its manifest %s is missing", f.manifest);
         cause_word(&f, h->result);
-        snprintf(h->result->hint, sizeof h->result->hint, "move %s.yaml back into " CAUSE_MANIFESTS, c->name);
+        snprintf(h->result->hint, sizeof h->result->hint,
+                 PROBE_REPAIR "; or: move %s.yaml back into " CAUSE_MANIFESTS, c->name);
         return true;
     }
     find_error(h->ctx, c, manifest.st_mtime, &f);

@@ -168,7 +168,7 @@ static int await_certificate(struct exec_ctx *ctx, struct err *err)
         code = exec_pause(ctx, LOOK_MS, err);
     if (code == KPEER_ETIMEOUT) {
         err_set(err, code, "the kubelet did not get a new certificate");
-        err_hint(err, "`sudo journalctl -u kubelet -n 50`");
+        err_hint(err, PROBE_REPAIR);
     }
     return code;
 }

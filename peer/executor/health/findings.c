@@ -21,6 +21,14 @@ bool health_fail(struct health *h, enum probe_id id, const char *next, const cha
     return false;
 }
 
+const char *health_first_fault(const struct step_result *result)
+{
+    for (const struct finding *f = result->findings; f < result->findings + result->finding_count; f++)
+        if (f->level == FINDING_RED && !(probe_find(f->check)->flags & PROBE_DAMAGE))
+            return f->check;
+    return "";
+}
+
 enum outcome probes_report(struct probing *p, enum outcome outcome, const char *next, const char *fmt, ...)
 {
     va_list ap;

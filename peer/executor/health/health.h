@@ -63,6 +63,9 @@ struct health {
 bool health_fail(struct health *h, enum probe_id id, const char *next, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
+/* The name of the first red finding that fails the host; empty: there is none. */
+const char *health_first_fault(const struct step_result *result);
+
 /* Lists this Node's pods, and sets result->network. The caller releases h->pods. */
 void health_identify(struct health *h);
 
@@ -100,6 +103,9 @@ void health_apps(struct health *h);
 
 /* Labels the Node for the NetworkPolicy controller, and warns about policies that are not enforced. */
 void health_policy(struct health *h);
+
+/* On a master: its etcd member runs. */
+void health_etcd(struct health *h);
 
 /* On a master: the controller manager and the scheduler. */
 void health_controllers(struct health *h);

@@ -2,6 +2,7 @@
 
 #include "peer/executor/base/files.h"
 #include "peer/executor/health/cause.h"
+#include "peer/executor/health/cluster.h"
 #include "peer/executor/health/disk.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/images/loaded/loaded.h"
@@ -30,6 +31,14 @@ static void check_dns_redundancy(struct exec_ctx *ctx, struct step_result *resul
                                         remedy));
 }
 
+static void soften_ignored_damage(const struct exec_ctx *ctx, struct step_result *result)
+{
+    for (struct finding *f = result->findings; f < result->findings + result->finding_count; f++)
+        if (f->level == FINDING_RED && probe_find(f->check)->flags & PROBE_DAMAGE &&
+            exec_ignores(ctx->cfg, f->check, NULL))
+            f->level = FINDING_WARN;
+}
+
 int health_look(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     struct health h = {.ctx = ctx, .step = step, .result = result};
@@ -41,9 +50,8 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     runs = health_services(&h);
     if (certified)
         health_identify(&h);
-    /* Before the Node is verified, so that the Service proxies know it by the time `up` checks it. */
-    if (h.pods && files_exists(ctx, KUBE_ADMIN) && !canary_exists(ctx))
-        canary_renew(ctx);
+    if (runs)
+        health_etcd(&h);
     if (proven && certified)
         health_node(&h, runs);
     if (proven && runs) {
@@ -51,7 +59,12 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
         health_controllers(&h);
         health_apps(&h);
         health_policy(&h);
+        mounts_check(&h);
     }
+    /* The canary changes after the probes, so that a slow Service proxy has until the next check to follow.
+     * The other hosts need it also while this one has a fault, or is not verified. */
+    if ((h.pods || (proven && runs)) && files_exists(ctx, KUBE_ADMIN))
+        cluster_check_writes(&h);
     if (certified && runs)
         cause_explain(&h);
     health_names(&h); /* after it: no pod explains this one */
@@ -61,6 +74,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
         check_dns_redundancy(ctx, result);
     }
     result->floating = floating_is_published(ctx, certified && runs);
+    soften_ignored_damage(ctx, result);
     add_hand_edits(ctx, result);
     disk_check(ctx, &result->health.disk);
     json_decref(h.pods);

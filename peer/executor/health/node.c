@@ -14,8 +14,6 @@
 #include "peer/executor/node/node_settings.h"
 #include "protocol/base/mem.h"
 
-#define REJOIN "`sudo kpeer leave --force`; then: `sudo kpeer up`"
-
 static const struct {
     const char *condition;
     enum probe_id id;
@@ -29,10 +27,8 @@ static const struct {
 static void tell_api(struct health *h, int code, const struct err *why)
 {
     if (code == KPEER_EAUTH)
-        health_fail(h, PROBE_NODE, REJOIN, "the API server and this host do not accept each other: %.80s",
+        health_fail(h, PROBE_NODE, NULL, "the API server and this host do not accept each other: %.80s",
                     why->text);
-    else if (files_exists(h->ctx, HEALTH_API_MANIFEST))
-        health_fail(h, PROBE_API, probes[PROBE_NODE].next, "%.150s", why->text);
     else
         health_fail(h, PROBE_API, NULL, "%.150s", why->text);
 }
@@ -87,7 +83,7 @@ bool health_read_node(struct health *h)
                     "the cluster has no Node %s%s", name,
                     maintenance_node_is_deleted(h->ctx) ? " any more: it was deleted" : "");
     } else if (status == 401 || status == 403) {
-        health_fail(h, PROBE_NODE, REJOIN, "the API server refuses this host's kubelet (%d)", status);
+        health_fail(h, PROBE_NODE, NULL, "the API server refuses this host's kubelet (%d)", status);
     } else if (node) {
         cni_parse_node(node, &h->node);
         for (size_t i = 0; i < COUNT_OF(pressures); i++)

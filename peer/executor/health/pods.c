@@ -9,10 +9,8 @@
 #include "peer/executor/health/probes.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/base/files.h"
-#include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/node/sandboxes.h"
-#include "protocol/base/hint.h"
 
 #define BRIDGE      "/sys/class/net/" CNI_BRIDGE
 #define CLOSED_PORT 9 /* nothing listens in the pod: to be refused by it is its answer */
@@ -78,12 +76,8 @@ bool health_probe_pod(struct health *h, struct parse_pod *pod)
         return pod_answers(pod->ip) || report_silent_pod(h, pod->ip);
     suggest_remedy(h, REMEDY_RESTART_PROBE);
     if (pod->found)
-        return health_fail(h, PROBE_POD_NETWORK, probes[PROBE_NODE].next,
-                           "the probe pod does not run: %.130s", pod->state);
-    return health_fail(h, PROBE_POD_NETWORK,
-                       HINT_ON "the master: `sudo kpeer kubeconfig --install`; `kubectl -n " PROBE_NAMESPACE
-                               " describe daemonset " PROBE_NAME "`",
-                       "there is no probe pod on this host");
+        return health_fail(h, PROBE_POD_NETWORK, NULL, "the probe pod does not run: %.130s", pod->state);
+    return health_fail(h, PROBE_POD_NETWORK, NULL, "there is no probe pod on this host");
 }
 
 void health_pods(struct health *h)
@@ -94,24 +88,12 @@ void health_pods(struct health *h)
         memcpy(h->result->health.pod_address, pod.ip, sizeof(h->result->health.pod_address));
 }
 
-static void probe_apps(struct health *h)
+void health_apps(struct health *h)
 {
     struct parse_pod pod = {0};
 
-    for (size_t i = 0; i < h->result->finding_count; i++)
-        if (h->result->findings[i].level == FINDING_RED)
-            return;
-    if (probes_find_pod(h->ctx, h->step, &pod) && pod.running)
+    if (!*health_first_fault(h->result) && probes_find_pod(h->ctx, h->step, &pod) && pod.running)
         (void)probes_run(h->ctx, h->step, pod.uid, NULL, h->result);
-}
-
-/* A master changes the canary last, so that a slow Service proxy has until the next check to follow. It does
- * so also if it has a fault: the other hosts depend on it. */
-void health_apps(struct health *h)
-{
-    probe_apps(h);
-    if (files_exists(h->ctx, KUBE_ADMIN))
-        canary_renew(h->ctx);
 }
 
 /* Not without an API server: the kubelet may need it to start a container again. */

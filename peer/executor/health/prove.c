@@ -130,10 +130,10 @@ static bool check_pod_range(struct health *h, const struct parse_pod *pod)
 {
     if (!cni_of(h->ctx)->uses_node_range || parse_in_cidr(pod->ip, h->node.pod_cidr))
         return true;
-    return health_fail(h, PROBE_POD_NETWORK,
-                       "an old cni0 or /etc/cni/net.d is in use: `sudo kpeer leave`, then `sudo kpeer up`",
-                       "the probe pod's address %s is not in this Node's range %s", pod->ip,
-                       h->node.pod_cidr);
+    return health_fail(
+        h, PROBE_POD_NETWORK,
+        "move the files of other pod networks out of /etc/cni/net.d, then: `sudo systemctl reboot`",
+        "the probe pod's address %s is not in this Node's range %s", pod->ip, h->node.pod_cidr);
 }
 
 static bool lacks_network(struct proof *p, const struct health *h)
@@ -260,8 +260,10 @@ static int begin_proof(struct proof *p, struct err *err)
                     sizeof p->self.product_uuid);
     (void)look_line(p->ctx, "/etc/machine-id", p->self.machine_id, sizeof p->self.machine_id);
     p->network_wait_ms = cni_of(p->ctx)->managed ? NO_MANAGED_MS : NO_NETWORK_MS;
-    if (!files_exists(p->ctx, KUBE_KUBELET))
-        return err_set(err, KPEER_ESTATE, "this host has not joined a cluster: there is no " KUBE_KUBELET);
+    if (!files_exists(p->ctx, KUBE_KUBELET)) {
+        err_set(err, KPEER_ESTATE, "the kubelet cannot reach the cluster: there is no " KUBE_KUBELET);
+        return err_hint(err, PROBE_REPAIR);
+    }
     return check_name(p, err);
 }
 

@@ -32,8 +32,7 @@ static bool check_service(struct health *h, enum probe_id id, const char *what, 
     }
     if (id == PROBE_KUBELET)
         last_words_kubelet(h->ctx, time(NULL) - WORDS_S, said);
-    return health_fail(h, id, TEXTF("`sudo journalctl -u %s -n 50`", unit), "%s does not run%s%s", what,
-                       said[0] ? ": " : "", said);
+    return health_fail(h, id, NULL, "%s does not run%s%s", what, said[0] ? ": " : "", said);
 }
 
 bool health_services(struct health *h)

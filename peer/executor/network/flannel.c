@@ -145,10 +145,10 @@ static const char *find_loss(const struct exec_ctx *ctx, const struct parse_node
 static bool verify_node(const struct exec_ctx *ctx, const struct parse_node *node, const char *address,
                         struct cni_fault *out)
 {
-    *out = (struct cni_fault){
-        .check = "flannel",
-        .hint = "check Flannel: `kubectl get pods -A -o wide`; its interface must be the one of that address",
-        .restart_helps = files_exists(ctx, SUBNET_FILE)};
+    *out = (struct cni_fault){.check = "flannel",
+                              .hint = "`sudo kpeer repair`; if it still fails, check Flannel: its interface "
+                                      "must be the one of that address",
+                              .restart_helps = files_exists(ctx, SUBNET_FILE)};
     snprintf(out->text, sizeof out->text, "Flannel's address on this Node is %s, it must be %s",
              node->network_ip[0] ? node->network_ip : "not set yet", address);
     return strcmp(node->network_ip, address) == 0;

@@ -370,7 +370,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             head = {"kind": kind + "List", "apiVersion": resources.api_version(kind)}
             return 200, {**head, "metadata": meta, "items": items}
         if verb == "create":
-            return 201, self.create(kind, space, name, match["sub"], given, user, groups)
+            return 201, self.create(kind, space, name, match["sub"], given, user, groups, query.get("dryRun") == "All")
         each = store.get(kind, space, name)
         if verb == "patch" and self.headers.get("Content-Type") == "application/apply-patch+yaml":
             # Server-side apply, played as a create or a merge patch: there are no field owners.
@@ -407,7 +407,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 raise Refusal(422, f'{invalid.kind(kind)} "{name}" is invalid: {invalid}') from invalid
         return 200, each
 
-    def create(self, kind, space, name, sub, given, user, groups):
+    def create(self, kind, space, name, sub, given, user, groups, dry_run=False):
         store = self.server.core.store
         if sub == "eviction":
             pod = store.get("Pod", space, name)
@@ -441,7 +441,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             controllers.validate(store, kind, given, None)
         except controllers.Invalid as invalid:
             raise Refusal(422, f'{invalid.kind(kind)} "{meta.get("name")}" is invalid: {invalid}') from invalid
-        return store.add(kind, given)
+        return given if dry_run else store.add(kind, given)
 
 
 class Listener(http.server.ThreadingHTTPServer):
