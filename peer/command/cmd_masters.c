@@ -3,15 +3,19 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/command/assess.h"
 #include "peer/command/awaited.h"
 #include "peer/command/command.h"
 #include "peer/command/progress.h"
+#include "peer/command/why.h"
 #include "peer/report/advice.h"
+#include "protocol/check/probe.h"
 
 #define ANSWER_MS  5000
 #define LIMIT_MS   30000 /* the master that acts may be another one by now */
 #define WATCH_MS   ((uint32_t)30 * 60 * 1000)
 #define LOOK_MS    1000
+#define TITLE_WIDTH 8
 #define DRAW_MS    100
 #define SETTLED_MS 20000 /* what is told for so long is so */
 
@@ -37,6 +41,39 @@ static void print_masters(const struct writer *out, const json_t *masters, const
     fputc('\n', to);
 }
 
+/* Whether it is unreachable, or its control plane or the services below that have failed. */
+static bool is_down(const json_t *master, const json_t *conditions)
+{
+    for (size_t i = 0; i < json_array_size(conditions); i++) {
+        const json_t *c = json_array_get(conditions, i);
+        enum probe_id id = probe_id_of(writer_text(c, "name"));
+
+        if (writer_is(c, "host", writer_text(master, "name")) && writer_is(c, "severity", "error") &&
+            id >= PROBE_STOPPED && id <= PROBE_API_WRITE)
+            return true;
+    }
+    return writer_is(master, "state", "failed");
+}
+
+/* For each master that is down, the cause that `kpeer why` names. */
+static json_t *find_problems(const json_t *status, const json_t *members)
+{
+    json_auto_t *picture = json_pack("{s:O, s:O}", "status", status, "members", members);
+    const json_t *list = json_object_get(members, "members");
+    json_t *problems = json_array();
+
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *m = json_array_get(list, i);
+        json_auto_t *answer = NULL;
+
+        if (writer_is(m, "role", "master") && is_down(m, json_object_get(status, "conditions")) &&
+            why_judge(picture, writer_text(m, "id"), &answer, NULL) == 0 &&
+            json_is_object(json_object_get(answer, "cause")))
+            json_array_append(problems, json_object_get(answer, "cause"));
+    }
+    return problems;
+}
+
 static int show_masters(struct call *call, struct err *err)
 {
     json_auto_t *status = NULL, *members = NULL;
@@ -44,12 +81,18 @@ static int show_masters(struct call *call, struct err *err)
 
     if (!code)
         code = command_ask(call, "members", NULL, ANSWER_MS, &members, err);
-    const json_t *masters = json_object_get(status, "masters");
-    if (!code && writer_is_data(&call->out))
-        return writer_value(&call->out, masters, err);
-    if (!code)
+    if (code)
+        return code;
+    json_t *masters = json_object_get(status, "masters");
+    json_auto_t *problems = find_problems(status, members);
+    json_object_set(masters, "causes", problems);
+    if (writer_is_data(&call->out)) {
+        code = writer_value(&call->out, masters, err);
+    } else {
         print_masters(&call->out, masters, members);
-    return code;
+        assess_show(call, problems, "error", TITLE_WIDTH, SIZE_MAX);
+    }
+    return code ? code : json_array_size(problems) > 0;
 }
 
 /* ---- until they are there ---- */

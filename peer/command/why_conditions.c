@@ -63,7 +63,7 @@ static void merge_condition(json_t *cause, const json_t *condition)
 
     put_name(cause, condition);
     if (*next && writer_is(cause, "next", TEXTF("%s`sudo kpeer why`", on_host)))
-        json_object_set_new(cause, "next", json_sprintf("%s%s", hint_names_host(next) ? "" : on_host, next));
+        json_object_set_new(cause, "next", json_string(WHY_STEP_ON(writer_text(condition, "host"), next)));
 }
 
 static json_t *find_note(const struct why *w, const json_t *condition)
@@ -99,11 +99,11 @@ static void address_hint(const struct why *w, json_t *note)
     const char *next = writer_text(note, "next");
     size_t count = json_array_size(hosts);
 
-    if (*next && !hint_names_host(next) && (count > 1 || (count == 1 && !why_find_host(hosts, w->self))))
+    if (*next && count > 1 && !hint_names_host(next))
+        json_object_set_new(note, "next", json_sprintf(HINT_ON "each: %s", next));
+    else if (*next && count == 1 && !why_find_host(hosts, w->self))
         json_object_set_new(note, "next",
-                            json_sprintf(HINT_ON "%s: %s",
-                                         count > 1 ? "each" : writer_text(json_array_get(hosts, 0), "name"),
-                                         next));
+                            json_string(WHY_STEP_ON(writer_text(json_array_get(hosts, 0), "name"), next)));
 }
 
 void why_note_conditions(struct why *w)

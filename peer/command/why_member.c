@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "peer/command/why_state.h"
+#include "protocol/base/hint.h"
+#include "protocol/check/probe.h"
 
 /* ---- objects ---- */
 
@@ -138,6 +140,20 @@ json_t *why_concerned(const struct why *w)
 }
 
 /* ---- causes ---- */
+
+const char *why_step_on(char out[static WHY_TEXT_BYTES], const char *host, const char *next)
+{
+    const char *rest = text_after(next, PROBE_REPAIR);
+    const char *by_hand = text_after(next, PROBE_REPAIR "; or: ");
+
+    if (by_hand)
+        snprintf(out, WHY_TEXT_BYTES, "`sudo kpeer repair %s`; or on %s: %s", host, host, by_hand);
+    else if (rest)
+        snprintf(out, WHY_TEXT_BYTES, "`sudo kpeer repair %s`%s", host, rest);
+    else
+        snprintf(out, WHY_TEXT_BYTES, HINT_ON "%s: %s", host, next);
+    return hint_names_host(next) ? next : out;
+}
 
 static json_t *make_cause(const char *kind, const json_t *who, const char *next, const char *text)
 {

@@ -71,8 +71,7 @@ static void add_affected(struct why *w, const struct affected *a)
     const char *scope = count > 1 ? TEXTF("%zu hosts are affected: ", count) : "";
     const char *from = own || *cause ? "" : TEXTF("%.80s reports: ", name); /* a cause names its host */
 
-    why_add(w, "health", a->hosts,
-            own || hint_names_host(step) ? step : TEXTF(HINT_ON "%.80s: %s", name, step), "%s%s%s",
+    why_add(w, "health", a->hosts, own ? step : WHY_STEP_ON(name, step), "%s%s%s",
             a->all ? "the whole cluster is affected: " : scope, from,
             *cause ? cause : writer_text(report, "text"));
 }
@@ -84,7 +83,7 @@ static void find_reports(struct why *w, bool explained)
         const json_t *m = i ? json_array_get(w->members, i - 1) : w->subject;
         const char *check = writer_text(report_of(m), "check");
 
-        if (!*check)
+        if (!*check || why_is_unrelated(w, m))
             continue;
         struct affected a = find_affected(w, check);
         if (explained == (*writer_text(report_of(a.best), "cause") || why_first(w->faults, "check", check))) {

@@ -10,6 +10,7 @@
 #define DOWNLOAD_MS 120000 /* … but for a large file on a slow line */
 #define STALE_MS    30000  /* … and so may a host that waits for others … */
 #define FOUNDING_MS 600000 /* … but for the one that founds the cluster */
+#define VERIFY_MS   60000  /* a pod that keeps crashing makes the verification report news for ever */
 
 static const char *waits_for(const struct why *w)
 {
@@ -131,6 +132,8 @@ static void find_unfit(struct why *w)
         const json_t *check = json_array_get(red, i);
         const char *name = writer_text(check, "check");
 
+        if (*writer_text(w->self, "cluster") && strcmp(name, "leftovers") == 0)
+            return; /* the journal is lost, so the checks take this member for a new host */
         if (!follows_another(red, check) && !(mends_itself(w) && executor_can_mend(name)))
             why_add(w, name, w->here, writer_text(check, "next"), "%s", writer_text(check, "detail"));
     }
@@ -183,7 +186,7 @@ static bool is_troubled(const struct why *w, const json_t *member)
     bool is_reported =
         why_has_report(member) && text_after(writer_text(json_object_get(member, "fault"), "text"), text);
 
-    return !why_absent(member) && !why_left(member) && *text && !is_reported;
+    return !why_absent(member) && !why_left(member) && *text && !is_reported && !why_is_unrelated(w, member);
 }
 
 static const char *kind_told(const struct why *w, const json_t *member)
@@ -249,7 +252,7 @@ static const char *step_hint(const char *step)
         {"prepare", "to see what is missing: `sudo kpeer images list`"},
         {"fix",
          "`sudo kpeer events --since 10m`; check whether another apt or dpkg runs: `ps -C apt,apt-get,dpkg`"},
-        {"prove-node", "on the master: `sudo kubectl --kubeconfig /etc/kubernetes/admin.conf get pods -A`"},
+        {"prove-node", PROBE_REPAIR},
     };
 
     for (size_t i = 0; i < COUNT_OF(looks); i++)
@@ -263,13 +266,18 @@ static void find_stuck(struct why *w)
     json_int_t quiet = writer_number(w->step, "quiet_ms");
     const char *last = writer_text(w->step, "last"), *name = writer_text(w->step, "name");
     bool loads = text_after(last, "download: ") || text_after(last, "images: ");
+    bool verifies = strcmp(name, "prove-node") == 0;
+    bool is_late = quiet >= (loads ? DOWNLOAD_MS : QUIET_MS) ||
+                   (verifies && writer_number(w->step, "for_ms") >= VERIFY_MS);
+    bool awaits_master = verifies && w->master != w->self && writer_is(w->master, "phase", "initialising");
     char took[32], still[32];
 
-    if (!w->own || w->ready || !why_flag(w->step, "runs") || quiet < (loads ? DOWNLOAD_MS : QUIET_MS))
+    if (!w->own || w->ready || !why_flag(w->step, "runs") || !is_late)
         return;
     writer_duration(took, sizeof took, writer_number(w->step, "for_ms"));
     writer_duration(still, sizeof still, quiet);
-    why_add(w, "step", w->here, step_hint(name),
+    why_add(w, "step", w->here,
+            awaits_master ? WHY_STEP_ON(writer_text(w->master, "name"), PROBE_REPAIR) : step_hint(name),
             "%s has run for %s here, and reported nothing new for %s%s%s", name, took, still,
             *last ? "; its last message: " : "", last);
 }
@@ -342,16 +350,37 @@ static const struct {
     void (*find)(struct why *w);
     bool surface;
 } rules[] = {
-    {find_ending, false},         {find_evicted, false},      {why_find_clash, false},
-    {why_find_address, false},    {why_find_lone, false},     {why_find_other_key, false},
-    {why_find_one_way, false},    {why_find_clusters, false}, {why_find_gone, false},
-    {why_find_left, false},       {why_find_master, false},   {why_find_quorum, false},
-    {find_unfit, false},          {find_silent, false},       {find_stopped_upgrade, false},
-    {why_find_explained, false},  {find_in_group, false},     {why_find_unexplained, false},
-    {find_told_causes, false},    {why_find_absent, false},   {find_error, true},
-    {find_told_errors, true},     {why_find_too_few, true},   {why_find_blocked_pods, true},
-    {find_admission_error, true}, {find_stuck, true},         {find_waiting, true},
-    {find_no_agent, true},        {find_few_masters, true},
+    {find_ending, false},
+    {find_evicted, false},
+    {why_find_clash, false},
+    {why_find_address, false},
+    {why_find_lone, false},
+    {why_find_other_key, false},
+    {why_find_one_way, false},
+    {why_find_clusters, false},
+    {why_find_gone, false},
+    {why_find_left, false},
+    {why_find_master, false},
+    {why_find_quorum, false},
+    {why_find_masters_down, true},
+    {find_unfit, false},
+    {find_silent, false},
+    {find_stopped_upgrade, false},
+    {why_find_roots, false},
+    {why_find_explained, false},
+    {find_in_group, false},
+    {why_find_unexplained, false},
+    {find_told_causes, false},
+    {why_find_absent, false},
+    {find_error, true},
+    {find_told_errors, true},
+    {why_find_too_few, true},
+    {why_find_blocked_pods, true},
+    {find_admission_error, true},
+    {find_stuck, true},
+    {find_waiting, true},
+    {find_no_agent, true},
+    {find_few_masters, true},
 };
 
 void why_find(struct why *w)

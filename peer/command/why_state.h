@@ -97,6 +97,10 @@ const char *why_sign(const struct why *w, const char *word);
 void why_add(struct why *w, const char *kind, const json_t *who, const char *next, const char *fmt, ...)
     __attribute__((format(printf, 5, 6)));
 
+/* Another host's next step, as it is typed on this one. The result lives as long as a TEXTF. */
+#define WHY_STEP_ON(host, next) why_step_on((char[WHY_TEXT_BYTES]){0}, host, next)
+const char *why_step_on(char out[static WHY_TEXT_BYTES], const char *host, const char *next);
+
 /* Adds a note, and returns it. */
 json_t *why_note(struct why *w, const char *kind, const json_t *who, const char *next, const char *text);
 
@@ -117,6 +121,12 @@ void why_find_explained(struct why *w);
 void why_find_unexplained(struct why *w);
 bool why_has_report(const json_t *member);
 bool why_is_reported(const struct why *w, const char *check);
+
+/* Rules of why_roots.c. */
+void why_find_roots(struct why *w);
+void why_find_masters_down(struct why *w);
+/* The subject has a fault of its own, which no fault of this member explains. */
+bool why_is_unrelated(const struct why *w, const json_t *member);
 
 /* Rules of why_conditions.c. */
 void why_find_blocked_pods(struct why *w);

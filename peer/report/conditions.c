@@ -62,8 +62,9 @@ static void list_member(const struct node *node, const struct member_view *m, co
     out->count = 0;
     if (is_master && (is_lost || m->state == STATE_LEFT) && !has_name(own, "masters-down"))
         conditions_add(out, CLUSTER_CONDITION("masters-down", CONDITION_AGENT, SEVERITY_ERROR),
-                       "`sudo kpeer why`", "the master %s %s", m->name,
-                       is_lost ? "is unreachable" : "has left the group");
+                       is_lost ? "switch it on; if it is permanently lost, on a worker: `sudo kpeer restore`"
+                               : "`sudo kpeer why`",
+                       "the master %s %s", m->name, is_lost ? "is unreachable" : "has left the group");
     else if (is_lost)
         conditions_add(out, HOST_CONDITION("unreachable", CONDITION_AGENT, SEVERITY_ERROR),
                        "on that host, once it is on and connected: `sudo kpeer why`",

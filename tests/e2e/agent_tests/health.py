@@ -7,7 +7,7 @@ import time
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from agent_tests.why import stop, up
+from agent_tests.why import finds, stop, up
 from harness.agree import all_ready, master_of, worker_of
 from harness.lab import wait_until
 from harness.run import Trial, seldom
@@ -269,3 +269,41 @@ def test_a_member_pins_the_next_version(trial: Trial) -> None:
         checks = host.kpeer("preflight", "-o", "json").json()["checks"]
         assert [check["level"] for check in checks if check["check"] == "kubeadm"] == ["ok"], checks
     all_ready(lab.hosts)
+
+
+@seldom
+def test_a_disk_turns_read_only(trial: Trial) -> None:
+    """The Node stays Ready, and kpeer cannot open its journal."""
+    lab = formed(trial)
+    master, worker = master_of(lab.hosts), worker_of(lab.hosts)
+    for path in ("/var/lib/kubelet", "/var/lib/containerd", "/var/lib/kpeer", "/var/log/pods", "/etc/kubernetes"):
+        master.sh(f"mkdir -p {path} && mount --bind {path} {path} && mount -o remount,bind,ro {path}").expect(0)
+    told = master.kpeer("why", seconds=90).expect(1, "\ncause .*read-only file system.*\ntry .*dmesg.*fsck").text
+    assert not re.search("kubeadm reset|old cluster", told + master.kpeer("preflight", seconds=90).text)
+    reported(master, "read-only file system")
+    assert "fsck" in finds(worker, "health", master, "read-only file system")["next"]
+
+
+@seldom
+def test_a_join_over_a_network_that_drops_long_packets(trial: Trial) -> None:
+    lab = formed(trial, 1)
+    late = lab.add()
+    late.sh("nft add table netdev wire && "
+            "nft add chain netdev wire in '{ type filter hook ingress device eth1 priority 0; }' && "
+            "nft add rule netdev wire in meta length gt 1400 drop").expect(0)
+    late.orders("kubeadm-join start take=120")  # `why` must not depend on a pause between two attempts
+    late.up()
+    wait_until("the join runs", lambda: late.ran("kubeadm join"), 2 * MINUTE)
+    assert "MTU" in finds(late, "mtu", late, "get through up to 1400 bytes")["next"]
+
+
+@seldom
+def test_masters_names_a_master_that_is_down(trial: Trial) -> None:
+    lab = formed(trial)
+    master, worker = master_of(lab.hosts), worker_of(lab.hosts)
+    worker.kpeer("masters").expect(0)
+    master.orders("systemctl-start containerd fail")
+    master.sh("kill -9 $(cut -d' ' -f1 /run/standin/containerd.pid)").expect(0)
+    step = f"sudo kpeer repair {master.name}"
+    assert finds(worker, "health", master, "containerd does not run")["next"] == step
+    worker.kpeer("masters").expect(1, "containerd does not run", step)

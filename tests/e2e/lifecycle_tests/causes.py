@@ -129,7 +129,7 @@ def proxy_that_cannot_start(cluster):
     words = rf"^pod kube-system/kube-proxy-\S+ on {host.name} cannot start: .*xtables.lock is not a file"
     step = cluster.reported(words, [host])
     host.sh("rmdir /run/xtables.lock").expect(0)
-    cluster.follow(step)
+    cluster.follow(step.partition("; if it still fails")[0] + " --yes")
 
 
 def mtu(cluster):
@@ -181,7 +181,9 @@ def bad_flag_in(name):
         master.put("/root/new.yaml", master.get(manifest).replace(command, f"{command}    - --no-such-flag\n"))
         master.run("mv", "/root/new.yaml", manifest).expect(0)
         words = f"^pod kube-system/{name}-{master.name} on {master.name} .*a command-line flag is invalid.*no-such-flag"
-        cluster.follow(cluster.reported(words, [master]), "sed -i /no-such-flag/d")
+        repair, _, by_hand = cluster.reported(words, [master]).partition("; or ")
+        assert repair == f"sudo kpeer repair {master.name}", repair
+        cluster.follow(by_hand, "sed -i /no-such-flag/d")
     return part
 
 
