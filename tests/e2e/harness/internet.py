@@ -12,7 +12,7 @@ CA = "/usr/local/share/ca-certificates/lab.crt"
 
 
 def all_images():
-    """A directory with the images of this version and the next, and the lab's test pod as a stand-in for nginx."""
+    """A directory with the images of this version and the next, the test workload, and the test pod as nginx."""
     directory = CACHE / "public-images"
     directory.mkdir(exist_ok=True)
     for version in (kubernetes.version(), *kubernetes.newer()):
@@ -20,6 +20,8 @@ def all_images():
             link = directory / f"{archive.stem}-{version}.tar"
             if not link.is_symlink():
                 link.symlink_to(archive)
+    if (CACHE / "workload/workload.tar").exists() and not (directory / "workload.tar").is_symlink():
+        (directory / "workload.tar").symlink_to(CACHE / "workload/workload.tar")
     nginx, program = directory / "nginx.tar", CACHE / "standins/web"
     if not nginx.exists() or nginx.stat().st_mtime < program.stat().st_mtime:
         subprocess.run([TESTS / "lab/full/mkimage.py", directory / "new", "docker.io/library/nginx:latest",

@@ -1,6 +1,7 @@
 """The kpeer of the commit that counts as released, built from the history of this checkout: what it wrote has to open
 whole in every later one."""
 
+import os
 import pathlib
 import re
 import shutil
@@ -15,6 +16,7 @@ COMMIT = "328a53e"
 BEFORE_CONFIG_APPLY = "977af51a"
 WITH_REPOSITORY = "2e291fa1"
 LATEST = "f4a77e29"
+BEFORE_REPAIR = "26fcb256"
 # What it takes Flannel from, and today's images are not called.
 IMAGES = {"flannel": "docker.io/flannel/flannel:v0.22.3",
           "flannel-cni-plugin": "docker.io/flannel/flannel-cni-plugin:v1.2.0"}
@@ -23,7 +25,10 @@ TOP = pathlib.Path(__file__).resolve().parents[3]
 
 
 def released(commit=COMMIT, name="kpeer"):
-    """Where its program is, or with the name kpeer.deb its package; built once."""
+    """Where its program is, or with the name kpeer.deb its package; built once. KPEER_RELEASE_<commit> may name a
+    directory that has it already."""
+    if given := os.environ.get(f"KPEER_RELEASE_{commit}"):
+        return pathlib.Path(given, name)
     kept = CACHE / f"released/{commit}/{name}"
     with locked(kept):
         if not kept.exists():

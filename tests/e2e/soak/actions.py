@@ -2,15 +2,19 @@
 
 import dataclasses
 import re
+import time
 from collections.abc import Callable
 
 from harness.lab import KEY, Host, Lab, wait_until
 from harness.operations import install
+from harness.probe import Probe
 from harness.released import WITH_REPOSITORY, released
+from harness.user import User
 from lifecycle_tests import upgrade
 from lifecycle_tests.moves import VOLUMES
 
-from .checks import bound_volumes
+from . import damage
+from .checks import bound_volumes, check_all
 from .life import ALL, CREDENTIALS, KUBELET, REPOSITORY, SECONDS, Backup, Life, application_of
 
 SHOP = "shop/data-shop-0"
@@ -307,6 +311,26 @@ def evict(life: Life) -> None:
     life.replace(host)
 
 
+def damage_host(life: Life) -> None:
+    """No host has a registry, and only bare hosts have packages. A restore in place loses the objects that are newer
+    than the last backup, but no data: a newer application is deployed again, and must find its volume."""
+    excluded = {"runtime-state", "containers", "images", *(() if life.is_bare else ("programs", "plugins"))}
+    user = User(Probe(life.hosts))
+    case = damage.draw(user.probe, life.chance.randrange(1 << 20), damage.CATEGORIES.keys() - excluded)
+    attempt = damage.Attempt(user, life.firmware, case)
+    life.concerned.add(ALL)
+    life.remarks.append(str(case))
+    if attempt.may_restore:
+        back_up(life)
+        deploy(life)
+        check_all(life, time.time(), {})
+    life.remarks.append(attempt.run())
+    if attempt.may_restore and SHOP not in bound_volumes(life):
+        assert SHOP not in life.backups[max(life.backups)].claims, "the repair has lost a claim that its backup has"
+        life.reserved[life.claims[SHOP].volume] = life.claims[SHOP]
+        deploy(life)
+
+
 @dataclasses.dataclass(frozen=True)
 class Action:
     run: Callable[[Life], None]
@@ -350,5 +374,6 @@ ACTIONS = {
     "add-host": Action(add_host, 1, (), lambda life: len(life.hosts) == 3),
     "leave": Action(leave, 1.5, (), Life.workers),
     "evict": Action(evict, 1, (), lambda life: life.workers() and life.is_backed_up()),
+    "damage": Action(damage_host, 4, (), lambda life: life.is_current),
     "recover": Action(recover, 0),
 }

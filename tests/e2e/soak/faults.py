@@ -4,6 +4,7 @@ import contextlib
 import os
 import signal
 import time
+from collections.abc import Iterator
 
 from harness.lab import Host, Job
 
@@ -27,13 +28,19 @@ def partition(life: Life, job: Job, victim: Host) -> None:
         life.lab.heal()
 
 
-def fill_disk(life: Life, job: Job, victim: Host) -> None:
-    assert os.path.ismount(victim.disk), "that would fill this machine's disk"
-    life.concerned.add(victim.name)
-    with life.firmware.lock, open(victim.disk / "filler", "wb") as file:
+@contextlib.contextmanager
+def full_disk(host: Host) -> Iterator[None]:
+    assert os.path.ismount(host.disk), "that would fill this machine's disk"
+    with open(host.disk / "filler", "wb") as file:
         os.unlink(file.name)
         with contextlib.suppress(OSError):
             os.posix_fallocate(file.fileno(), 0, 1 << 36)
+        yield
+
+
+def fill_disk(life: Life, job: Job, victim: Host) -> None:
+    life.concerned.add(victim.name)
+    with life.firmware.lock, full_disk(victim):
         time.sleep(life.chance.uniform(3, 10))
 
 

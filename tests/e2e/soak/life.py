@@ -9,7 +9,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterable
 
-from harness import debian
+from harness import api, debian
 from harness.agree import all_ready
 from harness.cluster import Cluster, operation_of
 from harness.lab import KEY, Done, Host, Job, Lab, wait_until, write_program
@@ -18,8 +18,6 @@ from harness.run import Trial
 from harness.workload import BUILT, DATABASES, NAMESPACE, PROGRAM, RECORDS, Object, Workload, load_images
 from harness.workload_report import Request, parse_requests
 from lifecycle_tests import upgrade
-
-from . import api
 
 SECONDS = 120  # times SLACK
 REPOSITORY = f"{RECORDS}/repository"
@@ -114,17 +112,20 @@ class Life:
             upgrade.offer(self.lab, upgrade.OWN)
         for host in self.hosts:
             self.install(host)
-        for job in [host.up("--expect", "3", *(("--role", "master") if host is self.hosts[0] else ()))
-                    for host in self.hosts]:
-            job.wait(2 * SECONDS).expect(0)
-        self.cluster = QuickCluster(self.lab, SECONDS)
-        self.cluster.hosts, self.firmware = self.hosts, self.cluster.firmware
+        self.create_cluster()
         self.prepare_runtime(*self.hosts)
         self.workload = QuickWorkload(*self.hosts, self.share)
         self.workload.deploy()
         if not self.has_files:
             self.share_settings({"backup.repository": REPOSITORY})
         self.sync(*self.hosts)
+
+    def create_cluster(self) -> None:
+        for job in [host.up("--expect", str(len(self.hosts)), *(("--role", "master") if host is self.hosts[0] else ()))
+                    for host in self.hosts]:
+            job.wait(2 * SECONDS).expect(0)
+        self.cluster = QuickCluster(self.lab, SECONDS)
+        self.cluster.hosts, self.firmware = self.hosts, self.cluster.firmware
 
     @property
     def is_current(self) -> bool:

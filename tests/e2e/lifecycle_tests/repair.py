@@ -1,0 +1,300 @@
+"""Hosts that are up, but broken. A user who only follows `kpeer why` gets the workload back, with its data.
+
+The cases of a test share one cluster; --cases selects some. Each starts with a backup and a later write, and ends with
+the soak test's checks."""
+
+import pathlib
+import signal
+import tempfile
+import time
+from collections.abc import Callable
+
+from harness.lab import Host, Lab, Skip, wait_until, write_program
+from harness.probe import CONTROL_PLANE, MANIFESTS, Probe
+from harness.released import BEFORE_REPAIR, released
+from harness.run import Trial
+from harness.user import NOTHING, REPAIR_SECONDS, User
+from harness.workload import BUILT, DATABASES, PROGRAM, RECORDS
+from soak import actions, checks
+from soak.damage import DATABASE, ETCD, RUNTIME, reboot, signal_pods, zero
+from soak.faults import full_disk
+from soak.life import ALL, SECONDS, QuickWorkload
+from soak.site import Site
+
+REPAIR = "kpeer repair --yes"
+SLOW_SECONDS = 90
+
+
+class Bed(Site):
+    def __init__(self, trial: Trial, share: str, program: pathlib.Path) -> None:
+        super().__init__(trial, share, 3, program, disk="12G", bind=f"{share}:{RECORDS}:rw")
+        self.worker = self.hosts[1]  # it has the databases
+        write_program(self.hosts[2].path(PROGRAM), (BUILT / "workload").read_bytes())
+        self.workload = QuickWorkload(*self.hosts, self.share)
+        self.workload.deploy()
+        self.user, self.may_restore = User(Probe(self.hosts)), False
+        checks.check_all(self, time.time(), {})
+
+    def cure(self, host: Host, must_act: bool = True, **options: int) -> None:
+        self.user.probe.begin(host)
+        self.remarks += self.user.follow_why(host, must_act, **options)
+
+    def run_case(self, case: "Case") -> str:
+        if case in THREE_MASTERS.values() and len(self.masters()) == 1:
+            self.add_masters()
+            self.user = User(Probe(self.hosts))
+        self.concerned, self.remarks, self.may_restore, self.user.editor = set(), [], False, ""
+        checks.check_health(self)
+        self.back_up()
+        self.sync(*self.hosts)
+        began, containers, note = time.time(), self.containers, self.user.probe.write()
+        case(self)
+        self.workload.wait_for("the workload is back", lambda: checks.problems(self), SECONDS / 2)
+        checks.check_all(self, began, containers)
+        assert self.may_restore or self.user.probe.has(note), "a write after the last backup was lost"
+        return "; ".join(["ok", *self.remarks])
+
+    def edit(self, name: str, old: str, new: str) -> None:
+        path = f"{MANIFESTS}/{name}.yaml"
+        assert old in self.master.get(path), f"{path} has lost {old!r}"
+        before = self.master.pods(name)
+        self.master.put("/root/edited.yaml", self.master.get(path).replace(old, new, 1), 0o600)
+        self.master.run("mv", "/root/edited.yaml", path).expect(0)
+        if name == "etcd":
+            wait_until("etcd stops", lambda: not before & self.master.pods(name), SECONDS)
+
+    def write_until_refused(self) -> str:
+        for _ in range(200):
+            try:
+                self.user.probe.request(self.user.probe.write("x" * 800_000), "DELETE")
+            except AssertionError as error:
+                return str(error)
+        raise AssertionError("etcd accepts every write")
+
+    def try_repair(self) -> None:
+        """By an impatient user. It may fail."""
+        self.remarks.append(f"repair exited with {self.user.type(self.master, REPAIR).status}")
+
+
+Case = Callable[[Bed], None]
+
+
+def healthy(bed: Bed) -> None:
+    def state(host: Host) -> object:
+        return [host.pods(name) for name in CONTROL_PLANE], host.sh(
+            "find /etc/kubernetes /etc/containerd /etc/cni /opt/cni /usr/bin/kube* /var/lib/kubelet/config.yaml "
+            "/var/lib/kubelet/pki -type f -printf '%p %i %T@\n'; systemctl show -p MainPID kubelet containerd").out
+
+    before = [*map(state, bed.hosts)]
+    for host, name in ((bed.master, ""), (bed.worker, ""), (bed.worker, bed.master.name)):
+        bed.user.type(host, f"{REPAIR} {name}").expect(0, NOTHING)
+    assert [*map(state, bed.hosts)] == before, "a file or process has changed"
+
+
+def corrupt_etcd(bed: Bed) -> None:
+    bed.may_restore = True
+    zero([bed.master])
+    bed.cure(bed.master)
+
+
+def emptied_etcd(bed: Bed) -> None:
+    bed.may_restore = True
+    bed.concerned.add(ALL)  # a kubelet may learn from the empty cluster that it has no pods
+    bed.master.sh(f"rm -rf {ETCD}/*").expect(0)
+    reboot(bed.firmware, bed.master)
+    bed.cure(bed.master)
+
+
+def quota(bed: Bed) -> None:
+    flag = "    - --quota-backend-bytes=16777216\n"
+    bed.edit("etcd", "    - etcd\n", f"    - etcd\n{flag}")
+    bed.user.probe.wait()
+    assert "database space exceeded" in (error := bed.write_until_refused()), error
+    bed.cure(bed.master)
+    bed.edit("etcd", flag, "")
+    bed.user.probe.wait()
+
+
+def reset(bed: Bed, host: Host) -> None:
+    bed.may_restore = host is bed.master
+    bed.concerned |= {host.name, "stateless", "pair"}  # the failover may replace these
+    host.run("kubeadm", "reset", "-f", seconds=SECONDS).expect(0)
+    bed.cure(host)
+
+
+def corrupt_runtime(bed: Bed) -> None:
+    bed.concerned |= {bed.worker.name, "stateless", "pair"}
+    zero([bed.worker], f"{RUNTIME}/io.containerd.metadata.v1.bolt/meta.db")
+    bed.cure(bed.worker)
+
+
+def delete(bed: Bed, *words: str) -> None:
+    bed.master.kubectl("delete", *words, seconds=SECONDS).expect(0)
+    bed.cure(bed.worker)
+
+
+def dead_webhook(bed: Bed) -> None:
+    bed.cluster.apply({
+        "apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration",
+        "metadata": {"name": "gatekeeper"},
+        "webhooks": [{"name": "pods.example.com", "failurePolicy": "Fail", "sideEffects": "None",
+                      "admissionReviewVersions": ["v1"],
+                      "clientConfig": {"service": {"namespace": "default", "name": "gone"}},
+                      "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
+                                 "resources": ["pods"]}]}]})
+    bed.cure(bed.master)
+
+
+def tab_in_manifest(bed: Bed) -> None:
+    bed.edit("kube-apiserver", "\nspec:", "\n\tspec:")
+    bed.user.editor = r"sed -i 's/^\t//'"
+    reboot(bed.firmware, bed.master)
+    bed.cure(bed.master)
+
+
+def drift(bed: Bed) -> None:
+    """Nothing fails before the next restart."""
+    bed.worker.run("rm", "/usr/bin/kubelet", "/var/lib/kubelet/config.yaml").expect(0)
+    bed.cure(bed.worker, seconds=300)
+    bed.worker.run("systemctl", "restart", "kubelet").expect(0)
+    bed.user.probe.begin(bed.worker)
+    bed.user.probe.wait()
+
+
+def newer_claim(bed: Bed) -> None:
+    """The backup lacks a claim, and has the databases' earlier pods."""
+    bed.concerned |= {"shop", *DATABASES}
+    actions.deploy(bed)
+    bed.workload.kubectl("delete", "pods", "-l", f"app in ({','.join(DATABASES)})")
+    checks.check_all(bed, time.time(), {})
+    assert actions.SHOP in bed.claims
+    corrupt_etcd(bed)
+    assert not bed.user.probe.has("/api/v1/namespaces/shop"), "the backup was newer than the claim"
+    actions.deploy(bed)
+
+
+def power_cut(bed: Bed) -> None:
+    """The repair resumes without another command."""
+    def inode() -> str:
+        return bed.master.run("stat", "-c", "%i", DATABASE).out
+
+    bed.may_restore = True
+    zero([bed.master])
+    damaged, job = inode(), bed.master.start(*REPAIR.split())
+    wait_until("the data is set aside", lambda: inode() != damaged or not job.running(), REPAIR_SECONDS)
+    assert job.running(), job.wait()
+    bed.firmware.switch_off(bed.master)
+    bed.firmware.switch_on(bed.master)
+    bed.user.probe.wait()
+    bed.await_idle()
+    bed.cure(bed.master, must_act=False)
+
+
+def wrong_flag(bed: Bed) -> None:
+    bed.edit("etcd", "    - etcd\n", "    - etcd\n    - --no-such-flag\n")
+    bed.try_repair()
+    bed.cure(bed.master, must_act=False)
+
+
+def no_space(bed: Bed) -> None:
+    with full_disk(bed.master):
+        bed.write_until_refused()
+        bed.try_repair()
+    bed.cure(bed.master, must_act=False)
+
+
+def slow_start(bed: Bed) -> None:
+    """Each new etcd is paused at once, until the repair ends or SLOW_SECONDS have passed."""
+    signal_pods(bed.master, "etcd")
+    job, end = bed.master.start(*REPAIR.split()), time.monotonic() + SLOW_SECONDS
+    while job.running() and time.monotonic() < end:
+        signal_pods(bed.master, "etcd", signal.SIGSTOP)
+        time.sleep(0.2)
+    signal_pods(bed.master, "etcd", signal.SIGCONT)
+    bed.user.transcript.append(str(job.wait(REPAIR_SECONDS)))
+    bed.cure(bed.master, must_act=False)
+
+
+def corrupt_members(bed: Bed, count: int) -> None:
+    bed.may_restore = count == 3
+    bed.concerned |= {"stateless", "pair"}
+    zero(bed.hosts[:count])
+    bed.cure(bed.master, damaged_hosts=count)
+
+
+def masters_off(bed: Bed) -> None:
+    """At the second repair, only the masters that are off have sound data."""
+    bed.concerned.add(ALL)
+    for host in bed.hosts[1:]:
+        bed.firmware.switch_off(host)
+    bed.try_repair()
+    zero([bed.master])
+    bed.try_repair()
+    bed.firmware.switch_on(*bed.hosts[1:])
+    bed.cure(bed.master, must_act=False)
+
+
+def damaged_before_upgrade(bed: Bed) -> None:
+    """The new kpeer has never seen the master's files."""
+    bed.may_restore = True
+    bed.master.run("kubeadm", "reset", "-f", seconds=SECONDS).expect(0)
+    bed.upgrade_kpeer()
+    bed.cure(bed.master)
+
+
+def damaged_after_upgrade(bed: Bed) -> None:
+    bed.upgrade_kpeer()
+    bed.await_idle()
+    corrupt_etcd(bed)
+    reset(bed, bed.worker)
+    bed.may_restore = True
+
+
+ONE_MASTER: dict[str, Case] = {
+    "healthy": healthy,
+    "corrupt-etcd": corrupt_etcd,
+    "emptied-etcd": emptied_etcd,
+    "quota": quota,
+    "reset-master": lambda bed: reset(bed, bed.master),
+    "reset-worker": lambda bed: reset(bed, bed.worker),
+    "corrupt-runtime": corrupt_runtime,
+    "no-proxy": lambda bed: delete(bed, "-n", "kube-system", "daemonset,configmap", "kube-proxy"),
+    "no-flannel": lambda bed: delete(bed, "namespace", "kube-flannel"),
+    "webhook": dead_webhook,
+    "tab": tab_in_manifest,
+    "drift": drift,
+    "newer-claim": newer_claim,
+    "power-cut": power_cut,
+    "wrong-flag": wrong_flag,
+    "slow-start": slow_start,
+    "full-disk": no_space,
+}
+THREE_MASTERS: dict[str, Case] = {
+    "one-of-three": lambda bed: corrupt_members(bed, 1),
+    "two-of-three": lambda bed: corrupt_members(bed, 2),
+    "three-of-three": lambda bed: corrupt_members(bed, 3),
+    "masters-off": masters_off,
+}
+UPGRADED: dict[str, Case] = {"before-upgrade": damaged_before_upgrade, "after-upgrade": damaged_after_upgrade}
+NAMES = [*ONE_MASTER, *THREE_MASTERS, *UPGRADED]
+
+
+def run_cases(trial: Trial, cases: dict[str, Case], commit: str = "") -> None:
+    names, bed, failed = [name for name in cases if name in (trial.options.cases or cases)], None, []
+    if not names:
+        raise Skip("none of its cases is selected")
+    with tempfile.TemporaryDirectory(prefix="kpeer-records-", ignore_cleanup_errors=True) as shares:
+        for name in names:
+            if not bed or bed.lab not in trial.labs:
+                bed = Bed(trial, tempfile.mkdtemp(dir=shares), released(commit) if commit else Lab.kpeer)
+            if not bed.attempt(f"    {name}", lambda: bed.run_case(cases[name])):
+                failed.append(name)
+    assert not failed, f"failed cases: {' '.join(failed)}"
+
+
+def test_known_damage(trial: Trial) -> None:
+    run_cases(trial, ONE_MASTER | THREE_MASTERS)
+
+
+def test_a_cluster_of_the_release(trial: Trial) -> None:
+    run_cases(trial, UPGRADED, BEFORE_REPAIR)
