@@ -62,6 +62,8 @@ verified, also from another host. See *kpeer-protocol*(7).
 	drain and reboot all hosts, one at a time
 *kpeer-poweroff*(1)
 	stop all pods and switch all hosts off
+*kpeer-repair*(1)
+	repair a host that is up but broken
 *kpeer-cancel*(1)
 	stop an upgrade, reboot or other operation in progress
 *kpeer-upgrade*(1)

@@ -146,6 +146,7 @@ int cmd_leave(struct call *call, struct err *err);
 int cmd_masters(struct call *call, struct err *err);
 int cmd_members(struct call *call, struct err *err);
 int cmd_metrics(struct call *call, struct err *err);
+int cmd_repair(struct call *call, struct err *err);
 int cmd_poweroff(struct call *call, struct err *err);
 int cmd_reboot(struct call *call, struct err *err);
 int cmd_preflight(struct call *call, struct err *err);

@@ -195,6 +195,18 @@ const struct command command_table[] = {
          "Takes a backup, gives every pod its grace period, and switches the hosts off, masters last. Switch "
          "them on in any order: each pod starts again on its host.",
      .example = "  sudo kpeer poweroff --dry-run\n  sudo kpeer poweroff"},
+    {.name = "repair",
+     .summary = "repair a host that is up but broken",
+     .run = cmd_repair,
+     .args = "HOST",
+     .max_args = 1,
+     .flags = FLAGS({"dry-run", NULL, "print what it would do, and change nothing"},
+                    {"force", NULL, "replace etcd's data although a master is off"},
+                    {"yes", NULL, "do not ask for confirmation"}),
+     .about = "Finds what is missing or unusable on HOST (default: this host) and among the cluster's system "
+              "objects. Prints what it will do and what that loses, and asks. Damaged data and edited files "
+              "are set aside. It restores a backup only if etcd's data is lost.",
+     .example = "  sudo kpeer repair --dry-run\n  sudo kpeer repair node2"},
     {.name = "cancel",
      .summary = "stop an upgrade, reboot or other operation in progress",
      .run = cmd_cancel,

@@ -23,7 +23,9 @@
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/failover/failover.h"
+#include "peer/executor/drift/files.h"
 #include "peer/executor/health/health.h"
+#include "peer/executor/repair/repair.h"
 #include "peer/executor/images/images.h"
 #include "peer/executor/images/loaded/loaded.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -64,10 +66,13 @@ static int call_function(struct exec_ctx *ctx, const struct step *step, struct s
     cleanup_private struct files_private admin = {0};
     int code = text ? files_private_write(ctx, "admin", text, strlen(text), &admin, err) : 0;
 
+    time_t began = time(NULL);
     ctx->kubeconfig = text ? admin.path : NULL;
     if (code == 0)
         code = functions[step->kind](ctx, step, result, err);
     ctx->kubeconfig = NULL;
+    if (code == 0 && step_has(step->kind, STEP_DISRUPTIVE) && step->kind != STEP_REPAIR_TASK)
+        drift_save_since(ctx, began);
     return code;
 }
 

@@ -19,6 +19,15 @@ void certify_ask(struct node *n)
     w->ticket_asked_ms = n->now_ms;
 }
 
+void certify_use_ticket(struct node *n, struct step *s)
+{
+    struct work *w = &n->work;
+    memcpy(s->token, w->ticket.token, sizeof s->token);
+    w->have_ticket = false;
+    w->ticket_used_nonce = w->ticket.nonce;
+    sodium_memzero(&w->ticket, sizeof w->ticket);
+}
+
 /* The request stands until the step has ended: the master takes the token back when it does not. */
 uint32_t certify_run(struct node *n)
 {
@@ -26,10 +35,7 @@ uint32_t certify_run(struct node *n)
     if (!w->have_ticket || !w->joined[0])
         return 0;
     struct step s = work_step(n, STEP_CERTIFY);
-    memcpy(s.token, w->ticket.token, sizeof s.token);
-    w->have_ticket = false;
-    w->ticket_used_nonce = w->ticket.nonce;
-    sodium_memzero(&w->ticket, sizeof w->ticket);
+    certify_use_ticket(n, &s);
     return out_run(n, &part_health, &s, &n->me->id, 0);
 }
 

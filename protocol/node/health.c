@@ -417,6 +417,7 @@ static void health_result(struct node *n, const struct running *run, const struc
     if (network_is_awaited(n) && (r->network == STEP_NETWORK_OTHER || r->network == STEP_NETWORK_FLANNEL))
         n->work.proved = false; /* a pod network has been installed: verify it */
     judge_findings(n, r);
+    h->judged_ms = h->began_ms;
     bool has_new_warning = note_warnings(n, r);
     disk_note(n, &r->health.disk);
     images_note(n, r);

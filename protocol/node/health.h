@@ -34,20 +34,21 @@ struct health {
     bool passed;       /* such a check has passed since the Node was verified */
     uint64_t began_ms; /* the last check */
     struct health_warnings warnings;
+    uint64_t judged_ms;            /* the start of the last check that counted */
     struct health_warnings damage; /* errors of probes with PROBE_DAMAGE */
-    struct health_report report; /* as last published */
-    bool asked;                  /* the user wants what was told to be mended, and to know how it is then */
-    bool repair_asked;           /* … which has not begun */
-    uint32_t repairs;            /* in a row, of one fault: … */
-    char repaired[64];           /* … the beginning of its words, */
-    bool recovered;              /* … and whether all was well since */
-    uint64_t repair_ms;          /* none before */
-    uint32_t certified;          /* how often the kubelet was to get another certificate … */
-    uint64_t certify_ms;         /* … and not before then once more */
-    uint32_t updates;            /* of the registries, in a row … */
-    uint64_t update_ms;          /* … and when the next one is allowed */
-    bool named;                  /* a name server has answered in this run */
-    int64_t wall_offset_ms;      /* our wall clock, less the other one */
+    struct health_report report;   /* as last published */
+    bool asked;                    /* the user wants what was told to be mended, and to know how it is then */
+    bool repair_asked;             /* … which has not begun */
+    uint32_t repairs;              /* in a row, of one fault: … */
+    char repaired[64];             /* … the beginning of its words, */
+    bool recovered;                /* … and whether all was well since */
+    uint64_t repair_ms;            /* none before */
+    uint32_t certified;            /* how often the kubelet was to get another certificate … */
+    uint64_t certify_ms;           /* … and not before then once more */
+    uint32_t updates;              /* of the registries, in a row … */
+    uint64_t update_ms;            /* … and when the next one is allowed */
+    bool named;                    /* a name server has answered in this run */
+    int64_t wall_offset_ms;        /* our wall clock, less the other one */
     char pod_address[STEP_ADDRESS_BYTES]; /* of the probe pod, if it was started anew since the proof */
 };
 
@@ -85,6 +86,8 @@ bool health_node_works(const struct node *n, const struct member *m);
 void certify_ask(struct node *n); /* a ticket, which is told in certify_run's time */
 /* Uses it; the id of the step, or 0 while there is none. */
 uint32_t certify_run(struct node *n);
+/* The same for a step of another part. */
+void certify_use_ticket(struct node *n, struct step *s);
 void certify_end(struct node *n); /* no ticket is needed any more */
 
 #endif

@@ -39,11 +39,12 @@ struct operation {
     uint8_t *bytes;              /* as it was stored */
     size_t bytes_n;
     uint64_t stored_ms;
-    uint64_t sync_ms;   /* when to send it to members that may lack it */
-    bool behind;        /* there are such members */
-    bool wanted;        /* an order has come, so the members are asked even without a plan */
-    uint32_t expired;   /* the ID of a plan that paused for too long … */
-    uint32_t dismissed; /* … and of one that the user has canceled while it had no driver */
+    uint64_t sync_ms;     /* when to send it to members that may lack it */
+    bool behind;          /* there are such members */
+    bool wanted;          /* an order has come, so the members are asked even without a plan */
+    uint32_t expired;     /* the ID of a plan that paused for too long … */
+    uint32_t dismissed;   /* … and of one that the user has canceled while it had no driver */
+    uint64_t repaired_ms; /* when this host's last task of a repair ended */
     char line[OPERATION_TEXT_BYTES];
 
     /* On the driver. */

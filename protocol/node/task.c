@@ -1,6 +1,7 @@
 /* Runs one task at a time for an operation, and keeps its reply for a repeated call. */
 #include <stdio.h>
 
+#include "protocol/check/probe.h"
 #include "protocol/node/state.h"
 
 #define START_MS 60000  /* after a start of the agent, how long a check waits for the host to be ready … */
@@ -47,6 +48,34 @@ static struct rpc_reply check_health(const struct node *n)
     if (!n->work.ready_told || n->work.leaving)
         return rpc_done(KPEER_ESTATE, "it is not ready", "on that host: `sudo kpeer why`");
     return rpc_done(0, "", "");
+}
+
+static bool restart_may_help(const char *check)
+{
+    enum probe_id id = probe_id_of(check);
+    return id >= PROBE_STOPPED && (id < PROBE_DISK || id > PROBE_PROCESSES) && id != PROBE_MTU &&
+           id != PROBE_NAME_SERVER;
+}
+
+/* Only a check that began after the last task counts. */
+static struct rpc_reply check_repaired(struct node *n)
+{
+    struct health *h = &n->health;
+    if (n->cfg.health_ms && h->judged_ms < n->operation.repaired_ms) {
+        h->look_ms = n->now_ms;
+        return rpc_done(KPEER_ETIMEOUT, "its health check has not finished", "`sudo kpeer status`");
+    }
+    if (health_is_lost(h))
+        return rpc_done(restart_may_help(h->check) ? KPEER_EPREFLIGHT : KPEER_ESTATE, h->error, h->hint);
+    if (h->damage.count)
+        return rpc_done(h->damage.item[0].confirmed ? KPEER_ESTATE : KPEER_ETIMEOUT,
+                        h->damage.item[0].finding.detail, h->damage.item[0].finding.next);
+    if (n->work.phase == PHASE_READY && !h->check[0])
+        return rpc_done(0, "", "");
+    struct rpc_reply fault = check_health(n);
+    if (fault.code == KPEER_EPREFLIGHT && work_failed(&n->work))
+        return fault;
+    return rpc_done(KPEER_ETIMEOUT, h->check[0] ? h->error : "it is not ready yet", "`sudo kpeer why`");
 }
 
 /* Done with code 0: the task may start. Not done: it has to wait. */
@@ -107,6 +136,8 @@ static void run_step(struct node *n, const struct task_order *order, const struc
     memcpy(s.kubernetes_version, order->version, sizeof s.kubernetes_version);
     if (!about->self && task_has(order->kind, TASK_ON_MASTER))
         memcpy(s.node_name, about->profile.name, sizeof s.node_name);
+    if (order->kind == TASK_REPAIR_JOIN)
+        certify_use_ticket(n, &s);
     t->step = out_run(n, &part_task, &s, &n->me->id, 0);
     t->busy = t->step != 0;
 }
@@ -120,7 +151,12 @@ static void start_task(struct node *n, const struct task_order *order)
     t->reply = about ? check_start(n, order) : rpc_done(KPEER_ENOTFOUND, "there is no such member", "");
     if (!about || !t->reply.done || t->reply.code)
         return;
-    if (tasks[order->kind].step != STEP_NONE) {
+    if (order->kind == TASK_REPAIR_JOIN && !n->work.have_ticket) {
+        certify_ask(n);
+        t->reply = rpc_progress("waiting for a token from the master");
+    } else if (order->kind == TASK_REPAIR_VERIFY) {
+        t->reply = check_repaired(n);
+    } else if (tasks[order->kind].step != STEP_NONE) {
         t->reply.done = false;
         run_step(n, order, about);
     } else if (order->kind == TASK_BACKUP) {
@@ -210,6 +246,12 @@ static void task_result(struct node *n, const struct running *run, const struct 
         r->host.have_facts) /* others learn which version is here */
         memcpy(n->facts.kubernetes_version, r->host.facts.kubernetes_version,
                sizeof n->facts.kubernetes_version);
+    if (run->kind == STEP_REPAIR_JOIN)
+        certify_end(n);
+    if (run->kind == STEP_REPAIR_TASK)
+        o->repaired_ms = n->now_ms;
+    if (run->kind == STEP_REPAIR_TASK && o->task.kind == TASK_REPAIR_PODS)
+        work_retry(n);
     set_result(n, run->id == o->parked_task.step ? &o->parked_task : &o->task,
                rpc_done(r->code, r->text, r->hint), r->blob, r->blob_bytes);
     send_reply(n);

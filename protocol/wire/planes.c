@@ -9,7 +9,7 @@ static const struct schema_field plane_fields[] = {
     SCHEMA_FIELD(plane, name, .valid = field_name),
     SCHEMA_FIELD(plane, address, .valid = field_address),
 };
-static const struct schema plane_schema = SCHEMA(plane, plane_fields);
+const struct schema plane_schema = SCHEMA(plane, plane_fields);
 static const struct schema_field hosts =
     SCHEMA_LIST(planes, host, count, .least = 1, .schema = &plane_schema);
 

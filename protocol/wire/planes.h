@@ -18,6 +18,8 @@ struct planes {
     } host[PLANES_MAX];
 };
 
+extern const struct schema plane_schema;
+
 /* Returns the length. */
 size_t planes_encode(const struct planes *p, uint8_t out[static PLANES_BYTES]);
 int planes_decode(const uint8_t *bytes, size_t n, struct planes *out, struct err *err);

@@ -15,6 +15,7 @@
 #include "peer/base/kubeconfigs.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/waiting.h"
+#include "peer/executor/drift/files.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/preflight/host.h"
 #include "peer/executor/etcd/aside.h"
@@ -390,6 +391,7 @@ int kube_reset(struct exec_ctx *ctx, const struct step *step, struct step_result
     directories_detach_pods(ctx); /* a kubelet that was just ending may have put one back */
     remove_files(ctx, etcd_is_ours);
     custom_forget(ctx);
+    drift_forget_files(ctx);
     loaded_forget(ctx);
     leftovers_restore(ctx, placeholders);
     if (ctx->dry_run)

@@ -1,5 +1,6 @@
 #include "peer/executor/controlplane/component.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -142,4 +143,23 @@ int component_await_stable(struct exec_ctx *ctx, const char *name, const char *a
         rc = waiting_pause(ctx, &wait, err, "%s does not %s", name, runs ? "become ready" : "start");
     }
     return rc;
+}
+
+static int move_manifest(const struct exec_ctx *ctx, const char *from, const char *to, struct err *err)
+{
+    if (rename(exec_at(ctx, from), exec_at(ctx, to)) != 0)
+        return errno == ENOENT ? 0 : err_errno(err, errno, "cannot move %s", from);
+    return file_sync_folder(exec_at(ctx, to), err);
+}
+
+int component_park(const struct exec_ctx *ctx, const char *name, struct err *err)
+{
+    return move_manifest(ctx, COMPONENT_MANIFEST(name), COMPONENT_PARKED(name), err);
+}
+
+int component_unpark(const struct exec_ctx *ctx, const char *name, struct err *err)
+{
+    if (files_exists(ctx, COMPONENT_MANIFEST(name)))
+        return file_remove(exec_at(ctx, COMPONENT_PARKED(name)), err);
+    return move_manifest(ctx, COMPONENT_PARKED(name), COMPONENT_MANIFEST(name), err);
 }

@@ -10,6 +10,7 @@
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/etcd/etcd.h"
+#include "peer/executor/drift/files.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/etcd/aside.h"
@@ -222,6 +223,7 @@ int plane_take_away(struct exec_ctx *ctx, struct err *err)
         remove_file(ctx, manifests[i]);
     custom_end(ctx, false);
     custom_forget(ctx);
+    drift_forget_files(ctx);
     int rc = aside_put(ctx, "its control plane was removed", err);
     if (rc)
         return rc;

@@ -100,6 +100,11 @@ int plane_run_api(struct exec_ctx *ctx, const char *step, const char *address, c
 int plane_etcd(struct exec_ctx *ctx, const char *const *flags, const char *step, const char *document,
                struct err *err);
 
+/* Adds this host's empty etcd to that of `planes`, in place of any member at its address. */
+struct planes;
+int plane_join_etcd(struct exec_ctx *ctx, const struct step *step, const struct planes *planes,
+                    char *document, struct err *err);
+
 /* Waits until the API server answers: this host's own, with a certificate for `address`, or that of the
  * endpoint where it is NULL. */
 int plane_await_api(struct exec_ctx *ctx, const char *address, struct err *err);

@@ -96,6 +96,14 @@ static int await_vote(struct promotion *p, struct err *err)
     return rc;
 }
 
+int plane_join_etcd(struct exec_ctx *ctx, const struct step *step, const struct planes *planes,
+                    char *document, struct err *err)
+{
+    struct promotion p = {.ctx = ctx, .step = step, .planes = *planes, .document = document};
+    int rc = start_etcd(&p, err);
+    return rc ? rc : await_vote(&p, err);
+}
+
 /* ---- all of it ---- */
 
 static int add_plane(struct promotion *p, struct err *err)
@@ -110,9 +118,7 @@ static int add_plane(struct promotion *p, struct err *err)
     if (rc == 0)
         exec_say(p->ctx, "promote", 30, "etcd joins the others");
     if (rc == 0)
-        rc = start_etcd(p, err);
-    if (rc == 0)
-        rc = await_vote(p, err);
+        rc = plane_join_etcd(p->ctx, p->step, &p->planes, p->document, err);
     if (rc == 0)
         exec_say(p->ctx, "promote", 70, "the API server starts");
     if (rc == 0)

@@ -25,11 +25,11 @@
 /* More than a cluster changes in any hour. */
 #define BUMP 1000000000
 
-/* That of the etcd that runs here, or that this version of Kubernetes wants. */
-static int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES], struct err *err)
+int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES], struct err *err)
 {
     json_auto_t *manifest = NULL;
-    (void)files_load(ctx, MANIFEST, &manifest, NULL);
+    if (files_load(ctx, MANIFEST, &manifest, NULL))
+        (void)files_load(ctx, COMPONENT_PARKED("etcd"), &manifest, NULL);
     const char *name = yamljson_text(manifest, "spec.containers.0.image");
     if (name[0] && mem_copy_text(image, PARSE_IMAGE_BYTES, name) == 0)
         return 0;

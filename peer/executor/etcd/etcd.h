@@ -23,6 +23,12 @@
 #define ETCD_URL(address, port)                                                                              \
     TEXTF(strchr(address, ':') ? "https://[%s]:%d" : "https://%s:%d", address, port)
 
+/* That of the etcd that runs here, or that this version of Kubernetes wants. */
+int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES], struct err *err);
+
+/* A new object of the deleted files that this host's member still uses: {"snap/db": its link in /proc}. */
+json_t *etcd_list_deleted(const struct exec_ctx *ctx);
+
 /* Saves a snapshot of the etcd on this host at `folder`/etcd.db (absolute, root's), and checks it. */
 int etcd_save(struct exec_ctx *ctx, const char *folder, struct err *err);
 

@@ -78,4 +78,7 @@ bool cause_take_running(struct pod_failure *f, const char *log, bool suspected);
 /* Sets the result's text and hint. */
 void cause_word(const struct pod_failure *f, struct step_result *result);
 
+/* Whether the port of a control-plane component is open. */
+bool cause_is_listening(const struct exec_ctx *ctx, const char *component);
+
 #endif

@@ -108,3 +108,11 @@ void cause_explain_plane(struct health *h, bool api)
         if ((c->fault == NULL) == api && !is_listening(h->ctx, c->port) && explain_component(h, c))
             return;
 }
+
+bool cause_is_listening(const struct exec_ctx *ctx, const char *component)
+{
+    for (const struct component *c = components; c < components + COUNT_OF(components); c++)
+        if (strcmp(c->name, component) == 0)
+            return is_listening(ctx, c->port);
+    return false;
+}

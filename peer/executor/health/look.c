@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "peer/executor/base/files.h"
+#include "peer/executor/drift/files.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/health/cluster.h"
 #include "peer/executor/health/disk.h"
@@ -46,6 +47,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     bool certified, runs;
 
     host_watch(ctx, false, result);
+    drift_check_files(ctx, result);
     certified = health_certificate(&h);
     runs = health_services(&h);
     if (certified)
@@ -77,6 +79,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     soften_ignored_damage(ctx, result);
     add_hand_edits(ctx, result);
     disk_check(ctx, &result->health.disk);
+    drift_save_proven(ctx, result, proven);
     json_decref(h.pods);
     return spawn_canceled() ? err_set(err, KPEER_ECANCELED, "stopped on request") : 0;
 }

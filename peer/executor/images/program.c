@@ -48,7 +48,10 @@ int image_program_run(struct exec_ctx *ctx, const struct image_program *p, struc
     snprintf(id, sizeof id, "kpeer-%d-%u", (int)getpid(), runs++);
     words[n++] = "run";
     words[n++] = "--rm";
-    words[n++] = ctr ? "--net-host" : "--network=host";
+    if (ctr)
+        words[n++] = p->isolated ? "--net-host=false" : "--net-host";
+    else
+        words[n++] = p->isolated ? "--network=none" : "--network=host";
     for (size_t i = 0; i < IMAGE_PROGRAM_FOLDERS && p->folders[i]; i++) {
         words[n++] = ctr ? "--mount" : "-v";
         words[n++] = mount[i];

@@ -17,6 +17,7 @@ struct image_program {
                                                    The second may be NULL */
     const char *const *argv;                    /* NULL-ended, at most 12 */
     char **out;                                 /* what it printed, the caller's to free; NULL: not wanted */
+    bool isolated;                              /* it has only a loopback interface */
 };
 
 /* KPEER_ESTATE: this host's runtime cannot do so; KPEER_EIO: the program failed, in its own words. */

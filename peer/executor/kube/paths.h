@@ -15,6 +15,8 @@
 #define KUBE_WAY_UNIT  "/etc/systemd/system/kubelet.service.d/20-kpeer-endpoint.conf"
 
 #define COMPONENT_MANIFEST(name) TEXTF("/etc/kubernetes/manifests/%s.yaml", name)
+/* During a repair. The kubelet ignores hidden files. */
+#define COMPONENT_PARKED(name) TEXTF("/etc/kubernetes/manifests/.%s.kpeer-parked", name)
 
 /* The user's kubeadm configuration (kubeadm/config/custom.h). */
 #define CUSTOM_FILE         "/etc/kpeer/kubeadm.yaml"

@@ -10,9 +10,10 @@
 
 #include "peer/executor/base/context.h"
 #include "protocol/formation/record.h"
-#include "protocol/wire/planes.h"
+#include "protocol/wire/repair.h"
 
 #define REPAIR_REPORT_BYTES 3072
+#define REPAIR_ASIDE        "set-aside" /* in the state directory */
 
 struct repair {
     struct exec_ctx *ctx;
@@ -22,7 +23,11 @@ struct repair {
     bool is_master;
     bool applies; /* false: only report */
     char report[REPAIR_REPORT_BYTES];
+    struct repair_order order;
+    struct repair_answer answer;
 };
+
+step_function repair_task;
 
 /* Reports a fault, its repair and what that loses, in one line of at most 200 bytes:
  * "/usr/bin/kubelet is missing: reinstall the package kubelet". Returns r->applies. */

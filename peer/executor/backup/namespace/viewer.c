@@ -23,6 +23,7 @@
 #include "peer/executor/formats/parse.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/kubeadm/config/encrypt.h"
+#include "peer/executor/system/process.h"
 #include "peer/executor/tls/x509.h"
 #include "protocol/base/mem.h"
 
@@ -39,34 +40,13 @@
     "--@(tls-*-file|client-ca-file|service-account-*|service-cluster-ip-range|advertise-address|"            \
     "feature-gates|runtime-config|etcd-prefix)=*"
 
-/* Any user or pod can give a process any name. One that is root and has etcd's keys can be trusted. */
-static bool is_component(const char *process, const char *name)
-{
-    cleanup_free char *status = file_text(TEXTF("%s/status", process), TEXT_BYTES);
-    struct stat ours, theirs;
-    char part[NAME_MAX];
-
-    if (!status || !text_after(status, TEXTF("Name:\t%s\n", name)) || !strstr(status, "\nUid:\t0\t"))
-        return false;
-    cleanup_fd int fd = open(TEXTF("%s/root", process), O_DIRECTORY | O_CLOEXEC);
-    for (const char *rest = ETCD_PKI; text_next_word(&rest, "/", part, sizeof part);) {
-        cleanup_fd int parent = fd;
-        fd = openat(parent, part, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    }
-    return fstat(fd, &theirs) == 0 && stat(ETCD_PKI, &ours) == 0 && ours.st_dev == theirs.st_dev &&
-           ours.st_ino == theirs.st_ino;
-}
-
 /* If memory runs out, the kernel kills this program before any pod. */
-static int start_program(const struct parts_folder *parts, const char *const *words, pid_t *pid,
-                         struct err *err)
+static int start_program(const struct exec_ctx *ctx, const struct parts_folder *parts,
+                         const char *const *words, pid_t *pid, struct err *err)
 {
-    cleanup_list struct file_list processes = file_list("/proc", "[1-9]*");
-    size_t at = 0;
+    pid_t component = process_find(ctx, words[0], ETCD_PKI);
 
-    while (at < processes.count && !is_component(processes.of[at].path, words[0]))
-        at++;
-    if (at == processes.count) {
+    if (!component) {
         err_set(err, KPEER_ESTATE, "%s is not running on this host", words[0]);
         return err_hint(err, "to see why: `sudo kpeer why`");
     }
@@ -74,7 +54,7 @@ static int start_program(const struct parts_folder *parts, const char *const *wo
                                        "--adjust=1000",
                                        "--",
                                        "nsenter",
-                                       TEXTF("--root=%s/root", processes.of[at].path),
+                                       TEXTF("--root=/proc/%d/root", (int)component),
                                        TEXTF("--wd=%s", parts->path)};
     for (size_t i = 0; *words; i++)
         argv[i] = argv[i] ? argv[i] : *words++;
@@ -106,7 +86,7 @@ static int start_api(struct exec_ctx *ctx, const struct parts_folder *parts, pid
     for (int i = 0; (flag = yamljson_text(manifest, TEXTF("spec.containers.0.command.%d", i)))[0]; i++)
         if (count < WORDS_MAX && fnmatch(INHERITED_FLAGS, flag, FNM_EXTMATCH) == 0)
             words[count++] = flag;
-    return start_program(parts, words, pid, err);
+    return start_program(ctx, parts, words, pid, err);
 }
 
 static int unpack_snapshot(struct exec_ctx *ctx, const struct parts_folder *parts, struct err *err)
@@ -169,7 +149,7 @@ int viewer_open(struct exec_ctx *ctx, const struct parts_folder *parts, struct v
                                        NULL};
 
     if (check_memory(err) || unpack_snapshot(ctx, parts, err) || isolate_network(err) ||
-        start_program(parts, etcd, &viewer->etcd, err) || start_api(ctx, parts, &viewer->api, err))
+        start_program(ctx, parts, etcd, &viewer->etcd, err) || start_api(ctx, parts, &viewer->api, err))
         return err->code;
     for (struct waiting wait = waiting_begin(START_S);
          api_get(ctx, API_ONCE | API_OWN, "/readyz", NULL, NULL);)

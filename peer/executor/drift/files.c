@@ -1,0 +1,267 @@
+#include "peer/executor/drift/files.h"
+
+#include <fnmatch.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/etcd/etcd.h"
+#include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/system/process.h"
+#include "protocol/base/mem.h"
+#include "protocol/check/probe.h"
+
+#define STORE      "known-good.json" /* {PATH: copy} */
+#define COMPLETE   "complete"        /* a key in it, from the first passed health check on */
+#define STABLE_S   60                /* a program has run for so long with an edit */
+#define ETC        "/etc/kubernetes"
+#define KUBELET    "/var/lib/kubelet"
+#define UNITS      "/lib/systemd/system"
+#define OWN_UNITS  "/etc/systemd/system"
+#define PAIR(name) name ".crt " name ".key "
+
+enum {
+    NEEDED = 1 << 0, /* once it exists; other files may be deleted on purpose */
+    OF_NODE = 1 << 1,
+    OF_MASTER = 1 << 2,
+    RELOADED = 1 << 3, /* a change needs no restart of the program to be verified */
+};
+
+static const struct tracked {
+    const char *directory;
+    const char *names; /* separated by spaces; may be patterns, unless it is OF_NODE or OF_MASTER */
+    const char *program;
+    unsigned flags;
+} tracked[] = {
+    {KUBE_PKI, "ca.crt", "kubelet", OF_NODE | RELOADED},
+    {KUBE_PKI,
+     "ca.key " PAIR("front-proxy-ca") PAIR("etcd/ca") PAIR("apiserver") PAIR("apiserver-kubelet-client")
+         PAIR("apiserver-etcd-client") PAIR("front-proxy-client"),
+     "kube-apiserver", OF_MASTER | RELOADED},
+    {KUBE_PKI, "sa.key sa.pub", "kube-apiserver", OF_MASTER},
+    {ETCD_PKI, PAIR("server") PAIR("peer") PAIR("healthcheck-client"), "etcd", OF_MASTER | RELOADED},
+    {ETC, "admin.conf", "kube-apiserver", OF_MASTER | RELOADED},
+    {ETC, "super-admin.conf", "", RELOADED},
+    {ETC, "manifests/etcd.yaml", "etcd", OF_MASTER},
+    {ETC, "manifests/kube-apiserver.yaml", "kube-apiserver", OF_MASTER},
+    {ETC, "controller-manager.conf manifests/kube-controller-manager.yaml", "kube-controller-manager",
+     OF_MASTER},
+    {ETC, "scheduler.conf manifests/kube-scheduler.yaml", "kube-scheduler", OF_MASTER},
+    {ETC, "kubelet.conf", "kubelet", OF_NODE},
+    {KUBELET, "config.yaml kubeadm-flags.env", "kubelet", OF_NODE},
+    {KUBELET, "instance-config.yaml", "", NEEDED | RELOADED},
+    {KUBELET "/pki", "kubelet-client-current.pem", "kubelet", OF_NODE | RELOADED},
+    {KUBELET "/pki", PAIR("kubelet") "kubelet-server-current.pem", "kubelet", RELOADED},
+    {"/etc/default", "kubelet", "kubelet", 0},
+    {UNITS, "kubelet.service", "kubelet", NEEDED},
+    {UNITS "/kubelet.service.d", "10-kubeadm.conf", "kubelet", NEEDED},
+    {OWN_UNITS, "kubelet.service", "kubelet", 0},
+    {OWN_UNITS "/kubelet.service.d", "!(20-kpeer-endpoint).conf", "kubelet", 0},
+    {UNITS, "containerd.service", "containerd", NEEDED},
+    {OWN_UNITS "/containerd.service.d", "*.conf", "containerd", 0},
+    {"/etc/containerd", "config.toml", "containerd", NEEDED},
+    {"/etc", "crictl.yaml", "", RELOADED},
+    {"/etc/cni/net.d", "10-flannel.conflist", "", RELOADED},
+};
+
+struct scan {
+    const struct exec_ctx *ctx;
+    enum drift_scope scope;
+    json_t *copies, *changes;
+};
+
+/* Without "text" if the file is not text. NULL: it does not exist. */
+static json_t *read_copy(const char *path, struct stat *status)
+{
+    cleanup_text char *text = NULL;
+    char link[PATH_MAX] = "";
+    size_t n = 0;
+
+    if (stat(path, status) != 0 || S_ISCHR(status->st_mode)) /* a masked unit */
+        return NULL;
+    bool is_text = file_read(path, DRIFT_FILE_MAX, &text, &n, NULL) == 0 && strlen(text) == n;
+    return json_pack("{s:o*, s:i, s:s*}", "text", is_text ? json_string(text) : NULL, "mode",
+                     (int)(status->st_mode & ACCESSPERMS), "link",
+                     readlink(path, link, sizeof link - 1) > 0 ? link : NULL);
+}
+
+static const char *judge_copy(const struct scan *s, const char *path, const json_t *now, bool needed)
+{
+    const char *text = json_string_value(json_object_get(now, "text"));
+
+    if (now && !text)
+        return "is unreadable";
+    if (!now || !*text)
+        return !needed ? NULL : now ? "is empty" : "is missing";
+    return drift_find_fault(s->ctx, path, text, yamljson_text(json_object_get(s->copies, path), "text"));
+}
+
+static void scan_file(const struct scan *s, const struct tracked *row, const char *path)
+{
+    struct stat status = {0};
+    json_auto_t *now = read_copy(exec_at(s->ctx, path), &status);
+    json_t *saved = json_object_get(s->copies, path);
+    bool expected = s->scope != DRIFT_SAVED && row->flags & (OF_NODE | OF_MASTER);
+    bool needed = row->flags & (NEEDED | OF_NODE | OF_MASTER);
+
+    if (json_equal(now, saved) || (!now && !saved && !expected) || yamljson_find(s->changes, "path", path))
+        return;
+    const char *fault = judge_copy(s, path, now, needed);
+    if (fault && !saved && !expected)
+        return;
+    if (!now)
+        (void)stat(exec_at(s->ctx, row->directory), &status);
+    bool is_new = !needed && row->names && json_object_get(s->copies, COMPLETE);
+    json_array_append_new(s->changes, json_pack("{s:s, s:s, s:s*, s:I, s:o*, s:O*, s:b}", "path", path,
+                                                "program", row->program, "fault", fault, "changed_s",
+                                                (json_int_t)status.st_ctime, "saved",
+                                                saved    ? json_incref(saved)
+                                                : is_new ? json_object()
+                                                         : NULL,
+                                                "now", now, "reloaded", (row->flags & RELOADED) != 0));
+}
+
+static void scan_pattern(const struct scan *s, const struct tracked *row, const char *pattern)
+{
+    cleanup_list struct file_list found = file_list(exec_at(s->ctx, row->directory), pattern);
+    const char *path;
+    json_t *copy;
+
+    for (size_t i = 0; i < found.count; i++)
+        scan_file(s, row, TEXTF("%s/%s", row->directory, found.of[i].name));
+    json_object_foreach(s->copies, path, copy)
+    {
+        if (fnmatch(TEXTF("%s/%s", row->directory, pattern), path, FNM_EXTMATCH) == 0)
+            scan_file(s, row, path);
+    }
+}
+
+static json_t *scan_files(const struct exec_ctx *ctx, enum drift_scope scope, json_t *copies)
+{
+    static const struct tracked mounted = {ETC, NULL, "kube-apiserver", 0};
+    const struct scan s = {ctx, scope, copies, json_array()};
+    json_auto_t *custom = NULL;
+    char name[NAME_MAX];
+    const char *path;
+    json_t *file;
+
+    for (const struct tracked *row = tracked; row < tracked + COUNT_OF(tracked); row++)
+        for (const char *rest = row->names; text_next_word(&rest, " ", name, sizeof name);)
+            if (strpbrk(name, "*("))
+                scan_pattern(&s, row, name);
+            else if (scope != DRIFT_WORKER || !(row->flags & OF_MASTER))
+                scan_file(&s, row, TEXTF("%s/%s", row->directory, name));
+    cleanup_text char *manifest = files_text(ctx, COMPONENT_MANIFEST("kube-apiserver"), DRIFT_FILE_MAX);
+    (void)custom_load(ctx, &custom, NULL);
+    json_object_foreach(json_object_get(custom, "files"), path, file)
+    {
+        struct tracked row = mounted;
+
+        row.flags = !manifest || strstr(manifest, path) ? NEEDED : 0;
+        scan_file(&s, &row, path);
+    }
+    return s.changes;
+}
+
+static json_t *load_copies(const struct exec_ctx *ctx)
+{
+    cleanup_text char *text = file_text(FILES_STATE(ctx, STORE), (size_t)CUSTOM_ENCODED_MAX);
+    json_t *copies = text ? json_loads(text, 0, NULL) : NULL;
+
+    return copies ? copies : json_object();
+}
+
+json_t *drift_list_files(const struct exec_ctx *ctx, enum drift_scope scope)
+{
+    json_auto_t *copies = load_copies(ctx);
+
+    return scan_files(ctx, scope, copies);
+}
+
+static bool is_proven(const struct exec_ctx *ctx, const json_t *change)
+{
+    if (!json_object_get(change, "saved") || yamljson_flag(change, "reloaded"))
+        return true;
+    time_t started = process_started(ctx, yamljson_text(change, "program"));
+    return started >= yamljson_number(change, "changed_s") && started + STABLE_S <= time(NULL);
+}
+
+/* `since` 0: those that are verified. While one file is damaged, the checks of the others may be wrong. */
+static void save_changes(const struct exec_ctx *ctx, time_t since, bool is_healthy)
+{
+    json_auto_t *copies = load_copies(ctx);
+    json_auto_t *changes = scan_files(ctx, DRIFT_SAVED, copies);
+    size_t saved = 0;
+
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+        const char *path = yamljson_text(change, "path");
+        bool is_first_key = !json_object_get(change, "saved") && text_after(path, KUBE_PKI);
+
+        if (json_object_get(change, "fault"))
+            return;
+        if (!is_first_key &&
+            !(since ? yamljson_number(change, "changed_s") >= since : is_healthy && is_proven(ctx, change)))
+            continue;
+        json_object_del(copies, path);
+        json_object_set(copies, path, json_object_get(change, "now"));
+        saved++;
+    }
+    if (is_healthy && !json_object_get(copies, COMPLETE))
+        saved += json_object_set(copies, COMPLETE, json_true()) == 0;
+    cleanup_text char *text = saved ? json_dumps(copies, JSON_COMPACT) : NULL;
+    if (text && !ctx->dry_run && files_exists(ctx, KUBE_KUBELET)) /* the next check tries again */
+        (void)file_put(FILES_STATE(ctx, STORE), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, NULL);
+}
+
+void drift_save_since(const struct exec_ctx *ctx, time_t since)
+{
+    save_changes(ctx, since, false);
+}
+
+void drift_save_proven(const struct exec_ctx *ctx, const struct step_result *result, bool is_verified)
+{
+    bool is_healthy = is_verified;
+
+    for (size_t i = 0; i < result->finding_count; i++)
+        is_healthy &= result->findings[i].level != FINDING_RED ||
+                      probe_is(result->findings[i].check, PROBE_NAME_SERVER);
+    save_changes(ctx, 0, is_healthy);
+}
+
+void drift_forget_files(const struct exec_ctx *ctx)
+{
+    if (!ctx->dry_run)
+        (void)file_remove(FILES_STATE(ctx, STORE), NULL);
+}
+
+/* A running etcd keeps its files open, and does not notice. */
+static bool has_etcd_lost_files(const struct exec_ctx *ctx)
+{
+    json_auto_t *lost = etcd_list_deleted(ctx);
+
+    return json_object_size(lost) > 0;
+}
+
+void drift_check_files(struct exec_ctx *ctx, struct step_result *result)
+{
+    json_auto_t *changes = drift_list_files(ctx, DRIFT_SAVED);
+    char text[sizeof result->findings[0].detail] = "";
+    size_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+
+        if (json_object_get(change, "fault") && count++ == 0)
+            text_append(text, sizeof text, "", "%s %s", yamljson_text(change, "path"),
+                        yamljson_text(change, "fault"));
+    }
+    if (count > 1)
+        text_append(text, sizeof text, "; ", "%zu files are damaged", count);
+    if (!count && files_exists(ctx, KUBE_ADMIN) && has_etcd_lost_files(ctx))
+        mem_clip_text(text, sizeof text,
+                      "files in " ETCD_DATA " were deleted: do not restart etcd or this host");
+    if (text[0])
+        probe_add(result, probe_finding(PROBE_FILES, FINDING_RED, text, NULL));
+}

@@ -1,0 +1,217 @@
+/* etcd's data on this master. Each task checks again what it relies on: the agents' word replaces no data. */
+#include <errno.h>
+#include <fcntl.h>
+#include <fstab.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/backup/archive/keep.h"
+#include "peer/executor/base/waiting.h"
+#include "peer/executor/controlplane/component.h"
+#include "peer/executor/controlplane/plane.h"
+#include "peer/executor/etcd/trial.h"
+#include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/node/maintenance.h"
+#include "peer/executor/node/sandboxes.h"
+#include "peer/executor/repair/parts.h"
+#include "peer/executor/system/process.h"
+#include "peer/executor/tls/ca.h"
+#include "protocol/base/mem.h"
+
+#define LIVE     ETCD_DATA "/member"
+#define STAGED   ETCD_DATA "/kpeer-repaired"
+#define BUMP     1000000000 /* more revisions than clients can have seen since */
+#define QUORUM_S 120
+
+/* An empty directory is not lost data if the data is elsewhere. */
+static int check_place(struct repair *r, struct err *err)
+{
+    json_auto_t *pod = NULL;
+    cleanup_free char *mounts = file_text("/proc/self/mounts", (size_t)16 << 20);
+
+    (void)files_load(r->ctx, COMPONENT_MANIFEST(COMPONENT_ETCD), &pod, NULL);
+    const char *path =
+        yamljson_text(yamljson_find(yamljson_at(pod, "spec.volumes"), "name", "etcd-data"), "hostPath.path");
+    if (*path && !text_is_one_of(path, (const char *const[]){ETCD_DATA, ETCD_DATA "/", NULL}))
+        return err_set(err, KPEER_ESTATE, "etcd.yaml keeps the data in %.100s", path);
+    if (!mounts || strstr(mounts, " " ETCD_DATA " ") || !getfsfile(ETCD_DATA))
+        return 0;
+    err_set(err, KPEER_EREFUSED, ETCD_DATA " is in /etc/fstab, but is not mounted");
+    return err_hint(err, "`sudo mount " ETCD_DATA "`, then: `sudo kpeer repair`");
+}
+
+/* Without the CA's key, which a later task restores, this only names the newest backup. */
+static int find_backup(struct repair *r, struct etcd_verdict *verdict, struct err *err)
+{
+    json_auto_t *backups = keep_list(r->ctx);
+    bool can_open = ca_examine(KUBE_PKI, (char[STEP_HASH_BYTES]){0}, NULL) == 0;
+
+    for (size_t i = 0; !verdict->backup[0] && i < json_array_size(backups); i++) {
+        cleanup_parts struct parts_folder parts = {0};
+        const json_t *item = json_array_get(backups, i);
+        int rc = can_open ? repair_open_backup(r, item, &parts, err) : KPEER_EAUTH;
+
+        if (rc == KPEER_ENOSPC || (rc == 0 && trial_snapshot(r->ctx, parts.path, &verdict->revision, err)))
+            return err->code;
+        if (verdict->revision || !can_open)
+            mem_clip_text(verdict->backup, sizeof verdict->backup, yamljson_text(item, "made"));
+    }
+    return 0;
+}
+
+/* With a revision, TRIAL_DIR has a snapshot of the best data that this host has. */
+static int judge_data(struct repair *r, struct etcd_verdict *verdict, struct err *err)
+{
+    json_auto_t *deleted = etcd_list_deleted(r->ctx);
+    bool is_staged = !files_exists(r->ctx, LIVE) && files_exists(r->ctx, STAGED);
+    bool is_whole = !is_staged && !json_object_size(deleted) && !files_exists(r->ctx, REPAIR_UNSETTLED);
+
+    *verdict = (struct etcd_verdict){.state = is_whole ? ETCD_SOUND : ETCD_PARTIAL};
+    if (check_place(r, err) || trial_member(r->ctx, is_staged ? STAGED : LIVE, &verdict->revision, err))
+        return err->code;
+    if (verdict->revision)
+        return 0;
+    verdict->state = ETCD_PARTIAL;
+    if (trial_snapshot(r->ctx, TRIAL_DIR, &verdict->revision, err))
+        return err->code;
+    if (verdict->revision)
+        return 0;
+    verdict->state = ETCD_LOST;
+    return find_backup(r, verdict, err);
+}
+
+int repair_examine_etcd(struct repair *r, struct err *err)
+{
+    struct etcd_verdict *verdict = &r->answer.verdict;
+    const struct etcd_verdict live = {ETCD_SERVING, .revision = trial_live_revision(r->ctx, NULL)};
+    bool is_target = strcmp(r->order.host, r->step->node_name) == 0;
+    int rc = live.revision && !is_target ? 0 : judge_data(r, verdict, err);
+
+    trial_end(r->ctx);
+    if (live.revision && (rc || !etcd_is_damaged(verdict->state)))
+        *verdict = live;
+    else if (rc == KPEER_ENOSPC || rc == KPEER_EREFUSED || rc == KPEER_ECANCELED)
+        return rc;
+    else if (rc)
+        *verdict = (struct etcd_verdict){0};
+    if (verdict->state == ETCD_UNKNOWN && is_target)
+        repair_announce(r, "etcd's data cannot be checked yet: %.140s", err->text);
+    return 0;
+}
+
+/* Files that were deleted under a running etcd exist only until it exits, unless they are open here too. */
+static int stop_etcd(struct repair *r, struct err *err)
+{
+    json_auto_t *deleted = etcd_list_deleted(r->ctx);
+    const char *name;
+    json_t *file;
+    int rc = 0;
+
+    json_object_foreach(deleted, name, file)
+    {
+        json_string_set(file, TEXTF("/proc/self/fd/%d", open(json_string_value(file), O_RDONLY | O_CLOEXEC)));
+    }
+    sandboxes_each(r->ctx, TEXTF("^etcd-%s$", r->step->node_name), sandbox_end);
+    for (pid_t orphan; rc == 0 && (orphan = process_find(r->ctx, "etcd", ETCD_DATA)) > 0;)
+        rc = kill(orphan, SIGKILL) ? 0 : exec_pause(r->ctx, 100, err);
+    json_object_foreach(deleted, name, file)
+    {
+        if (rc == 0 && (rc = repair_set_aside(r, TEXTF(LIVE "/%s", name), err)) == 0)
+            rc = trial_copy_file(json_string_value(file), TEXTF(LIVE "/%s", name), false, err);
+    }
+    return rc || !json_object_size(deleted) ? rc : exec_sync(r->ctx, err);
+}
+
+int repair_stop_plane(struct repair *r, struct err *err)
+{
+    json_auto_t *custom = NULL;
+
+    if (custom_capture(r->ctx, &custom, NULL) == 0)
+        (void)custom_store(r->ctx, custom, NULL);
+    maintenance_own_stop(r->ctx, true);
+    int rc = exec_systemctl(r->ctx, "stop", "kubelet", err);
+    for (size_t i = PLANE_PODS; rc == 0 && i-- > 0;) {
+        rc = component_park(r->ctx, plane_pods[i].name, err);
+        if (i != PLANE_ETCD)
+            sandboxes_each(r->ctx, TEXTF("^%s-%s$", plane_pods[i].name, r->step->node_name), sandbox_end);
+    }
+    return rc ? rc : stop_etcd(r, err);
+}
+
+static int install_staged(struct repair *r, struct err *err)
+{
+    if (repair_set_aside(r, LIVE, err))
+        return err->code;
+    return rename(STAGED, LIVE) ? err_errno(err, errno, "cannot install etcd's data")
+                                : file_sync_folder(LIVE, err);
+}
+
+/* The new cluster ID keeps members with the old data out. */
+static int stage_data(struct repair *r, struct err *err)
+{
+    const char *name = r->step->node_name, *address = r->step->address;
+    const struct etcd_target target = {name,
+                                       address,
+                                       TEXTF("%s=%s", name, ETCD_URL(address, ETCD_PEER_PORT)),
+                                       TEXTF("kpeer-%lld", (long long)time(NULL)),
+                                       BUMP,
+                                       STAGED};
+    struct etcd_verdict verdict;
+    bool bumped = false;
+
+    if (judge_data(r, &verdict, err))
+        return err->code;
+    if (!verdict.revision || (verdict.state == ETCD_LOST && r->order.remedy != ETCD_RESTORE)) {
+        err_set(err, KPEER_ESTATE, "etcd's data is worse than at the check, and was not changed");
+        return err_hint(err, "`sudo kpeer repair %s`", r->order.host);
+    }
+    if (file_remove_tree(STAGED, true, err) || etcd_restore_as(r->ctx, TRIAL_DIR, &target, &bumped, err))
+        return err->code;
+    return files_put(r->ctx, STAGED "/" REPAIR_MARK, bumped ? "" : "unbumped", 0600, err);
+}
+
+int repair_rebuild_etcd(struct repair *r, struct err *err)
+{
+    bool was_interrupted = !files_exists(r->ctx, LIVE) && files_exists(r->ctx, STAGED);
+    bool failed =
+        repair_stop_plane(r, err) || (was_interrupted && install_staged(r, err)) || stage_data(r, err);
+
+    trial_end(r->ctx);
+    if (failed || exec_sync(r->ctx, err) || install_staged(r, err) || repair_start_etcd(r, err))
+        return err->code;
+    return repair_list_pods(r, err);
+}
+
+bool repair_find_peers(struct repair *r, struct planes *peers)
+{
+    peers->count = 0;
+    for (const struct plane *m = r->masters.host; m < r->masters.host + r->masters.count; m++)
+        if (strcmp(m->name, r->step->node_name) != 0 && trial_live_revision(r->ctx, m->address))
+            peers->host[peers->count++] = *m;
+    return peers->count > 0;
+}
+
+/* A member never restarts empty under its old ID: it is removed, and added as a learner. */
+int repair_rejoin_etcd(struct repair *r, struct err *err)
+{
+    struct waiting wait = waiting_begin(QUORUM_S);
+    cleanup_text char *document = NULL;
+    json_auto_t *custom = NULL;
+    struct planes peers;
+    int rc = repair_stop_plane(r, err);
+
+    while (rc == 0 && !repair_find_peers(r, &peers))
+        rc = waiting_pause(r->ctx, &wait, err, "etcd on the other masters has no quorum");
+    if (rc || custom_load(r->ctx, &custom, err) ||
+        custom_cluster_document(r->ctx, r->step->node_name, r->step->address, &document, err) ||
+        repair_set_aside(r, LIVE, err) || custom_begin(r->ctx, custom, document, err))
+        return err->code;
+    /* For some seconds after a change of its members, etcd refuses the next one. */
+    while ((rc = plane_join_etcd(r->ctx, r->step, &peers, document, err)) == KPEER_EIO &&
+           !files_exists(r->ctx, LIVE) && waiting_until(r->ctx, wait.until_ms, 1000))
+        ;
+    custom_end(r->ctx, false);
+    return rc;
+}

@@ -1,0 +1,172 @@
+#include <errno.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/controlplane/component.h"
+#include "peer/executor/controlplane/plane.h"
+#include "peer/executor/drift/files.h"
+#include "peer/executor/repair/parts.h"
+#include "peer/executor/tls/ca.h"
+#include "peer/executor/tls/x509.h"
+#include "protocol/base/mem.h"
+
+#define LISTED_MAX 4
+
+static json_t *list_changes(const struct repair *r)
+{
+    return drift_list_files(r->ctx, r->is_master ? DRIFT_MASTER : DRIFT_WORKER);
+}
+
+static bool is_manifest(const json_t *change)
+{
+    return yamljson_is(change, "path", COMPONENT_MANIFEST(yamljson_text(change, "program")));
+}
+
+static bool is_parked(const struct repair *r, const json_t *change)
+{
+    return is_manifest(change) && !files_exists(r->ctx, yamljson_text(change, "path")) &&
+           files_exists(r->ctx, COMPONENT_PARKED(yamljson_text(change, "program")));
+}
+
+/* The kubelet rotates its certificate only behind a symbolic link. */
+static int restore_copy(struct repair *r, const json_t *change, const char *to, struct err *err)
+{
+    const char *link = yamljson_text(change, "saved.link");
+    const char *linked = TEXTF("%.*s%s", *link == '/' ? 0 : (int)(strrchr(to, '/') + 1 - to), to, link);
+
+    if (repair_set_aside(r, yamljson_text(change, "path"), err) ||
+        (*link && repair_set_aside(r, linked, err)))
+        return err->code;
+    if (!yamljson_at(change, "saved.text"))
+        return 0;
+    if (files_put(r->ctx, *link ? linked : to, yamljson_text(change, "saved.text"),
+                  (mode_t)yamljson_number(change, "saved.mode"), err))
+        return err->code;
+    return *link && symlink(link, exec_at(r->ctx, to)) != 0 ? err_errno(err, errno, "cannot create %s", to)
+                                                            : 0;
+}
+
+json_t *repair_find_edit(const struct repair *r, const char *program)
+{
+    json_auto_t *changes = list_changes(r);
+    json_t *newest = NULL;
+
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        json_t *change = json_array_get(changes, i);
+
+        if (yamljson_is(change, "program", program) && json_object_get(change, "saved") &&
+            !json_object_get(change, "fault") &&
+            yamljson_number(change, "changed_s") >= yamljson_number(newest, "changed_s"))
+            newest = change;
+    }
+    return json_incref(newest);
+}
+
+bool repair_revert_edit(struct repair *r, const char *program)
+{
+    json_auto_t *edit = repair_find_edit(r, program);
+    const char *path = yamljson_text(edit, "path");
+
+    return edit && restore_copy(r, edit, path, &(struct err){0}) == 0 &&
+           repair_announce(r, "reverted %s to its last working version", path);
+}
+
+/* After `kubeadm reset`, the user may have made this host part of another cluster. */
+static int check_cluster(const struct repair *r, struct err *err)
+{
+    cleanup_free char *text = files_text(r->ctx, KUBE_CA_CERT, DRIFT_FILE_MAX);
+    cleanup_x509 X509 *ca = text ? x509_read(text, strlen(text)) : NULL;
+    cleanup_x509 X509 *own = x509_load(exec_at(r->ctx, API_CERTIFICATE));
+    char hash[STEP_HASH_BYTES];
+
+    if (!ca || !own || !x509_is_signed_by(own, ca) || ca_hash(text, strlen(text), hash, NULL) ||
+        strcmp(hash, r->record.ca_hash) == 0)
+        return 0;
+    err_set(err, KPEER_EREFUSED, "its kubelet belongs to another cluster, which kpeer did not create");
+    return err_hint(
+        err, "remove the host from that cluster first, or stop kpeer: `sudo systemctl disable --now kpeer`");
+}
+
+static size_t announce_faults(struct repair *r)
+{
+    json_auto_t *changes = list_changes(r);
+    size_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+        const char *remedy = r->is_master ? "create it again" : "join again with the same Node";
+
+        if (json_object_get(change, "fault") && !is_parked(r, change) && ++count <= LISTED_MAX)
+            repair_announce(r, "%s %s: %s", yamljson_text(change, "path"), yamljson_text(change, "fault"),
+                            json_object_get(change, "saved") ? "restore its last working version" : remedy);
+    }
+    if (count > LISTED_MAX)
+        repair_announce(r, "%zu files are damaged in all: replace them likewise", count);
+    return count;
+}
+
+static int replace_file(struct repair *r, const json_t *change, struct err *err)
+{
+    const char *path = yamljson_text(change, "path");
+
+    if (json_object_get(change, "saved"))
+        return restore_copy(
+            r, change, is_manifest(change) ? COMPONENT_PARKED(yamljson_text(change, "program")) : path, err);
+    r->answer.joins |= !r->is_master;
+    if (!r->is_master)
+        return 0;
+    return is_manifest(change) ? repair_set_aside(r, path, err) : repair_regenerate(r, path, true, err);
+}
+
+/* One at a time, because each can change the verdict on the following ones. */
+static int replace_damaged(struct repair *r, json_t *programs, struct err *err)
+{
+    json_auto_t *done = json_object();
+
+    for (;;) {
+        json_auto_t *changes = list_changes(r);
+        const json_t *change;
+
+        for (size_t i = 0; (change = json_array_get(changes, i)); i++)
+            if (json_object_get(change, "fault") && !is_parked(r, change) &&
+                !json_object_get(done, yamljson_text(change, "path")))
+                break;
+        if (!change)
+            return 0;
+        json_object_set(programs, yamljson_text(change, "program"), json_true());
+        if (json_object_set(done, yamljson_text(change, "path"), json_true()))
+            return err_set(err, KPEER_ENOMEM, "out of memory");
+        if (replace_file(r, change, err))
+            return err->code;
+    }
+}
+
+int repair_files(struct repair *r, struct err *err)
+{
+    static const char *const units[] = {"containerd", "kubelet"};
+    const struct etcd_verdict *verdict = repair_verdict_of(&r->order, r->step->node_name);
+    json_auto_t *programs = json_object();
+
+    if (check_cluster(r, err))
+        return err->code;
+    if ((!announce_faults(r) && !r->order.restarts) || !r->applies)
+        return 0;
+    /* With an empty etcd, an API server would make all kubelets stop their pods. */
+    if ((verdict && verdict->state == ETCD_LOST && component_park(r->ctx, COMPONENT_API, err)) ||
+        replace_damaged(r, programs, err) || exec_sync(r->ctx, err))
+        return err->code;
+    for (size_t i = 0; i < COUNT_OF(units); i++) {
+        while (r->order.restarts && repair_revert_edit(r, units[i]))
+            ;
+        if (r->order.restarts || json_object_get(programs, units[i])) { /* later parts check the result */
+            (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
+            (void)exec_systemctl(r->ctx, "try-restart", units[i], NULL);
+        }
+    }
+    for (size_t i = 0; r->order.restarts && i < PLANE_PODS; i++)
+        while (repair_revert_edit(r, plane_pods[i].name))
+            ;
+    return 0;
+}

@@ -1,0 +1,59 @@
+/* The parts of a repair that concern this host's files, services and etcd member. For this directory. */
+#ifndef KPEER_REPAIR_PARTS_H
+#define KPEER_REPAIR_PARTS_H
+
+#include <jansson.h>
+
+#include "peer/executor/repair/repair.h"
+
+/* ---- files.c ---- */
+
+/* Replaces the damaged files. Manifests stay parked until repair_services. */
+repair_part repair_files;
+
+/* Reverts the newest edit among the files of a program. False: there is none. */
+bool repair_revert_edit(struct repair *r, const char *program);
+
+/* That edit, as an item of drift_list_files, which the caller releases; NULL: there is none. */
+json_t *repair_find_edit(const struct repair *r, const char *program);
+
+/* ---- regenerate.c: for files of which this host has no copy ---- */
+
+/* On a master. Sets the file aside, and gets another one from kubeadm or a backup. */
+int repair_regenerate(struct repair *r, const char *path, bool keeps_edits, struct err *err);
+
+/* Opens an item of keep_list with the key of the CA. */
+struct parts_folder;
+int repair_open_backup(struct repair *r, const json_t *item, struct parts_folder *parts, struct err *err);
+
+/* On a worker. */
+repair_part repair_join;
+
+/* ---- services.c ---- */
+
+/* Starts the container runtime if an edit keeps it from running. */
+repair_part repair_runtime_edits;
+
+/* Starts the kubelet and the control plane. */
+repair_part repair_services;
+
+/* Around a replacement of etcd's data. */
+repair_part repair_start_etcd, repair_resume;
+
+/* ---- etcd_data.c ---- */
+
+repair_part repair_examine_etcd, repair_stop_plane, repair_rebuild_etcd, repair_rejoin_etcd;
+
+/* The other masters whose etcd has a quorum. False: there is none. */
+bool repair_find_peers(struct repair *r, struct planes *peers);
+
+/* Exists from a replacement of etcd's data until its unused volumes are withdrawn. */
+#define REPAIR_MARK      "kpeer-unsettled"
+#define REPAIR_UNSETTLED "/var/lib/etcd/member/" REPAIR_MARK
+
+/* ---- fence.c ---- */
+
+/* The first lists the pods in the new data, and the second stops all others on a host. */
+repair_part repair_list_pods, repair_fence_pods;
+
+#endif

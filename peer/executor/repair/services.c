@@ -1,0 +1,262 @@
+/*
+ * Gets the runtime, the kubelet and the control plane running, in this order. A program that does not start
+ * loses its edits, the newest first.
+ */
+#include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/backup/etcd/backup.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/base/waiting.h"
+#include "peer/executor/controlplane/component.h"
+#include "peer/executor/controlplane/plane.h"
+#include "peer/executor/drift/files.h"
+#include "peer/executor/etcd/trial.h"
+#include "peer/executor/health/cause.h"
+#include "peer/executor/kube/last_words.h"
+#include "peer/executor/network/cni.h"
+#include "peer/executor/node/kubelet.h"
+#include "peer/executor/node/maintenance.h"
+#include "peer/executor/node/services.h"
+#include "peer/executor/repair/parts.h"
+#include "peer/executor/storage/volumes.h"
+#include "protocol/base/mem.h"
+
+#define SLOW_MS   240000 /* for a program that runs, but is not ready … */
+#define EDITED_MS 90000  /* … or so long if there is something else to try */
+#define ABSENT_MS 30000  /* for a static pod that does not run */
+#define STABLE_MS 2000   /* the kubelet responds before it has read all of its state */
+#define POLL_MS   250
+
+static bool is_unit(const char *program)
+{
+    return strcmp(program, "kubelet") == 0 || strcmp(program, "containerd") == 0;
+}
+
+static bool is_working(struct repair *r, const char *program)
+{
+    if (is_unit(program))
+        return *program == 'k' ? kubelet_responds() : services_runtime_accepts(r->ctx);
+    if (!files_exists(r->ctx, COMPONENT_MANIFEST(program)))
+        return false;
+    if (strcmp(program, COMPONENT_ETCD) == 0)
+        return trial_live_revision(r->ctx, NULL) > 0;
+    if (strcmp(program, COMPONENT_API) == 0)
+        return api_check_ready(r->ctx, r->step->address, WEB_MS, NULL) == 0;
+    return cause_is_listening(r->ctx, program);
+}
+
+static bool is_running(struct repair *r, const char *program)
+{
+    return is_unit(program) ? services_state(r->ctx, program) == SERVICE_RUNS
+                            : component_runs(r->ctx, program);
+}
+
+/* A new kubelet starts static pods without a backoff, and reads manifests without an API server. */
+static void restart_unit(struct repair *r, const char *unit)
+{
+    enum service_state state = services_state(r->ctx, unit);
+
+    if (state == SERVICE_MASKED)
+        (void)exec_systemctl(r->ctx, "unmask", unit, NULL);
+    if (state == SERVICE_MASKED || state == SERVICE_DISABLED)
+        (void)exec_systemctl(r->ctx, "enable", unit, NULL);
+    (void)exec_systemctl(r->ctx, "reset-failed", unit, NULL);
+    (void)exec_systemctl(r->ctx, "restart", unit, NULL);
+}
+
+static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
+{
+    uint64_t began_ms = clock_ms(), failing_ms = began_ms, absent_ms = 0;
+
+    if (is_unit(program))
+        (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
+    if (is_unit(program) || !is_running(r, program))
+        restart_unit(r, is_unit(program) ? program : "kubelet");
+    while (waiting_until(r->ctx, began_ms + limit_ms, POLL_MS)) {
+        if (!is_working(r, program))
+            failing_ms = clock_ms();
+        else if (!is_unit(program) || clock_ms() > failing_ms + STABLE_MS)
+            return true;
+        absent_ms += is_running(r, program) ? 0 : POLL_MS;
+        if (absent_ms > (is_unit(program) ? 0 : ABSENT_MS))
+            break;
+    }
+    return false;
+}
+
+static int report_failure(struct repair *r, const char *program, time_t since, struct err *err)
+{
+    char said[LAST_WORDS_BYTES] = "";
+
+    if (exec_pause(r->ctx, 0, err))
+        return err->code;
+    if (is_unit(program))
+        last_words_kubelet(r->ctx, since, said);
+    else
+        last_words_pod(r->ctx, TEXTF("kube-system_%s-", program), since, said);
+    err_set(err, KPEER_EIO, "%s does not become ready%s%s", program, said[0] ? ": " : "", said);
+    if (strcmp(program, COMPONENT_ETCD) == 0 && r->masters.count > 1)
+        return err_hint(err,
+                        "most masters must be running (`sudo kpeer masters`), then: `sudo kpeer repair %s`",
+                        r->step->node_name);
+    return err_hint(err, "fix that, then: `sudo kpeer repair %s`", r->step->node_name);
+}
+
+static bool start_with_reverts(struct repair *r, const char *program, bool has_fallback)
+{
+    for (unsigned attempt = 1;; attempt++) {
+        json_auto_t *edit = repair_find_edit(r, program);
+
+        exec_say(r->ctx, NULL, -1, "starting %s%s", program,
+                 attempt > 1 ? TEXTF(", attempt %u", attempt) : "");
+        if (try_start(r, program, edit || has_fallback ? EDITED_MS : SLOW_MS))
+            return true;
+        if (exec_pause(r->ctx, 0, NULL) || !repair_revert_edit(r, program))
+            return false;
+    }
+}
+
+/* True: the caller has to start it. */
+static bool announce_start(struct repair *r, const char *program)
+{
+    if (is_working(r, program))
+        return false;
+    json_auto_t *edit = repair_find_edit(r, program);
+    return r->applies ||
+           repair_announce(
+               r, "%s is not working: start it%s", program,
+               edit ? TEXTF(", and if that fails, revert the edit of %s", yamljson_text(edit, "path")) : "");
+}
+
+int repair_runtime_edits(struct repair *r, struct err *err)
+{
+    json_auto_t *edit = repair_find_edit(r, "containerd");
+
+    (void)err;
+    if (edit && announce_start(r, "containerd"))
+        (void)start_with_reverts(r, "containerd", false);
+    return 0;
+}
+
+static int start_kubelet(struct repair *r, struct err *err)
+{
+    time_t since = time(NULL);
+
+    if (maintenance_node_is_deleted(r->ctx) &&
+        repair_announce(
+            r, "its Node was deleted: register it again, with the labels and taints of the settings")) {
+        maintenance_forget(r->ctx);
+        restart_unit(r, "kubelet");
+    }
+    if (r->order.joins || !announce_start(r, "kubelet") || start_with_reverts(r, "kubelet", false))
+        return 0;
+    return report_failure(r, "kubelet", since, err);
+}
+
+static int place_manifest(struct repair *r, const char *program, struct err *err)
+{
+    if (component_unpark(r->ctx, program, err))
+        return err->code;
+    return files_exists(r->ctx, COMPONENT_MANIFEST(program))
+               ? 0
+               : repair_regenerate(r, COMPONENT_MANIFEST(program), true, err);
+}
+
+/* Without a copy that has worked, kubeadm's own manifest is the last one to try. */
+static bool is_unverified(const struct repair *r, const char *program)
+{
+    json_auto_t *changes = drift_list_files(r->ctx, DRIFT_MASTER);
+    const json_t *change = yamljson_find(changes, "path", COMPONENT_MANIFEST(program));
+
+    return change && !json_object_get(change, "saved");
+}
+
+static int start_pod(struct repair *r, const char *program, bool has_fallback, struct err *err)
+{
+    time_t since = time(NULL);
+
+    if (!announce_start(r, program))
+        return 0;
+    if (place_manifest(r, program, err))
+        return err->code;
+    if (start_with_reverts(r, program, has_fallback))
+        return 0;
+    if (is_unverified(r, program) && !exec_pause(r->ctx, 0, NULL) &&
+        repair_announce(r, "replaced %s.yaml with one that has no hand edits", program) &&
+        repair_regenerate(r, COMPONENT_MANIFEST(program), false, err) == 0 &&
+        try_start(r, program, EDITED_MS))
+        return 0;
+    return report_failure(r, program, since, err);
+}
+
+int repair_start_etcd(struct repair *r, struct err *err)
+{
+    return start_kubelet(r, err) ? err->code : start_pod(r, COMPONENT_ETCD, false, err);
+}
+
+/* Sound data does not help a member that the others have removed, or left behind in an earlier repair. */
+static int start_member(struct repair *r, struct err *err)
+{
+    const struct etcd_verdict *verdict = repair_verdict_of(&r->order, r->step->node_name);
+    struct planes peers;
+
+    if (!r->applies && etcd_is_damaged(verdict->state))
+        return repair_announce(r, "etcd's %s missing or damaged: set its directory aside%s",
+                               verdict->state == ETCD_LOST ? "data is" : "files are partly",
+                               r->masters.count > 1 && repair_rejoins_etcd(&r->order, r->step->node_name)
+                                   ? ", and copy the data from the other masters"
+                                   : "");
+    if (r->applies && repair_rejoins_etcd(&r->order, r->step->node_name))
+        return repair_rejoin_etcd(r, err);
+    int rc = start_pod(r, COMPONENT_ETCD, r->masters.count > 1, err);
+    if (rc != KPEER_EIO || !repair_find_peers(r, &peers))
+        return rc;
+    repair_announce(r, "the other masters did not accept this etcd member, so it got a copy of their data");
+    return repair_rejoin_etcd(r, err);
+}
+
+/* As after the restore of a lost master. The scheduler binds claims, so it starts after this. */
+static int settle_data(struct repair *r, struct err *err)
+{
+    cleanup_free char *unbumped = r->applies ? files_text(r->ctx, REPAIR_UNSETTLED, NAME_MAX) : NULL;
+
+    if (!unbumped)
+        return 0;
+    if (volumes_withdraw(r->ctx, err))
+        return err->code;
+    if (*unbumped)
+        restore_restart_watchers(r->ctx);
+    cni_restart_everywhere(r->ctx);
+    return file_remove(exec_at(r->ctx, REPAIR_UNSETTLED), err);
+}
+
+int repair_services(struct repair *r, struct err *err)
+{
+    int rc = start_kubelet(r, err);
+
+    if (rc || !r->is_master)
+        return rc;
+    if (start_member(r, err) || start_pod(r, COMPONENT_API, false, err) || settle_data(r, err))
+        return err->code;
+    for (size_t i = 0; rc == 0 && r->applies && i < PLANE_PODS; i++)
+        rc = place_manifest(r, plane_pods[i].name, err);
+    for (size_t i = PLANE_CONTROLLERS; rc == 0 && i < PLANE_PODS; i++)
+        rc = start_pod(r, plane_pods[i].name, false, err);
+    return rc;
+}
+
+/* A kubelet does not start a pod again that it remembers as terminated. After a failure, a control plane
+ * without usable data stays parked for the next repair. */
+int repair_resume(struct repair *r, struct err *err)
+{
+    const struct etcd_verdict *verdict = repair_verdict_of(&r->order, r->step->node_name);
+    bool has_data = verdict && verdict->state != ETCD_LOST && files_exists(r->ctx, ETCD_DATA "/member") &&
+                    !files_exists(r->ctx, REPAIR_UNSETTLED);
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && has_data && i < PLANE_PODS; i++)
+        rc = component_unpark(r->ctx, plane_pods[i].name, err);
+    rc = rc ? rc : maintenance_restart_kubelet(r->ctx, err);
+    maintenance_own_stop(r->ctx, false);
+    return rc;
+}

@@ -1,0 +1,100 @@
+/* The tasks of a repair, as lists of parts. protocol/node/operation_repair.c has their order. */
+#include <sys/statvfs.h>
+
+#include "peer/executor/api/api.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/etcd/etcd.h"
+#include "peer/executor/repair/parts.h"
+
+#define PARTS_MAX  10
+#define FREE_BYTES ((uint64_t)128 << 20)
+
+/* On such a disk, sound programs and data look damaged. */
+static int check_disks(struct repair *r, struct err *err)
+{
+    const char *const paths[] = {ETCD_DATA, "/var/lib/kubelet", "/var/lib/containerd", "/etc",
+                                 r->ctx->cfg->state_dir};
+    struct statvfs disk;
+
+    for (size_t i = 0; i < COUNT_OF(paths); i++) {
+        if (statvfs(paths[i], &disk) != 0)
+            continue;
+        if (disk.f_flag & ST_RDONLY) {
+            err_set(err, KPEER_EREFUSED, "%s is on a read-only file system", paths[i]);
+            return err_hint(err, "check the disk for errors (`sudo dmesg`), run fsck, and reboot");
+        }
+        if ((uint64_t)disk.f_bfree * disk.f_frsize < FREE_BYTES || (disk.f_files && !disk.f_ffree)) {
+            err_set(err, KPEER_ENOSPC, "the disk of %s is full", paths[i]);
+            return err_hint(err, "free up space; to see what uses it: `sudo du -xh --max-depth=3 /`");
+        }
+    }
+    return 0;
+}
+
+/* The parts of the whole cluster. */
+static int repair_cluster(struct repair *r, struct err *err)
+{
+    struct err why = {0};
+
+    if (api_get(r->ctx, r->applies ? API_BRIEF | API_TEXT : API_QUICK | API_TEXT, "/readyz", NULL, &why) == 0)
+        return 0;
+    if (!r->applies && r->order.needed)
+        return 0; /* the repair of the host may bring it back */
+    err_set(err, KPEER_EIO, "%s", why.text);
+    return err_hint(err, "`sudo kpeer repair %s`", r->step->node_name);
+}
+
+#define HOST_PARTS check_disks, repair_files, repair_runtime_edits
+
+static const struct {
+    repair_part *parts[PARTS_MAX];
+    bool only_reports, of_master;
+} tasks[TASK_KIND_COUNT] = {
+    [TASK_REPAIR_EXAMINE] = {{repair_examine_etcd}, .only_reports = true, .of_master = true},
+    [TASK_REPAIR_CHECK] = {{HOST_PARTS, repair_services}, .only_reports = true},
+    [TASK_REPAIR_CHECK_CLUSTER] = {{repair_cluster}, .only_reports = true, .of_master = true},
+    [TASK_REPAIR_HOST] = {.parts = {HOST_PARTS}},
+    [TASK_REPAIR_STOP] = {{repair_stop_plane}, .of_master = true},
+    [TASK_REPAIR_REBUILD] = {{repair_rebuild_etcd}, .of_master = true},
+    [TASK_REPAIR_FENCE] = {.parts = {repair_fence_pods}},
+    [TASK_REPAIR_START] = {.parts = {repair_services}},
+    [TASK_REPAIR_RESUME] = {.parts = {repair_resume}},
+    [TASK_REPAIR_CLUSTER] = {{repair_cluster}, .of_master = true},
+    [TASK_REPAIR_JOIN] = {.parts = {repair_join}},
+    [TASK_REPAIR_PODS] = {.parts = {check_disks}},
+};
+
+static int open_task(struct repair *r, struct err *err)
+{
+    const struct step *step = r->step;
+    const struct journal_state *journal = journal_state(r->ctx->journal);
+
+    if (r->ctx->dry_run || step->task >= TASK_KIND_COUNT || !tasks[step->task].parts[0])
+        return err_set(err, KPEER_EINVAL, "this task is not part of a repair");
+    if (record_verify(step->record, step->record_bytes, &r->record, err) ||
+        schema_decode(&repair_order_schema, step->blob, step->blob_bytes, &r->order, err))
+        return err->code;
+    if (strcmp(journal->cluster_id, r->record.cluster_id) != 0)
+        return err_set(err, KPEER_EREFUSED, "kpeer has not joined this host to that cluster");
+    r->masters = r->order.masters;
+    r->is_master = planes_has(&r->masters, step->node_name);
+    r->applies = !tasks[step->task].only_reports;
+    if (!r->applies)
+        repair_choose_remedy(&r->order);
+    return r->is_master || !tasks[step->task].of_master ? 0
+                                                        : err_set(err, KPEER_ESTATE, "it is not a master");
+}
+
+int repair_task(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+{
+    struct repair r = {ctx, .step = step};
+    int rc = open_task(&r, err);
+
+    for (size_t i = 0; rc == 0 && i < PARTS_MAX && tasks[step->task].parts[i]; i++)
+        rc = tasks[step->task].parts[i](&r, err);
+    r.answer.report = (const uint8_t *)r.report;
+    r.answer.report_bytes = strlen(r.report);
+    return rc ? rc
+              : schema_encode(&repair_answer_schema, &r.answer, STEP_BLOB_MAX, &result->blob,
+                              &result->blob_bytes, err);
+}

@@ -1,0 +1,16 @@
+/* Root's processes on this host, including those in containers. */
+#ifndef KPEER_SYSTEM_PROCESS_H
+#define KPEER_SYSTEM_PROCESS_H
+
+#include <sys/types.h>
+
+#include "peer/executor/base/context.h"
+
+/* A process of `program` that has this host's `directory` at the same path; 0: none. Any user or pod can give
+ * a process any name, but not that mount. `directory` NULL: any. */
+pid_t process_find(const struct exec_ctx *ctx, const char *program, const char *directory);
+
+/* In Unix seconds, rounded up; 0: it does not run. */
+time_t process_started(const struct exec_ctx *ctx, const char *program);
+
+#endif

@@ -1,0 +1,69 @@
+/* The data of `kpeer repair`: its plan's, which each task gets, and a task's answer. Pure. */
+#ifndef KPEER_WIRE_REPAIR_H
+#define KPEER_WIRE_REPAIR_H
+
+#include "protocol/wire/planes.h"
+#include "protocol/wire/schema.h"
+
+#define REPAIR_TIME_BYTES 24
+#define REPAIR_PODS_MAX   ((size_t)20 * 1024)
+
+/* Of one master's etcd. */
+enum etcd_state {
+    ETCD_UNKNOWN, /* the master is off, or cannot check its data */
+    ETCD_LOST,    /* the database is missing, damaged or empty */
+    ETCD_PARTIAL, /* the database is sound, but the member cannot start from its log */
+    ETCD_SOUND,
+    ETCD_SERVING,
+};
+
+struct etcd_verdict {
+    enum etcd_state state;
+    int64_t revision;               /* of the data, or with ETCD_LOST of the backup; 0: not known yet */
+    char backup[REPAIR_TIME_BYTES]; /* with ETCD_LOST: the newest sound one; empty: none */
+};
+
+enum etcd_remedy {
+    ETCD_KEEP,    /* a majority has sound data, and a damaged member gets it from there */
+    ETCD_REBUILD, /* from the data of one master */
+    ETCD_RESTORE, /* from its backup */
+};
+
+struct repair_order {
+    char host[STEP_NAME_BYTES]; /* the command sets only this; empty: its own host */
+    uint64_t started_s;
+    bool needed;   /* the checks have found something */
+    bool restarts; /* … or only that the host fails its health check */
+    bool joins;    /* the worker has lost its credentials */
+    enum etcd_remedy remedy;
+    uint32_t source; /* that master, as an index */
+    struct planes masters;
+    struct etcd_verdict verdict[PLANES_MAX];
+    char pods[REPAIR_PODS_MAX]; /* in the rebuilt etcd: the first digits of each UID, separated by spaces */
+};
+
+struct repair_answer {
+    struct etcd_verdict verdict;
+    bool joins;
+    const uint8_t *report; /* lines for the user; borrowed */
+    size_t report_bytes;
+    char pods[REPAIR_PODS_MAX];
+};
+
+extern const struct schema repair_order_schema, repair_answer_schema;
+
+static inline bool etcd_is_damaged(enum etcd_state state)
+{
+    return state == ETCD_LOST || state == ETCD_PARTIAL;
+}
+
+/* NULL: that host is not a master. */
+struct etcd_verdict *repair_verdict_of(struct repair_order *order, const char *host);
+
+/* Sets `remedy` and `source` from the verdicts. */
+void repair_choose_remedy(struct repair_order *order);
+
+/* Whether that host gets the data from the other masters. */
+bool repair_rejoins_etcd(struct repair_order *order, const char *host);
+
+#endif
