@@ -72,6 +72,9 @@ endforeach()
 target_sources(test_namespace PRIVATE objects.c)
 target_link_libraries(test_namespace PRIVATE fake_api)
 
+target_link_options(test_repair_node PRIVATE
+                    -Wl,--wrap=services_runtime_accepts,--wrap=unit_command,--wrap=exec_output,--wrap=statvfs,--wrap=spawn_run)
+
 target_link_libraries(test_loaded PRIVATE fake_api)
 target_link_options(test_loaded PRIVATE -Wl,--wrap=statvfs)
 

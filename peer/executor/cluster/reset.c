@@ -25,6 +25,8 @@
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/kubeadm/leftovers.h"
 #include "peer/executor/images/loaded/loaded.h"
+#include "peer/executor/images/loaded/salvage.h"
+#include "peer/executor/drift/programs.h"
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/original.h"
 #include "peer/executor/certificates/renewal.h"
@@ -396,6 +398,8 @@ int kube_reset(struct exec_ctx *ctx, const struct step *step, struct step_result
     leftovers_restore(ctx, placeholders);
     if (ctx->dry_run)
         return 0;
+    (void)unlink(PROGRAMS_RECORD(ctx));
+    (void)unlink(SALVAGE_LIST(ctx));
     rc = check_clean(ctx, etcd_is_ours, err);
     if (rc == 0)
         cni_remember(ctx, true); /* the next cluster may be another one */

@@ -2,11 +2,14 @@
 
 #include "peer/executor/base/files.h"
 #include "peer/executor/drift/files.h"
+#include "peer/executor/drift/programs.h"
+#include "peer/executor/drift/state.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/health/cluster.h"
 #include "peer/executor/health/disk.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/images/loaded/loaded.h"
+#include "peer/executor/images/loaded/salvage.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/loadbalancer/floating.h"
 #include "peer/executor/network/dns.h"
@@ -48,6 +51,8 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
 
     host_watch(ctx, false, result);
     drift_check_files(ctx, result);
+    drift_check_programs(ctx, result);
+    drift_check_state(ctx, result);
     certified = health_certificate(&h);
     runs = health_services(&h);
     if (certified)
@@ -73,6 +78,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     if (certified && runs) {
         host_compare_registries(ctx, step->node_name, result);
         loaded_check(ctx, step->node_name, result);
+        salvage_note(ctx, NULL);
         check_dns_redundancy(ctx, result);
     }
     result->floating = floating_is_published(ctx, certified && runs);

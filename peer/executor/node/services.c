@@ -49,7 +49,7 @@ const char *services_runtime(const struct exec_ctx *ctx)
     return runtimes[find_runtime(ctx)].unit;
 }
 
-bool services_runtime_accepts(const struct exec_ctx *ctx)
+static bool connect_runtime(const struct exec_ctx *ctx, struct ucred *peer)
 {
     const char *socket_path = runtimes[find_runtime(ctx)].socket;
     struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -58,7 +58,22 @@ bool services_runtime_accepts(const struct exec_ctx *ctx)
     if (fd < 0 || mem_copy_text(to.sun_path, sizeof(to.sun_path), exec_at(ctx, socket_path)))
         return true; /* nothing is known to be wrong */
     /* One that has too much to do is not one that has ended. */
-    return connect(fd, (const struct sockaddr *)&to, sizeof(to)) == 0 || errno == EAGAIN;
+    if (connect(fd, (const struct sockaddr *)&to, sizeof(to)))
+        return errno == EAGAIN;
+    (void)getsockopt(fd, SOL_SOCKET, SO_PEERCRED, peer, &(socklen_t){sizeof *peer});
+    return true;
+}
+
+bool services_runtime_accepts(const struct exec_ctx *ctx)
+{
+    return connect_runtime(ctx, &(struct ucred){0});
+}
+
+pid_t services_runtime_pid(const struct exec_ctx *ctx)
+{
+    struct ucred peer = {0};
+
+    return connect_runtime(ctx, &peer) ? peer.pid : 0;
 }
 
 enum service_state services_state(struct exec_ctx *ctx, const char *unit)

@@ -23,4 +23,7 @@ const char *services_runtime(const struct exec_ctx *ctx);
 /* Whether that runtime's socket accepts connections. */
 bool services_runtime_accepts(const struct exec_ctx *ctx);
 
+/* The process that listens there; 0: unknown. */
+pid_t services_runtime_pid(const struct exec_ctx *ctx);
+
 #endif

@@ -42,6 +42,11 @@ int packages_look(struct exec_ctx *ctx, struct packages_state *out, struct err *
  * KPEER_ETIMEOUT somebody else's dpkg did not end, KPEER_EIO the rest. */
 int packages_install(struct exec_ctx *ctx, struct err *err);
 
+/* Installs the packages that are the keys of `names` again, in their present version where the repository has
+ * it. kubeadm, the kubelet and kubectl get the version `kubernetes`; if that is empty, kubeadm's. */
+struct json_t;
+int packages_reinstall(struct exec_ctx *ctx, struct json_t *names, const char *kubernetes, struct err *err);
+
 /* Fetches the signing keys that are about to expire. For a step that does not hold the turn (turn.h). */
 void packages_renew_keys(struct exec_ctx *ctx);
 

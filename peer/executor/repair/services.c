@@ -17,6 +17,7 @@
 #include "peer/executor/node/kubelet.h"
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/services.h"
+#include "peer/executor/repair/node.h"
 #include "peer/executor/repair/parts.h"
 #include "peer/executor/storage/volumes.h"
 #include "protocol/base/mem.h"
@@ -52,7 +53,7 @@ static bool is_running(struct repair *r, const char *program)
 }
 
 /* A new kubelet starts static pods without a backoff, and reads manifests without an API server. */
-static void restart_unit(struct repair *r, const char *unit)
+int repair_restart_unit(struct repair *r, const char *unit)
 {
     enum service_state state = services_state(r->ctx, unit);
 
@@ -61,7 +62,7 @@ static void restart_unit(struct repair *r, const char *unit)
     if (state == SERVICE_MASKED || state == SERVICE_DISABLED)
         (void)exec_systemctl(r->ctx, "enable", unit, NULL);
     (void)exec_systemctl(r->ctx, "reset-failed", unit, NULL);
-    (void)exec_systemctl(r->ctx, "restart", unit, NULL);
+    return exec_systemctl(r->ctx, "restart", unit, NULL);
 }
 
 static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
@@ -71,7 +72,7 @@ static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
     if (is_unit(program))
         (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
     if (is_unit(program) || !is_running(r, program))
-        restart_unit(r, is_unit(program) ? program : "kubelet");
+        repair_restart_unit(r, is_unit(program) ? program : "kubelet");
     while (waiting_until(r->ctx, began_ms + limit_ms, POLL_MS)) {
         if (!is_working(r, program))
             failing_ms = clock_ms();
@@ -146,9 +147,11 @@ static int start_kubelet(struct repair *r, struct err *err)
         repair_announce(
             r, "its Node was deleted: register it again, with the labels and taints of the settings")) {
         maintenance_forget(r->ctx);
-        restart_unit(r, "kubelet");
+        repair_restart_unit(r, "kubelet");
     }
     if (r->order.joins || !announce_start(r, "kubelet") || start_with_reverts(r, "kubelet", false))
+        return 0;
+    if (!exec_pause(r->ctx, 0, NULL) && !repair_kubelet_state(r, err) && try_start(r, "kubelet", EDITED_MS))
         return 0;
     return report_failure(r, "kubelet", since, err);
 }
@@ -176,11 +179,17 @@ static int start_pod(struct repair *r, const char *program, bool has_fallback, s
     time_t since = time(NULL);
 
     if (!announce_start(r, program))
-        return 0;
+        return r->applies || is_working(r, program) ? 0 : repair_static_pod(r, program, err);
     if (place_manifest(r, program, err))
         return err->code;
     if (start_with_reverts(r, program, has_fallback))
         return 0;
+    if (!is_running(r, program)) {
+        if (repair_static_pod(r, program, err))
+            return err->code;
+        if (try_start(r, program, EDITED_MS))
+            return 0;
+    }
     if (is_unverified(r, program) && !exec_pause(r->ctx, 0, NULL) &&
         repair_announce(r, "replaced %s.yaml with one that has no hand edits", program) &&
         repair_regenerate(r, COMPONENT_MANIFEST(program), false, err) == 0 &&

@@ -4,6 +4,7 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/etcd/etcd.h"
+#include "peer/executor/repair/node.h"
 #include "peer/executor/repair/parts.h"
 
 #define PARTS_MAX  10
@@ -44,14 +45,15 @@ static int repair_cluster(struct repair *r, struct err *err)
     return err_hint(err, "`sudo kpeer repair %s`", r->step->node_name);
 }
 
-#define HOST_PARTS check_disks, repair_files, repair_runtime_edits
+#define HOST_PARTS                                                                                           \
+    check_disks, repair_programs, repair_files, repair_runtime_edits, repair_runtime, repair_checkpoints
 
 static const struct {
     repair_part *parts[PARTS_MAX];
     bool only_reports, of_master;
 } tasks[TASK_KIND_COUNT] = {
     [TASK_REPAIR_EXAMINE] = {{repair_examine_etcd}, .only_reports = true, .of_master = true},
-    [TASK_REPAIR_CHECK] = {{HOST_PARTS, repair_services}, .only_reports = true},
+    [TASK_REPAIR_CHECK] = {{HOST_PARTS, repair_services, repair_pods}, .only_reports = true},
     [TASK_REPAIR_CHECK_CLUSTER] = {{repair_cluster}, .only_reports = true, .of_master = true},
     [TASK_REPAIR_HOST] = {.parts = {HOST_PARTS}},
     [TASK_REPAIR_STOP] = {{repair_stop_plane}, .of_master = true},
@@ -61,7 +63,7 @@ static const struct {
     [TASK_REPAIR_RESUME] = {.parts = {repair_resume}},
     [TASK_REPAIR_CLUSTER] = {{repair_cluster}, .of_master = true},
     [TASK_REPAIR_JOIN] = {.parts = {repair_join}},
-    [TASK_REPAIR_PODS] = {.parts = {check_disks}},
+    [TASK_REPAIR_PODS] = {.parts = {check_disks, repair_pods}},
 };
 
 static int open_task(struct repair *r, struct err *err)

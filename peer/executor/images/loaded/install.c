@@ -19,6 +19,7 @@
 /* tar -c | ctr images import - */
 struct import {
     struct runtime *runtime;
+    const char *layout;
     struct space_guard guard;
     char members[(PARTS_MAX + 2) * (sizeof "blobs/sha256/" + CONTENT_NAME_BYTES)];
     int pipe[2];
@@ -29,7 +30,7 @@ struct import {
 static void write_archive(const struct import *im)
 {
     const struct exec_ctx *ctx = im->runtime->ctx;
-    const char *const argv[] = {"tar", "-cf", "-", "-C", BLOBS_ROOT(ctx, ""), "-T", "-", NULL};
+    const char *const argv[] = {"tar", "-cf", "-", "-C", im->layout, "-T", "-", NULL};
     const struct spawn_request request = {exec_tool(ctx, TOOL_TAR), argv, im->members, strlen(im->members),
                                           .out_fd = im->pipe[1]};
 
@@ -62,7 +63,7 @@ static void run_pipe_end(void *arg, size_t end)
     close(im->pipe[end]);
 }
 
-static int write_index(const struct exec_ctx *ctx, const json_t *entry, struct err *err)
+static int write_index(const char *directory, const json_t *entry, struct err *err)
 {
     json_auto_t *layout = json_pack("{s:s}", "imageLayoutVersion", "1.0.0");
     json_t *manifest = json_copy(json_object_get(entry, "manifest"));
@@ -70,36 +71,48 @@ static int write_index(const struct exec_ctx *ctx, const json_t *entry, struct e
     json_object_set_new(manifest, "annotations",
                         json_pack("{s:s}", "io.containerd.image.name", yamljson_text(entry, "image")));
     json_auto_t *index = json_pack("{s:i, s:[o]}", "schemaVersion", 2, "manifests", manifest);
-    if (json_dump_file(layout, BLOBS_ROOT(ctx, "oci-layout"), 0) ||
-        json_dump_file(index, BLOBS_ROOT(ctx, "index.json"), 0))
-        return err_errno(err, errno, "cannot write to %s", BLOBS_ROOT(ctx, ""));
+    if (json_dump_file(layout, TEXTF("%s/oci-layout", directory), 0) ||
+        json_dump_file(index, TEXTF("%s/index.json", directory), 0))
+        return err_errno(err, errno, "cannot write to %s", directory);
     return 0;
 }
 
-int install_image(struct runtime *runtime, const json_t *entry, struct err *err)
+int install_from(struct runtime *runtime, const char *layout, const json_t *entry, const struct blobs *all,
+                 struct err *err)
 {
     struct exec_ctx *ctx = runtime->ctx;
     const char *root = TEXTF("%s", exec_at(ctx, "/var/lib/containerd"));
-    struct import im = {runtime, space_guard_of(access(root, F_OK) ? ctx->cfg->state_dir : root),
+    struct import im = {runtime, layout, space_guard_of(access(root, F_OK) ? ctx->cfg->state_dir : root),
                         "oci-layout\nindex.json\n", .err = err};
-    struct blobs all = blobs_list(ctx, entry);
     uint64_t bytes = 0;
 
-    for (size_t i = 0; i < all.count; i++) {
-        const struct content_item *item = &all.item[i];
+    for (size_t i = 0; i < all->count; i++) {
+        const struct content_item *item = &all->item[i];
         text_append(im.members, sizeof im.members, "", "blobs/sha256/%s\n", BLOBS_NAME(item));
         if (!files_exists(ctx, TEXTF(PARTS_BLOBS "%s", BLOBS_NAME(item)))) /* it is stored, and unpacked */
-            bytes += item->size * (1 + (archive_compression(BLOBS_PATH(ctx, item)) ? EXPANSION : 1));
+            bytes +=
+                item->size *
+                (1 + (archive_compression(TEXTF("%s/blobs/sha256/%s", layout, BLOBS_NAME(item))) ? EXPANSION
+                                                                                                 : 1));
     }
-    if (space_check(&im.guard, bytes, err) || write_index(ctx, entry, err))
+    if (space_check(&im.guard, bytes, err) || write_index(layout, entry, err))
         return err->code;
     if (pipe2(im.pipe, O_CLOEXEC))
         return err_errno(err, errno, "cannot create a pipe");
     exec_say(ctx, "images", -1, "importing %s", yamljson_text(entry, "image"));
     pool_run(2, 2, run_pipe_end, &im);
-    if (im.code == KPEER_EIO)
+    return im.code;
+}
+
+int install_image(struct runtime *runtime, const json_t *entry, struct err *err)
+{
+    struct exec_ctx *ctx = runtime->ctx;
+    struct blobs all = blobs_list(ctx, entry);
+    int code = install_from(runtime, BLOBS_ROOT(ctx, ""), entry, &all, err);
+
+    if (code == KPEER_EIO)
         blobs_drop_damaged(ctx, entry);
-    return im.code ? im.code : exec_sync(ctx, err);
+    return code ? code : exec_sync(ctx, err);
 }
 
 static int change_image(struct runtime *runtime, const char *const *words, struct err *err)
@@ -125,7 +138,7 @@ static int remove_name(struct runtime *runtime, const char *name, struct err *er
     return change_image(runtime, (const char *const[]){"images", "rm", "--sync", name, NULL}, err);
 }
 
-static bool is_system_image(struct exec_ctx *ctx, const char *name)
+bool install_is_system_image(struct exec_ctx *ctx, const char *name)
 {
     struct need need;
 
@@ -147,7 +160,7 @@ int install_remove(struct runtime *runtime, const json_t *entry, struct err *err
         const struct image_row *row = &rows.rows[i];
         if (!yamljson_is(entry, "manifest.digest", row->digest))
             continue;
-        if (yamljson_is(entry, "image", row->name) && !is_system_image(runtime->ctx, row->name))
+        if (yamljson_is(entry, "image", row->name) && !install_is_system_image(runtime->ctx, row->name))
             code = remove_name(runtime, row->name, err);
         else
             is_used = true;

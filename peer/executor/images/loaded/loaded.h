@@ -7,6 +7,7 @@
  *   load.c      the steps of `kpeer images load`, `remove` and `list --loaded`
  *   archives.c  loads the applications' images of images.archives
  *   install.c   imports an image into containerd, and removes it
+ *   salvage.c   imports all images again after containerd has lost them
  *   sync.c      makes this host match the catalog, and reports on its Node
  */
 #ifndef KPEER_LOADED_H

@@ -1,0 +1,48 @@
+#include "peer/executor/drift/state.h"
+
+#include <string.h>
+
+#include "peer/executor/base/files.h"
+#include "peer/executor/node/services.h"
+#include "peer/executor/system/look.h"
+#include "protocol/base/mem.h"
+#include "protocol/check/probe.h"
+
+glob_t state_list(const struct exec_ctx *ctx, const char *pattern)
+{
+    glob_t found = {0};
+
+    (void)glob(exec_at(ctx, pattern), GLOB_BRACE, NULL, &found);
+    return found;
+}
+
+/* Checksums may exceed a signed integer. */
+bool state_is_garbled(const char *path)
+{
+    json_error_t why;
+    json_auto_t *content = json_load_file(path, JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL, &why);
+
+    return !content && json_error_code(&why) != json_error_cannot_open_file;
+}
+
+bool state_database_is_lost(const struct exec_ctx *ctx)
+{
+    cleanup_free char *maps = look_text(ctx, TEXTF("/proc/%d/maps", (int)services_runtime_pid(ctx)));
+
+    return maps && (strstr(maps, "/meta.db (deleted)") || strstr(maps, "/metadata.db (deleted)"));
+}
+
+void drift_check_state(struct exec_ctx *ctx, struct step_result *result)
+{
+    cleanup_glob glob_t files = state_list(ctx, STATE_CHECKPOINTS);
+    char fault[PATH_MAX + 1] = "";
+
+    for (size_t i = 0; i < files.gl_pathc; i++)
+        if (state_is_garbled(files.gl_pathv[i]))
+            text_print(fault, "the kubelet's checkpoint %s is damaged", files.gl_pathv[i]);
+    if (state_database_is_lost(ctx))
+        text_print(fault,
+                   "containerd's database was deleted or replaced: its next start loses all containers");
+    if (fault[0])
+        probe_add(result, probe_finding(PROBE_FILES, FINDING_RED, fault, NULL));
+}

@@ -1,0 +1,23 @@
+/* Finds state of the kubelet and of containerd with which their next start fails. */
+#ifndef KPEER_DRIFT_STATE_H
+#define KPEER_DRIFT_STATE_H
+
+#include <glob.h>
+
+#include "peer/executor/base/context.h"
+
+#define STATE_CHECKPOINTS "/var/lib/kubelet/{*_state,device-plugins/kubelet_internal_checkpoint}"
+
+void drift_check_state(struct exec_ctx *ctx, struct step_result *result);
+
+/* The files below the context's root that match a pattern with braces. */
+#define cleanup_glob __attribute__((cleanup(globfree)))
+glob_t state_list(const struct exec_ctx *ctx, const char *pattern);
+
+/* Whether a file exists and is not JSON. */
+bool state_is_garbled(const char *path);
+
+/* Whether containerd runs with a database that was deleted or replaced. */
+bool state_database_is_lost(const struct exec_ctx *ctx);
+
+#endif

@@ -1,0 +1,205 @@
+/* What the kubelet and CNI keep about pods, and pods that do not run although their objects are sound. */
+#include <string.h>
+#include <sys/stat.h>
+
+#include "peer/executor/api/api.h"
+#include "peer/executor/drift/programs.h"
+#include "peer/executor/drift/state.h"
+#include "peer/executor/health/cause.h"
+#include "peer/executor/kube/manifest.h"
+#include "peer/executor/kubeadm/kubeadm.h"
+#include "peer/executor/network/cni.h"
+#include "peer/executor/node/kubelet.h"
+#include "peer/executor/node/sandboxes.h"
+#include "peer/executor/node/services.h"
+#include "peer/executor/repair/node.h"
+#include "protocol/base/mem.h"
+
+#define CALL_MS 20000
+
+static int set_files_aside(struct repair *r, const char *pattern, bool all, struct err *err)
+{
+    cleanup_glob glob_t files = state_list(r->ctx, pattern);
+
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        const char *path = files.gl_pathv[i] + strlen(r->ctx->cfg->root);
+        if ((all || state_is_garbled(files.gl_pathv[i])) &&
+            repair_announce(r, "%s %s damaged: set it aside", path, all ? "may be" : "is") &&
+            repair_set_aside(r, path, err))
+            return err->code;
+    }
+    return 0;
+}
+
+int repair_checkpoints(struct repair *r, struct err *err)
+{
+    return set_files_aside(r, STATE_CHECKPOINTS, false, err);
+}
+
+int repair_kubelet_state(struct repair *r, struct err *err)
+{
+    return set_files_aside(r, STATE_CHECKPOINTS, true, err);
+}
+
+static json_t *run_crictl(struct exec_ctx *ctx, const char *verb, const char *first, const char *second)
+{
+    const char *const argv[] = {"", "--runtime-endpoint", kubeadm_cri_socket(ctx), verb, first, second, NULL};
+    cleanup_result struct spawn_result res = {0};
+
+    return exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL)
+               ? NULL
+               : json_loads(res.out, JSON_DECODE_INT_AS_REAL, NULL);
+}
+
+/* The kubelet computes a back-off from the exited containers, which go with their sandbox. */
+static void recreate_pod(struct repair *r, const char *space, const char *name)
+{
+    const char *const argv[] = {
+        "",  "--runtime-endpoint", kubeadm_cri_socket(r->ctx), "pods", "-q", "--name", TEXTF("^%s$", name),
+        NULL};
+    cleanup_result struct spawn_result res = {0};
+    char id[NAME_MAX];
+
+    if (!repair_announce(r, "the pod %s/%s does not work: restart it", space, name) ||
+        exec_ask(r->ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL))
+        return;
+    for (const char *at = res.out; text_next_word(&at, TEXT_BLANKS, id, sizeof id);) {
+        json_auto_t *sandbox = run_crictl(r->ctx, "inspectp", id, NULL);
+        if (yamljson_is(sandbox, "status.metadata.namespace", space))
+            json_decref(run_crictl(r->ctx, "rmp", "-f", id));
+    }
+}
+
+static void add_images(const json_t *pod, json_t *names)
+{
+    const json_t *lists[] = {yamljson_at(pod, "spec.initContainers"), yamljson_at(pod, "spec.containers")};
+
+    for (size_t i = 0; i < COUNT_OF(lists); i++)
+        for (size_t k = 0; k < json_array_size(lists[i]); k++)
+            json_object_set_new(names, yamljson_text(json_array_get(lists[i], k), "image"), json_true());
+}
+
+int repair_static_pod(struct repair *r, const char *component, struct err *err)
+{
+    json_auto_t *images = json_object();
+    json_auto_t *pod = NULL;
+
+    if (files_load(r->ctx, COMPONENT_MANIFEST(component), &pod, NULL))
+        return 0;
+    add_images(pod, images);
+    if (r->applies)
+        recreate_pod(r, "kube-system", TEXTF("%s-%s", component, r->step->node_name));
+    return repair_images(r, images, err);
+}
+
+/* ---- the pod network ---- */
+
+static void reserve_address(struct exec_ctx *ctx, const char *id)
+{
+    json_auto_t *sandbox = run_crictl(ctx, "inspectp", id, NULL);
+    const char *address = yamljson_text(sandbox, "status.network.ip");
+
+    if (*address && yamljson_is(sandbox, "status.state", "SANDBOX_READY"))
+        (void)files_put(ctx, TEXTF(POD_ADDRESSES "/%s", address), TEXTF("%s\r\neth0", id), S_IRUSR | S_IWUSR,
+                        NULL);
+}
+
+/* Otherwise a new pod may get the address of one that runs. */
+static void restore_reservations(struct repair *r, const json_t *pods)
+{
+    cleanup_free char *config = files_text(r->ctx, cni_builtin.config_file, YAMLJSON_MAX_BYTES);
+
+    for (size_t i = 0; config && strstr(config, "\"cbr0\"") && i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        if (yamljson_flag(pod, "spec.hostNetwork") || !parse_has_condition(pod, "Ready", "True") ||
+            files_exists(r->ctx, TEXTF(POD_ADDRESSES "/%s", yamljson_text(pod, "status.podIP"))))
+            continue;
+        if (repair_announce(r, POD_ADDRESSES " lacks addresses of running pods: reserve them again"))
+            sandboxes_each(r->ctx, "", reserve_address);
+        return;
+    }
+}
+
+/* A file that Flannel's pod writes when it starts; NULL: all are sound. */
+static const char *find_bad_file(struct exec_ctx *ctx)
+{
+    const struct cni_plugin *cni = cni_of(ctx);
+    cleanup_free char *range = files_text(ctx, cni->range_file, PATH_MAX);
+    json_auto_t *programs = programs_inspect(ctx, cni->id);
+    char last = 0;
+
+    if (!range || sscanf(range, "FLANNEL_NETWORK=%*[0-9./] FLANNEL_SUBNET=%*[0-9./]%c", &last) != 1 ||
+        !strstr(range, "\nFLANNEL_MTU=") ||
+        !(strstr(range, "\nFLANNEL_IPMASQ=true\n") || strstr(range, "\nFLANNEL_IPMASQ=false\n")))
+        return cni->range_file;
+    if (!files_exists(ctx, cni->config_file) || state_is_garbled(exec_at(ctx, cni->config_file)))
+        return cni->config_file;
+    return json_object_get(json_object_get(programs, cni->id), "fault") ? cni->binary : NULL;
+}
+
+static void repair_network(struct repair *r, struct health *h)
+{
+    const char *file = find_bad_file(r->ctx);
+    struct parse_pod probe = {0};
+
+    if (file && repair_announce(r, "%s is missing or damaged: restart Flannel on this host", file))
+        cni_restart(r->ctx, "repair", "on this host");
+    if (!file && health_read_node(h) && health_network(h))
+        (void)health_probe_pod(h, &probe);
+    if (h->remedy == REMEDY_RESTART_PROBE && !probe.running)
+        h->remedy = REMEDY_RESTART_NETWORK; /* the probe is recreated like any system pod */
+    if (h->remedy != REMEDY_NONE &&
+        repair_announce(r, "the pod network does not work: restart %s on this host",
+                        h->remedy == REMEDY_RESTART_PODS ? "all pods, including applications," : "its pods"))
+        (void)health_apply_remedy(h, "repair");
+}
+
+/* ---- pods ---- */
+
+static bool is_failing(const json_t *pod)
+{
+    return !parse_has_condition(pod, "Ready", "True") && !yamljson_at(pod, "metadata.deletionTimestamp") &&
+           (yamljson_is(pod, "status.phase", "Running") || yamljson_is(pod, "status.phase", "Pending"));
+}
+
+/* An application only if nothing of it runs, and its error names a file of its sandbox. */
+static bool needs_new_sandbox(const json_t *pod)
+{
+    cleanup_free char *status = json_dumps(json_object_get(pod, "status"), JSON_COMPACT);
+
+    if (cause_role(pod) != POD_OTHER)
+        return cause_role(pod) != POD_PLANE;
+    return yamljson_is(pod, "metadata.namespace", PROBE_NAMESPACE) ||
+           (status && strstr(status, "/sandboxes/") && !strstr(status, "\"running\":"));
+}
+
+int repair_pods(struct repair *r, struct err *err)
+{
+    struct step_result findings = {0};
+    struct health h = {.ctx = r->ctx, .step = r->step, .result = &findings};
+    pid_t runtime = services_runtime_pid(r->ctx);
+
+    if (!services_runtime_accepts(r->ctx) || !kubelet_responds())
+        return 0; /* an earlier part has reported that */
+    health_identify(&h);
+    json_auto_t *list = h.pods;
+    json_auto_t *images = json_object();
+    const json_t *pods = json_object_get(list, "items");
+    for (size_t i = 0; i < json_array_size(pods); i++)
+        if (is_failing(json_array_get(pods, i)))
+            add_images(json_array_get(pods, i), images);
+    if (set_files_aside(r, "/var/lib/cni/{flannel,results}/*", false, err) || repair_images(r, images, err))
+        return err->code;
+    if (runtime != services_runtime_pid(r->ctx))
+        return 0; /* all pods have just been restarted */
+    if (pods && cni_of(r->ctx)->managed) {
+        restore_reservations(r, pods);
+        repair_network(r, &h);
+    }
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        if (is_failing(pod) && needs_new_sandbox(pod))
+            recreate_pod(r, yamljson_text(pod, "metadata.namespace"), yamljson_text(pod, "metadata.name"));
+    }
+    return 0;
+}

@@ -1,0 +1,61 @@
+/* Reinstalls the packages of missing and damaged programs. */
+#include "peer/executor/drift/programs.h"
+
+#include <string.h>
+
+#include "peer/executor/network/cni.h"
+#include "peer/executor/packages/packages.h"
+#include "peer/executor/repair/node.h"
+
+/* Flannel's pod installs its own plugin: see pods.c. */
+static bool is_faulty(const char *name, const json_t *entry)
+{
+    return json_object_get(entry, "fault") && strcmp(name, cni_builtin.id) != 0;
+}
+
+static int refuse_faults(json_t *programs, bool reinstalled, struct err *err)
+{
+    const char *name;
+    json_t *entry;
+
+    json_object_foreach(programs, name, entry)
+    {
+        const char *path = yamljson_text(entry, "path");
+        if (!is_faulty(name, entry) || (!reinstalled && *yamljson_text(entry, "package")))
+            continue;
+        err_set(err, KPEER_ESTATE, "%s %s, and no available package has that file", path,
+                yamljson_text(entry, "fault"));
+        return err_hint(err, "copy %s from another host, or install it again, then: `sudo kpeer repair`",
+                        path);
+    }
+    return 0;
+}
+
+int repair_programs(struct repair *r, struct err *err)
+{
+    json_auto_t *programs = programs_inspect(r->ctx, NULL);
+    json_auto_t *packages = json_object();
+    const char *name;
+    json_t *entry;
+
+    if (refuse_faults(programs, false, err))
+        return err->code;
+    json_object_foreach(programs, name, entry)
+    {
+        const char *package = yamljson_text(entry, "package");
+        if (is_faulty(name, entry) &&
+            repair_announce(r, "%s %s: reinstall the package %s", yamljson_text(entry, "path"),
+                            yamljson_text(entry, "fault"), package))
+            json_object_set_new(packages, package, json_true());
+    }
+    if (!json_object_size(packages))
+        return 0;
+    const char *version = yamljson_text(programs, "kubelet.version");
+    if (packages_reinstall(r->ctx, packages, *version ? version : yamljson_text(programs, "kubelet.found"),
+                           err))
+        return err_wrap(err, "cannot reinstall %s", json_object_iter_key(json_object_iter(packages)));
+    programs_accept(r->ctx, programs);
+    if (json_object_get(packages, "kubelet")) /* its package leaves the old process running */
+        (void)exec_systemctl(r->ctx, "try-restart", "kubelet", NULL);
+    return refuse_faults(programs, true, err);
+}
