@@ -1,4 +1,5 @@
 /* Causes that lie on one host, and the order of all rules. */
+#include <errno.h>
 #include <string.h>
 
 #include "peer/command/why_state.h"
@@ -52,6 +53,9 @@ static void find_ending(struct why *w)
     const json_t *ending = json_object_get(w->picture, "ending");
     const char *text = writer_text(ending, "text"), *kind = kind_of("step", "", writer_text(ending, "code"));
 
+    if (strstr(text, strerror(EROFS)) &&
+        writer_is(why_first(json_object_get(w->picture, "checks"), "check", "filesystems"), "level", "red"))
+        return; /* that check has the next step */
     if (!w->status && *text)
         why_add(w, kind ? kind : "agent", w->here, writer_text(ending, "next"), "%s", text);
 }

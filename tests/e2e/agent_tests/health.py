@@ -276,12 +276,24 @@ def test_a_disk_turns_read_only(trial: Trial) -> None:
     """The Node stays Ready, and kpeer cannot open its journal."""
     lab = formed(trial)
     master, worker = master_of(lab.hosts), worker_of(lab.hosts)
-    for path in ("/var/lib/kubelet", "/var/lib/containerd", "/var/lib/kpeer", "/var/log/pods", "/etc/kubernetes"):
-        master.sh(f"mkdir -p {path} && mount --bind {path} {path} && mount -o remount,bind,ro {path}").expect(0)
-    told = master.kpeer("why", seconds=90).expect(1, "\ncause .*read-only file system.*\ntry .*dmesg.*fsck").text
-    assert not re.search("kubeadm reset|old cluster", told + master.kpeer("preflight", seconds=90).text)
+
+    def protect(path: str) -> None:
+        master.sh(f"mkdir -p {path} && mount --bind {path} {path}").expect(0)
+        wait_until(f"{path} is read-only", lambda: master.sh(f"mount -o remount,bind,ro {path}").status == 0, MINUTE)
+
+    def assert_named() -> None:
+        told = master.kpeer("why", seconds=90).expect(1, "\ncause .*read-only file system.*\ntry .*dmesg.*fsck").text
+        assert not re.search("kubeadm reset|old cluster", told + master.kpeer("preflight", seconds=90).text)
+
+    for path in ("/var/lib/kubelet", "/var/lib/containerd", "/var/log/pods", "/etc/kubernetes"):
+        protect(path)
     reported(master, "read-only file system")
     assert "fsck" in finds(worker, "health", master, "read-only file system")["next"]
+    protect("/var/lib/kpeer")
+    assert_named()
+    stop(master)
+    assert master.kpeer("up", "--timeout", "20s", seconds=MINUTE).status != 0
+    assert_named()
 
 
 @seldom
@@ -302,7 +314,7 @@ def test_masters_names_a_master_that_is_down(trial: Trial) -> None:
     lab = formed(trial)
     master, worker = master_of(lab.hosts), worker_of(lab.hosts)
     worker.kpeer("masters").expect(0)
-    master.orders("systemctl-start containerd fail")
+    master.orders("systemctl-*start containerd fail")
     master.sh("kill -9 $(cut -d' ' -f1 /run/standin/containerd.pid)").expect(0)
     step = f"sudo kpeer repair {master.name}"
     assert finds(worker, "health", master, "containerd does not run")["next"] == step
