@@ -246,6 +246,8 @@ static bool note_findings(const struct node *n, const struct step_result *r, str
 static bool note_warnings(struct node *n, const struct step_result *r)
 {
     struct health *h = &n->health;
+    if (h->damage.count && h->check[0] && h->seen < SURE_LOOKS)
+        return false; /* the new fault may hide the damage, and is not reported yet */
     bool is_new = note_findings(n, r, &h->damage, is_damage, health_is_lost(h) ? 0 : n->cfg.health_ms / 2);
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
         const struct finding *f = &r->findings[i];

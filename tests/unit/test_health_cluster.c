@@ -76,6 +76,19 @@ static void test_writes(void **state)
     expect((struct rejection){"/", WEB_FORBIDDEN, "forbidden"}, NULL, NULL); /* the API server is starting */
 }
 
+static void test_a_silent_api_server_is_asked_once(void **state)
+{
+    struct health h = {.ctx = &ctx, .step = &(struct step){.node_name = "node1"}, .result = &result};
+
+    ctx.kind = STEP_HEALTH;
+    rejection = (struct rejection){"/", 0, ""};
+    fake_api_handler = serve;
+    assert_false(health_read_node(&h));
+    cluster_check_writes(&h);
+    assert_int_equal(result.finding_count, 1);
+    assert_string_equal(get_file("/calls"), "GET /api/v1/nodes/node1\n");
+}
+
 static void test_a_policy_is_no_fault(void **state)
 {
     const char *denied = "admission webhook \"a.b.c\" denied the request: no";
@@ -123,6 +136,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_writes, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_silent_api_server_is_asked_once, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_a_policy_is_no_fault, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_a_dead_webhook, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_a_claim_without_its_mount_program, setup, remove_root),

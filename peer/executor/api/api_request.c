@@ -106,6 +106,9 @@ int api_send(struct exec_ctx *ctx, const struct api_request *request, json_t **o
     bool loopback = request->how & API_LOOPBACK;
     int rc = 0;
     ctx->api_status = 0;
+    /* Each further request would delay the report of that by its timeout. */
+    if (ctx->kind == STEP_HEALTH && ctx->api_down)
+        return err_set(err, KPEER_EIO, "the API server does not answer");
     /* An empty name would select the whole collection. */
     if (has_method(request, "DELETE") && strstr(TEXTF("%s?", request->path), "/?"))
         return err_set(err, KPEER_EINVAL, "cannot delete %s: the name is empty", request->path);

@@ -97,8 +97,8 @@ void cluster_check_writes(struct health *h)
     int status = h->ctx->api_status;
     enum probe_id fault = probe_id_of(health_first_fault(h->result));
 
-    if (fault == PROBE_ETCD || fault == PROBE_API || !reaches_own_etcd(h) || !admits_pods(h) || code == 0 ||
-        report_webhook(h, "Services", &err))
+    if (h->ctx->api_down || fault == PROBE_ETCD || fault == PROBE_API || !reaches_own_etcd(h) ||
+        !admits_pods(h) || code == 0 || report_webhook(h, "Services", &err))
         return;
     if (code == KPEER_EAUTH && !api_is_starting(h->ctx))
         health_fail(h, PROBE_API_WRITE, NULL,

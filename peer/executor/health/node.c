@@ -77,6 +77,7 @@ bool health_read_node(struct health *h)
     if (status == WEB_FORBIDDEN && api_is_starting(h->ctx)) {
         tell_api(h, err_set(&why, KPEER_EIO, "the API server is not ready: it responds with 403"), &why);
     } else if (code && status <= WEB_OK) {
+        h->ctx->api_down |= h->ctx->kind == STEP_HEALTH;
         tell_api(h, code, &why);
     } else if (h->node_missing) {
         health_fail(h, PROBE_NODE, "`sudo systemctl restart kubelet`  # it registers its Node when it starts",
