@@ -54,6 +54,7 @@ static const char script[] =
     "'executable file not found' >&2; exit 1 ;;\n"
     "*bump-revision*) echo 'unknown flag' >&2; exit 1 ;;\n"
     "*'snapshot save'*) for file; do :; done; cp \"$here/db\" \"$file\" ;;\n"
+    "*'snapshot status'*) [ ! -f \"$here/bad-pages\" ] && echo '{\"revision\": 7}' ;;\n"
     "*'snapshot restore'*) [ ! -f \"$here/full\" ] || { echo 'Error: unknown flag: --name' >&2; exit 1; }; "
     "mkdir -p \"$here/var/lib/etcd/kpeer-restore/member/snap\" ;;\n"
     "*'member list'*) [ ! -f \"$here/no-quorum\" ] && cat \"$here/members\" ;;\n"
@@ -98,6 +99,7 @@ static const char api[] =
     "    echo \"{\\\"items\\\": [$(named one)]}\" ;;\n"
     "GET*limit=*) echo '{\"items\": []}' ;;\n"
     "GET*/kpeer-daily-backups) [ ! -f older ] || exit 4; named marker ;;\n"
+    "GET*/namespaces/kube-system) [ -f kube-system ] || exit 4; cat kube-system ;;\n"
     "GET*/kpeer-probe) exit 4 ;;\n"
     "GET*/kubeadm-config) [ ! -f no-etcd ] || exit 1\n"
     "    printf %s '{\"data\": {\"ClusterConfiguration\": \"' \\\n"
@@ -244,7 +246,8 @@ int setup(void **state)
                                         "systemctl", "iptables-restore", "iptables-save"};
     static const enum executor_tool which[] = {TOOL_KUBEADM,   TOOL_KUBECTL,          TOOL_CTR,
                                                TOOL_SYSTEMCTL, TOOL_IPTABLES_RESTORE, TOOL_IPTABLES_SAVE};
-    uint8_t db[DB_BYTES] = {9};
+    uint8_t db[DB_BYTES] = "\x09"
+                           "first-uid";
     char hash[STEP_HASH_BYTES], path[32];
     (void)state;
     open_root();

@@ -395,6 +395,23 @@ static void test_a_broken_snapshot(void **state)
     assert_non_null(strstr(err.text, "incomplete"));
 }
 
+static void test_damaged_or_emptied_etcd_is_not_backed_up(void **state)
+{
+#define NAMESPACE(uid)                                                                                       \
+    "{\"metadata\": {\"creationTimestamp\": \"2999-01-01T00:00:00Z\", \"uid\": \"" uid "\"}}"
+    take();
+    put_file("/kube-system", NAMESPACE("second-uid"), 0600);
+    assert_int_equal(take_one(), KPEER_ESTATE);
+    assert_non_null(strstr(err.text, "emptied"));
+    put_file("/kube-system", NAMESPACE("first-uid"), 0600); /* only the clock was wrong */
+    assert_int_equal(take_one(), 0);
+    put_file("/bad-pages", "", 0600);
+    assert_int_equal(take_one(), KPEER_EIO);
+    assert_non_null(strstr(err.text, "integrity"));
+    json_auto_t *kept = keep_list(&ctx);
+    assert_int_equal(json_array_size(kept), 2);
+}
+
 static void to_worker(uint8_t **blob)
 {
     struct succession next = {
@@ -592,6 +609,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_backup_that_awaits_its_restore_is_kept, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_new_clusters_keep_daily_backups, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_broken_snapshot, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_damaged_or_emptied_etcd_is_not_backed_up, setup, teardown),
         cmocka_unit_test_setup_teardown(test_why_etcd_is_not_restored, setup, teardown),
         cmocka_unit_test_setup_teardown(test_restored_on_a_worker, setup, teardown),
         cmocka_unit_test_setup_teardown(test_restored_again_after_a_power_cut, setup, teardown),

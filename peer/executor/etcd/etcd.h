@@ -59,6 +59,13 @@ int etcd_snapshot_revision(struct exec_ctx *ctx, const char *folder, long long *
 /* This host's credentials; the paths are those of exec_at. */
 struct web_client etcd_client(const struct exec_ctx *ctx);
 
+#define ETCD_LOCAL   "127.0.0.1"
+#define ETCD_SLOW_MS 180000
+
+/* One POST /v3/PATH to a member. Releases `fields`; `out` may be NULL. */
+int etcd_post(const struct exec_ctx *ctx, const char *address, const char *path, json_t *fields,
+              uint32_t timeout_ms, json_t **out, struct err *err);
+
 /* POST /v3/kv/VERB to this host's member, retried for two minutes. Releases `request`; `out` may be NULL. */
 int etcd_call(struct exec_ctx *ctx, const char *verb, json_t *request, json_t **out, struct err *err);
 

@@ -31,17 +31,21 @@ json_t *etcd_range(const char *key)
                             : json_pack("{s:o}", "key", etcd_encode(key));
 }
 
-static int post_once(const struct exec_ctx *ctx, const char *verb, const char *body, json_t **out,
-                     struct err *err)
+int etcd_post(const struct exec_ctx *ctx, const char *address, const char *path, json_t *fields,
+              uint32_t timeout_ms, json_t **out, struct err *err)
 {
+    cleanup_text char *body = json_dumps(fields, JSON_COMPACT);
+    json_decref(fields);
+    if (!body)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
     const struct web_client client = etcd_client(ctx);
-    const struct web_request request = {.address = "127.0.0.1",
-                                        .path = TEXTF("/v3/kv/%s", verb),
+    const struct web_request request = {.address = address,
+                                        .path = TEXTF("/v3/%s", path),
                                         .client = &client,
                                         .method = "POST",
                                         .body = body,
                                         .media_type = "application/json",
-                                        .timeout_ms = REQUEST_MS};
+                                        .timeout_ms = timeout_ms};
     struct web_answer answer = {0};
     cleanup_fd int fd = web_connect(request.address, CLIENT_PORT);
     int rc = fd < 0 ? err_errno(err, -fd, "cannot connect") : web_ask(fd, &request, &answer, err);
@@ -57,13 +61,13 @@ static int post_once(const struct exec_ctx *ctx, const char *verb, const char *b
 
 int etcd_call(struct exec_ctx *ctx, const char *verb, json_t *request, json_t **out, struct err *err)
 {
-    cleanup_text char *body = json_dumps(request, JSON_COMPACT);
+    json_auto_t *body = request;
     struct waiting wait = waiting_begin(QUORUM_S);
     struct err why = {0};
     int rc = body ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
 
-    json_decref(request);
-    while (rc == 0 && post_once(ctx, verb, body, out, &why) != 0)
+    while (rc == 0 &&
+           etcd_post(ctx, ETCD_LOCAL, TEXTF("kv/%s", verb), json_incref(body), REQUEST_MS, out, &why))
         rc = waiting_pause(ctx, &wait, err, "etcd is not available: %s", why.text);
     return rc;
 }

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sodium.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -122,4 +123,16 @@ int parts_open(struct exec_ctx *ctx, const struct step *step, const struct recor
         which->made_s = head.made_s;
     }
     return rc;
+}
+
+int parts_open_kept(struct exec_ctx *ctx, struct step_backup backup, const struct record *record,
+                    struct parts_folder *f, struct err *err)
+{
+    struct step step = {.backup = backup};
+    char path[PATH_MAX];
+    bool failed = keep_find(ctx, &step.backup, path, err) ||
+                  keep_read_key(ctx, &step.backup, step.backup_key, err) ||
+                  parts_open(ctx, &step, record, f, NULL, err);
+    sodium_memzero(step.backup_key, sizeof step.backup_key);
+    return failed ? err->code : 0;
 }

@@ -39,6 +39,10 @@ struct record;
 int parts_open(struct exec_ctx *ctx, const struct step *step, const struct record *record,
                struct parts_folder *f, struct step_backup *which, struct err *err);
 
+/* The same on a master, which needs no key for a backup of keep_list. */
+int parts_open_kept(struct exec_ctx *ctx, struct step_backup backup, const struct record *record,
+                    struct parts_folder *f, struct err *err);
+
 /* Its head alone. KPEER_EREFUSED: of another cluster. */
 int parts_head(const char *path, const struct record *record, struct sealed_head *head, struct err *err);
 

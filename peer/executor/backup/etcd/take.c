@@ -4,13 +4,14 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <time.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/backup/etcd/backup.h"
-#include "peer/executor/etcd/etcd.h"
+#include "peer/executor/etcd/quota.h"
 #include "peer/executor/backup/archive/keep.h"
 #include "peer/executor/backup/archive/parts.h"
 #include "peer/executor/backup/restic/settings.h"
@@ -169,6 +170,47 @@ static int write_sealed(struct exec_ctx *ctx, const struct step *step, const str
     return rc ? rc : fill_backup(ctx, f, s, custom, err);
 }
 
+static bool lacks_text(const char *path, const char *text)
+{
+    struct stat st = {0};
+    cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
+    void *bytes =
+        fd < 0 || fstat(fd, &st) ? MAP_FAILED : mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+    if (bytes == MAP_FAILED)
+        return false;
+    bool lacks = !memmem(bytes, (size_t)st.st_size, text, strlen(text));
+    munmap(bytes, (size_t)st.st_size);
+    return lacks;
+}
+
+/* kube-system cannot be deleted, so it is newer than a backup only if etcd was emptied, or a clock was wrong.
+ * Its UID tells these apart. */
+static int check_origin(struct exec_ctx *ctx, const struct record *record, struct err *err)
+{
+    cleanup_parts struct parts_folder f = {0};
+    json_auto_t *list = keep_list(ctx), *system = NULL;
+    const char *made = yamljson_text(list, "0.made");
+    int rc = made[0] ? api_get(ctx, API_BRIEF | API_OPTIONAL, API_SYSTEM, &system, err) : 0;
+    if (rc || strcmp(yamljson_text(system, "metadata.creationTimestamp"), made) <= 0 ||
+        parts_open_kept(ctx, keep_backup_of(json_array_get(list, 0)), record, &f, &(struct err){0}) ||
+        !lacks_text(PARTS_PATH(&f, PARTS_ETCD), yamljson_text(system, "metadata.uid")))
+        return rc;
+    err_set(err, KPEER_ESTATE, "etcd was emptied after the backup of %s, so it is not backed up", made);
+    return err_hint(err,
+                    "restore its data: `sudo kpeer repair`; or, to keep it as it is, move %s/backups away",
+                    ctx->cfg->state_dir);
+}
+
+/* etcd computes the checksum over whatever its file holds. Reading the revision checks every page. */
+static int save_snapshot(struct exec_ctx *ctx, const char *folder, struct err *err)
+{
+    int rc = etcd_save(ctx, folder, err);
+    if (rc || etcd_snapshot_revision(ctx, folder, &(long long){0}, err) == 0)
+        return rc;
+    err_wrap(err, "etcd's snapshot fails its integrity check");
+    return err_hint(err, "the earlier backups are kept; run `sudo kpeer repair`");
+}
+
 int backup_step_take(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                      struct err *err)
 {
@@ -185,12 +227,14 @@ int backup_step_take(struct exec_ctx *ctx, const struct step *step, struct step_
     /* etcdctl waits without a limit for an etcd that is down, and repairs of this host wait for a backup. */
     if (rc == 0)
         rc = api_get(ctx, API_BRIEF, API_SYSTEM "/configmaps/kubeadm-config", NULL, err);
+    if (rc == 0)
+        rc = check_origin(ctx, &record, err);
     if (rc == 0) {
         settings_store_new(ctx);
         rc = parts_make(ctx, &f, err);
     }
     if (rc == 0)
-        rc = etcd_save(ctx, f.path, err);
+        rc = save_snapshot(ctx, f.path, err);
     if (rc)
         return rc;
     memcpy(head.cluster_id, record.cluster_id, sizeof head.cluster_id);
@@ -199,9 +243,12 @@ int backup_step_take(struct exec_ctx *ctx, const struct step *step, struct step_
     struct step_backup b = {.made_s = head.made_s};
     if (rc == 0)
         rc = keep_backup(ctx, fresh, &b, err);
-    if (rc == 0)
-        result->backup = b;
-    return rc;
+    if (rc)
+        return rc;
+    result->backup = b;
+    /* The safest moment: the data is sound and saved, and only one master takes backups. */
+    (void)quota_defragment(ctx, false, &(struct err){0});
+    return 0;
 }
 
 /* ---- copies ---- */

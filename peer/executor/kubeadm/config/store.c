@@ -106,8 +106,8 @@ int custom_cluster_refresh(struct exec_ctx *ctx, char **text, struct err *err)
     /* Repairs of this host wait for a backup, so it retries only briefly. */
     int rc = api_get(ctx, API_BRIEF, API_SYSTEM "/configmaps/kubeadm-config", &map, err);
     const char *data = yamljson_text(map, "data.ClusterConfiguration");
-    if (rc == 0 && !data[0])
-        rc = err_set(err, KPEER_ENOTFOUND, "it is empty");
+    if (rc == 0 && !strstr(data, "kubernetesVersion"))
+        rc = err_set(err, KPEER_ENOTFOUND, "it is empty or invalid");
     if (rc)
         return err_wrap(err, "the cluster's configuration");
     rc = custom_cluster_keep(ctx, data, strlen(data), err);

@@ -44,6 +44,11 @@ def restore(path, words):
         host.write(folder + "/member/snap/db", file.read()[:-32], 0o600)
 
 
+def status(path: str) -> None:
+    """`etcdutl snapshot status FILE --write-out=json`. It checks no pages, and the revision is arbitrary."""
+    host.say(f'{{"revision":1,"totalSize":{os.path.getsize(path) - 32}}}')
+
+
 def run(argv):
     """`ctr run FLAGS IMAGE NAME PROGRAM …`"""
     words = argv[argv.index("run") + 1 :]
@@ -64,5 +69,7 @@ def run(argv):
         save(plain[2], words)
     elif plain[:2] == ["snapshot", "restore"] and (program == "etcdutl" or host.minor() < 34):
         restore(plain[2], words)
+    elif plain[:2] == ["snapshot", "status"] and (program == "etcdutl" or host.minor() < 34):
+        status(plain[2])
     else:
-        raise host.Failure(f"standin: {program} knows snapshot save and restore, not {' '.join(plain)!r}")
+        raise host.Failure(f"standin: {program} knows snapshot save, status and restore, not {' '.join(plain)!r}")
