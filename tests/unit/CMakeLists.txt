@@ -69,6 +69,12 @@ foreach(test backup kube_api kube_apps kube_services kube_steps kube_verify node
   target_link_libraries(test_${test} PRIVATE fake_api)
 endforeach()
 
+target_sources(test_system_objects PRIVATE objects.c)
+target_link_libraries(test_system_objects PRIVATE fake_api)
+target_link_options(test_system_objects PRIVATE -Wl,--wrap=etcd_post)
+target_sources(test_etcd_quota PRIVATE objects.c)
+target_link_options(test_etcd_quota PRIVATE -Wl,--wrap=etcd_post)
+
 target_sources(test_namespace PRIVATE objects.c)
 target_link_libraries(test_namespace PRIVATE fake_api)
 

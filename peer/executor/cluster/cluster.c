@@ -29,11 +29,20 @@ static void request_cpu_for_proxy(struct exec_ctx *ctx)
         (void)api_patch(ctx, API_QUICK | API_STRATEGIC, WORKLOAD_PROXY, patch, NULL);
 }
 
+int kube_probe_manifest(struct exec_ctx *ctx, char **out, struct err *err)
+{
+    char image[PARSE_IMAGE_BYTES];
+    size_t n = 0;
+    /* By default a pod that does nothing: pause, which is on every Node already, since every pod needs it. */
+    mem_clip_text(image, sizeof image, ctx->cfg->probe_image);
+    if (!image[0])
+        (void)kubeadm_image(ctx, "pause", image, NULL);
+    return manifest_probe(image[0] ? image : PROBE_IMAGE, out, &n, err);
+}
+
 int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     cleanup_text char *network = NULL, *policy = NULL, *probe = NULL, *all = NULL;
-    char image[PARSE_IMAGE_BYTES];
-    size_t n = 0;
     int rc = kube_need_admin(ctx, err);
     result->network = cni_of(ctx)->network;
     cni_remember(ctx, cni_of(ctx)->managed);
@@ -48,11 +57,7 @@ int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result
     }
     if (rc != 0)
         return rc;
-    /* By default a pod that does nothing: pause, which is on every Node already, since every pod needs it. */
-    mem_clip_text(image, sizeof image, ctx->cfg->probe_image);
-    if (!image[0])
-        (void)kubeadm_image(ctx, "pause", image, NULL);
-    rc = manifest_probe(image[0] ? image : PROBE_IMAGE, &probe, &n, err);
+    rc = kube_probe_manifest(ctx, &probe, err);
     if (rc != 0)
         return rc;
     /* Each begins with "---". The probe comes last, because it marks a cluster as no longer new. */

@@ -66,4 +66,7 @@ int kube_init_with(struct exec_ctx *ctx, const struct step *step, struct json_t 
 int kubeadm_ignore(const struct exec_ctx *ctx, const char *also, char out[static KUBEADM_ARG_MAX],
                    struct err *err);
 
+/* The probe's namespace and DaemonSet, freed by files_wipe. */
+int kube_probe_manifest(struct exec_ctx *ctx, char **out, struct err *err);
+
 #endif

@@ -4,6 +4,8 @@
 #include "peer/executor/drift/files.h"
 #include "peer/executor/drift/programs.h"
 #include "peer/executor/drift/state.h"
+#include "peer/executor/drift/objects.h"
+#include "peer/executor/etcd/quota.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/health/cluster.h"
 #include "peer/executor/health/disk.h"
@@ -74,6 +76,9 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
         cluster_check_writes(&h);
     if (certified && runs)
         cause_explain(&h);
+    if (certified && runs)
+        drift_check_objects(ctx, result);
+    quota_check(ctx, result);
     health_names(&h); /* after it: no pod explains this one */
     if (certified && runs) {
         host_compare_registries(ctx, step->node_name, result);

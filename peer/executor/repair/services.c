@@ -18,6 +18,7 @@
 #include "peer/executor/node/maintenance.h"
 #include "peer/executor/node/services.h"
 #include "peer/executor/repair/node.h"
+#include "peer/executor/repair/cluster.h"
 #include "peer/executor/repair/parts.h"
 #include "peer/executor/storage/volumes.h"
 #include "protocol/base/mem.h"
@@ -245,7 +246,8 @@ int repair_services(struct repair *r, struct err *err)
 
     if (rc || !r->is_master)
         return rc;
-    if (start_member(r, err) || start_pod(r, COMPONENT_API, false, err) || settle_data(r, err))
+    if (start_member(r, err) || (r->applies && !is_working(r, COMPONENT_API) && repair_etcd_space(r, err)) ||
+        start_pod(r, COMPONENT_API, false, err) || settle_data(r, err))
         return err->code;
     for (size_t i = 0; rc == 0 && r->applies && i < PLANE_PODS; i++)
         rc = place_manifest(r, plane_pods[i].name, err);

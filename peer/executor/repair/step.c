@@ -5,6 +5,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/etcd/etcd.h"
 #include "peer/executor/repair/node.h"
+#include "peer/executor/repair/cluster.h"
 #include "peer/executor/repair/parts.h"
 
 #define PARTS_MAX  10
@@ -54,14 +55,16 @@ static const struct {
 } tasks[TASK_KIND_COUNT] = {
     [TASK_REPAIR_EXAMINE] = {{repair_examine_etcd}, .only_reports = true, .of_master = true},
     [TASK_REPAIR_CHECK] = {{HOST_PARTS, repair_services, repair_pods}, .only_reports = true},
-    [TASK_REPAIR_CHECK_CLUSTER] = {{repair_cluster}, .only_reports = true, .of_master = true},
+    [TASK_REPAIR_CHECK_CLUSTER] = {{repair_etcd_space, repair_cluster, repair_objects},
+                                   .only_reports = true,
+                                   .of_master = true},
     [TASK_REPAIR_HOST] = {.parts = {HOST_PARTS}},
     [TASK_REPAIR_STOP] = {{repair_stop_plane}, .of_master = true},
     [TASK_REPAIR_REBUILD] = {{repair_rebuild_etcd}, .of_master = true},
     [TASK_REPAIR_FENCE] = {.parts = {repair_fence_pods}},
     [TASK_REPAIR_START] = {.parts = {repair_services}},
     [TASK_REPAIR_RESUME] = {.parts = {repair_resume}},
-    [TASK_REPAIR_CLUSTER] = {{repair_cluster}, .of_master = true},
+    [TASK_REPAIR_CLUSTER] = {{repair_etcd_space, repair_cluster, repair_objects}, .of_master = true},
     [TASK_REPAIR_JOIN] = {.parts = {repair_join}},
     [TASK_REPAIR_PODS] = {.parts = {check_disks, repair_pods}},
 };

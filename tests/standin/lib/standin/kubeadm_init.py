@@ -447,6 +447,8 @@ def finalize(_run):
 
 
 def addons(run):
+    for kind, space, name, body in objects.access_rules():
+        put(run, kind, space, name, body)
     put(run, "ServiceAccount", "kube-system", "coredns", {})
     put(run, "Deployment", "kube-system", "coredns", objects.coredns(image(run, "coredns")))
     dns = str(ipaddress.ip_network(run.cluster["networking"]["serviceSubnet"].split(",")[0], strict=False)[10])

@@ -67,3 +67,27 @@ def kube_proxy(image):
             "containers": [{"name": "kube-proxy", "image": image}],
         },
     )
+
+
+def access_rules() -> list[tuple[str, str, str, dict]]:
+    """kubeadm's roles and bindings, as (kind, namespace, name, body). Only the names are real: authz.py decides."""
+    group = "rbac.authorization.k8s.io"
+    roles = [
+        ("kube-system", "kubeadm:nodes-kubeadm-config"),
+        ("kube-system", "kubeadm:kubelet-config"),
+        ("kube-system", "kube-proxy"),
+        ("kube-public", "kubeadm:bootstrap-signer-clusterinfo"),
+        ("", "kubeadm:get-nodes"),
+        ("", "system:coredns"),
+    ]
+    bindings = ["kubelet-bootstrap", "node-autoapprove-bootstrap", "node-autoapprove-certificate-rotation", "node-proxier"]
+    bindings += ["cluster-admins"] if host.minor() >= 29 else []
+    found = []
+    for space, name in roles + [("", "kubeadm:" + name) for name in bindings]:
+        kind = "Role" if space else "ClusterRole"
+        if (space, name) in roles:
+            found.append((kind, space, name, {"rules": [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}]}))
+        subjects = [{"apiGroup": group, "kind": "Group", "name": name}]
+        role = {"apiGroup": group, "kind": kind, "name": name}
+        found.append((kind + "Binding", space, name, {"roleRef": role, "subjects": subjects}))
+    return found
