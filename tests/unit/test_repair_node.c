@@ -98,6 +98,7 @@ static int set_up(void **state)
     mem_copy_text(cfg.tools[TOOL_CRICTL], EXECUTOR_PATH_BYTES, "/bin/true");
     mem_copy_text(cfg.tools[TOOL_CTR], EXECUTOR_PATH_BYTES, "/bin/false");
     mem_copy_text(cfg.tools[TOOL_KUBEADM], EXECUTOR_PATH_BYTES, "/bin/false");
+    mem_copy_text(cfg.tools[TOOL_JOURNALCTL], EXECUTOR_PATH_BYTES, in_root("/journalctl"));
     ctx = (struct exec_ctx){.cfg = &cfg, .deadline_ms = clock_ms() + 300000};
     repair = (struct repair){.ctx = &ctx, .step = &step, .applies = true};
     trouble = ONLY_STATE;
@@ -184,6 +185,17 @@ static void test_only_bad_checkpoints_go(void **state)
     assert_true(files_exists(&ctx, "/var/lib/kubelet/pods/a/volumes/app_state"));
 }
 
+static void test_rejected_checkpoint_goes(void **state)
+{
+    put_file("/var/lib/kubelet/cpu_manager_state", "{}", 0600);
+    put_file("/var/lib/kubelet/memory_manager_state", "{}", 0600);
+    put_program("/journalctl", "#!/bin/sh\necho 'E0101 10:00:00.000000 7 kubelet.go:1] delete "
+                               "/var/lib/kubelet/cpu_manager_state'\n");
+    assert_int_equal(repair_checkpoints(&repair, &err), 0);
+    assert_false(files_exists(&ctx, "/var/lib/kubelet/cpu_manager_state"));
+    assert_true(files_exists(&ctx, "/var/lib/kubelet/memory_manager_state"));
+}
+
 static void test_harmless_causes_keep_the_state(void **state)
 {
     const int codes[] = {[FULL_DISK] = KPEER_ENOSPC,
@@ -268,6 +280,7 @@ int main(void)
         TEST(test_package_is_known_without_a_record),
         TEST(test_kubelet_version_skew),
         TEST(test_only_bad_checkpoints_go),
+        TEST(test_rejected_checkpoint_goes),
         TEST(test_harmless_causes_keep_the_state),
         TEST(test_dockers_data_stays),
         TEST(test_damaged_state_is_set_aside),

@@ -12,7 +12,7 @@ repair_part repair_programs;
  * configuration or its unit is at fault. */
 repair_part repair_runtime;
 
-/* Sets the kubelet's unreadable checkpoints aside. */
+/* Sets checkpoints aside that are unreadable, or that the kubelet has named in an error. */
 repair_part repair_checkpoints;
 
 /* Sets all of them aside, for a kubelet that does not start although its files are sound. */

@@ -15,16 +15,38 @@
 #include "peer/executor/repair/node.h"
 #include "protocol/base/mem.h"
 
-#define CALL_MS 20000
+#define CALL_MS  20000
+#define RECENT_S 120
 
-static int set_files_aside(struct repair *r, const char *pattern, bool all, struct err *err)
+static bool is_garbled(struct exec_ctx *ctx, const char *path)
+{
+    (void)ctx;
+    return state_is_garbled(path);
+}
+
+/* Only the kubelet can verify a checksum. It passes its health check for a while before it does. */
+static bool is_rejected(struct exec_ctx *ctx, const char *path)
+{
+    char said[LAST_WORDS_BYTES] = "";
+    time_t recent = time(NULL) - RECENT_S;
+    struct stat st;
+
+    if (stat(path, &st) == 0)
+        last_words_kubelet_about(ctx, st.st_mtime < recent ? recent : st.st_mtime + 1, strrchr(path, '/') + 1,
+                                 said);
+    return said[0] || state_is_garbled(path);
+}
+
+/* `is_bad` NULL: all of them. */
+static int set_files_aside(struct repair *r, const char *pattern,
+                           bool (*is_bad)(struct exec_ctx *, const char *), struct err *err)
 {
     cleanup_glob glob_t files = state_list(r->ctx, pattern);
 
     for (size_t i = 0; i < files.gl_pathc; i++) {
         const char *path = files.gl_pathv[i] + strlen(r->ctx->cfg->root);
-        if ((all || state_is_garbled(files.gl_pathv[i])) &&
-            repair_announce(r, "%s %s damaged: set it aside", path, all ? "may be" : "is") &&
+        if ((!is_bad || is_bad(r->ctx, files.gl_pathv[i])) &&
+            repair_announce(r, "%s %s damaged: set it aside", path, is_bad ? "is" : "may be") &&
             repair_set_aside(r, path, err))
             return err->code;
     }
@@ -33,12 +55,12 @@ static int set_files_aside(struct repair *r, const char *pattern, bool all, stru
 
 int repair_checkpoints(struct repair *r, struct err *err)
 {
-    return set_files_aside(r, STATE_CHECKPOINTS, false, err);
+    return set_files_aside(r, STATE_CHECKPOINTS, is_rejected, err);
 }
 
 int repair_kubelet_state(struct repair *r, struct err *err)
 {
-    return set_files_aside(r, STATE_CHECKPOINTS, true, err);
+    return set_files_aside(r, STATE_CHECKPOINTS, NULL, err);
 }
 
 static json_t *run_crictl(struct exec_ctx *ctx, const char *verb, const char *first, const char *second)
@@ -188,7 +210,8 @@ int repair_pods(struct repair *r, struct err *err)
     for (size_t i = 0; i < json_array_size(pods); i++)
         if (is_failing(json_array_get(pods, i)))
             add_images(json_array_get(pods, i), images);
-    if (set_files_aside(r, "/var/lib/cni/{flannel,results}/*", false, err) || repair_images(r, images, err))
+    if (set_files_aside(r, "/var/lib/cni/{flannel,results}/*", is_garbled, err) ||
+        repair_images(r, images, err))
         return err->code;
     if (runtime != services_runtime_pid(r->ctx))
         return 0; /* all pods have just been restarted */
