@@ -80,13 +80,14 @@ def access_rules() -> list[tuple[str, str, str, dict]]:
         ("", "kubeadm:get-nodes"),
         ("", "system:coredns"),
     ]
-    bindings = ["kubelet-bootstrap", "node-autoapprove-bootstrap", "node-autoapprove-certificate-rotation", "node-proxier"]
-    bindings += ["cluster-admins"] if host.minor() >= 29 else []
+    bindings = ["kubelet-bootstrap", "node-autoapprove-bootstrap", "node-autoapprove-certificate-rotation"]
+    bindings += ["node-proxier"] + (["cluster-admins"] if host.minor() >= 29 else [])
+    rule = {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}
     found = []
     for space, name in roles + [("", "kubeadm:" + name) for name in bindings]:
         kind = "Role" if space else "ClusterRole"
         if (space, name) in roles:
-            found.append((kind, space, name, {"rules": [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}]}))
+            found.append((kind, space, name, {"rules": [rule]}))
         subjects = [{"apiGroup": group, "kind": "Group", "name": name}]
         role = {"apiGroup": group, "kind": kind, "name": name}
         found.append((kind + "Binding", space, name, {"roleRef": role, "subjects": subjects}))
