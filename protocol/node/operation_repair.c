@@ -124,6 +124,14 @@ static bool starts_first(const struct step_context *c)
     return is_included(c) && !starts_later(c);
 }
 
+static bool is_keyless(const struct step_context *c)
+{
+    struct repair_order order = load_order(c);
+    const struct etcd_verdict *verdict = repair_verdict_of(&order, c->host->name);
+
+    return verdict && order.keyless & 1U << (verdict - order.verdict);
+}
+
 static bool joins_again(const struct step_context *c)
 {
     return is_target(c) && load_order(c).joins;
@@ -143,6 +151,8 @@ static int take_answer(const struct step_context *c, const struct rpc_reply *rep
         *verdict = answer.verdict;
     if (answer.pods[0])
         memcpy(order.pods, answer.pods, sizeof order.pods);
+    if (verdict && answer.is_keyless)
+        order.keyless |= 1U << (verdict - order.verdict);
     order.joins |= answer.joins;
     order.needed |= answer.report_bytes > 0;
     store_order(c, &order);
@@ -252,7 +262,9 @@ static const struct operation_step steps[] = {
     {ON(NULL, FOR_CLUSTER, TASK_REPAIR_CHECK_CLUSTER)},
     {FOR_ALL, TASK_REPAIR_VERIFY, .applies = is_target, .judge = judge_undamaged},
 
-    {ON(is_included, FOR_ALL, TASK_REPAIR_HOST, "repairing", .confirms = true)},
+    {FOR_ALL, TASK_REPAIR_KEYS, "taking the cluster's keys from a backup", .confirms = true,
+     .applies = is_keyless},
+    {ON(is_included, FOR_ALL, TASK_REPAIR_HOST, "repairing")},
     {ON(lacks_verdict, FOR_ALL, TASK_REPAIR_EXAMINE, "checking etcd's data")},
     {FOR_CLUSTER, TASK_NONE, .applies = is_needed, .judge = choose_remedy},
     {FOR_CLUSTER, TASK_NONE, .makes = OPERATION_SUSPENDED, .applies = replaces_data},

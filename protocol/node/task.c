@@ -154,6 +154,10 @@ static void start_task(struct node *n, const struct task_order *order)
     if (order->kind == TASK_REPAIR_JOIN && !n->work.have_ticket) {
         certify_ask(n);
         t->reply = rpc_progress("waiting for a token from the master");
+    } else if (order->kind == TASK_REPAIR_KEYS) {
+        t->reply.done = false;
+        t->busy = true;
+        unseal_recover_keys(n, out_request(n, &part_task));
     } else if (order->kind == TASK_REPAIR_VERIFY) {
         t->reply = check_repaired(n);
     } else if (tasks[order->kind].step != STEP_NONE) {
@@ -260,7 +264,7 @@ static void task_result(struct node *n, const struct running *run, const struct 
 static void backup_done(struct node *n, int code, const char *text, const char *hint)
 {
     struct err err = {0};
-    err_set(&err, code, "the backup failed: %s", text);
+    err_set(&err, code, "%s%s", n->operation.task.kind == TASK_BACKUP ? "the backup failed: " : "", text);
     /* With another backup running, the driver repeats the task. */
     set_result(n, &n->operation.task, rpc_done(code == KPEER_ESTATE ? KPEER_ECANCELED : code, err.text, hint),
                NULL, 0);

@@ -23,6 +23,7 @@ static void forget_request(struct node *n)
     o->list = NULL;
     rpc_end(&o->ask);
     o->step = 0;
+    o->recovers_keys = false;
 }
 
 static struct action *end_request(struct node *n, int code, const char *text, const char *hint)
@@ -73,6 +74,16 @@ void unseal_request(struct node *n, uint64_t request, const struct step_backup *
     run_step(n, key ? STEP_BACKUP_OPEN : STEP_BACKUP_LOOK, key);
 }
 
+void unseal_recover_keys(struct node *n, uint64_t request)
+{
+    if (unseal_is_busy(n)) {
+        out_reply(n, request, KPEER_ESTATE, "a backup is being read", "");
+        return;
+    }
+    n->unseal = (struct unseal){.ask.request = request, .recovers_keys = true};
+    run_step(n, STEP_BACKUP_LOOK, NULL);
+}
+
 /* ---- the key ---- */
 
 static void go_on(struct node *n)
@@ -92,7 +103,7 @@ static void go_on(struct node *n)
     } else {
         free(o->list);
         o->list = NULL;
-        run_step(n, STEP_BACKUP_OPEN, key);
+        run_step(n, o->recovers_keys ? STEP_REPAIR_KEYS : STEP_BACKUP_OPEN, key);
     }
     secret_release(key);
 }
@@ -178,11 +189,14 @@ static void unseal_result(struct node *n, const struct running *ran, const struc
 
 /* ---- the holders ---- */
 
-/* Whoever hears the master gives nothing: a backup then serves nobody but a thief. */
+/* Whoever hears the master gives nothing: a backup then serves nobody but a thief. But a
+ * current master has had the keys in it, and needs them for a repair. */
 static int may_give(const struct node *n, const struct member *m)
 {
     const struct member *rival = succeed_rival(n);
     bool lives = node_is_acting(n) || masters_live(n);
+    if (lives && masters_has(n, &m->id) && node_in_cluster(n, m))
+        return 0;
     if (lives || !node_has_joined(n, m) || m->evicted)
         return KPEER_EREFUSED;
     if (rival && rival != m)

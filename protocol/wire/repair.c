@@ -16,6 +16,7 @@ static const struct schema_field order_fields[] = {
     SCHEMA_FIELD(repair_order, needed),
     SCHEMA_FIELD(repair_order, restarts),
     SCHEMA_FIELD(repair_order, joins),
+    SCHEMA_FIELD(repair_order, keyless),
     SCHEMA_FIELD(repair_order, remedy, .max = ETCD_RESTORE),
     SCHEMA_FIELD(repair_order, source, .max = PLANES_MAX - 1),
     SCHEMA_LIST(repair_order, masters.host, masters.count, .schema = &plane_schema),
@@ -28,6 +29,7 @@ const struct schema repair_order_schema =
 static const struct schema_field answer_fields[] = {
     SCHEMA_FIELD(repair_answer, verdict, .schema = &verdict_schema),
     SCHEMA_FIELD(repair_answer, joins),
+    SCHEMA_FIELD(repair_answer, is_keyless),
     SCHEMA_BLOB(repair_answer, report, report_bytes, REPAIR_PODS_MAX),
     SCHEMA_FIELD(repair_answer, pods),
 };

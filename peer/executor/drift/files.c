@@ -172,6 +172,17 @@ static json_t *load_copies(const struct exec_ctx *ctx)
     return copies ? copies : json_object();
 }
 
+static int store_copies(const struct exec_ctx *ctx, const json_t *copies, struct err *err)
+{
+    cleanup_text char *text = json_dumps(copies, JSON_COMPACT);
+
+    if (!text)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    return ctx->dry_run
+               ? 0
+               : file_put(FILES_STATE(ctx, STORE), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, err);
+}
+
 json_t *drift_list_files(const struct exec_ctx *ctx, enum drift_scope scope)
 {
     json_auto_t *copies = load_copies(ctx);
@@ -210,9 +221,17 @@ static void save_changes(const struct exec_ctx *ctx, time_t since, bool is_healt
     }
     if (is_healthy && !json_object_get(copies, COMPLETE))
         saved += json_object_set(copies, COMPLETE, json_true()) == 0;
-    cleanup_text char *text = saved ? json_dumps(copies, JSON_COMPACT) : NULL;
-    if (text && !ctx->dry_run && files_exists(ctx, KUBE_KUBELET)) /* the next check tries again */
-        (void)file_put(FILES_STATE(ctx, STORE), text, strlen(text), 0600, (uid_t)-1, (gid_t)-1, NULL);
+    if (saved && files_exists(ctx, KUBE_KUBELET))
+        (void)store_copies(ctx, copies, NULL); /* the next check tries again */
+}
+
+int drift_supply_copy(const struct exec_ctx *ctx, const char *path, const char *source, struct err *err)
+{
+    json_auto_t *copies = load_copies(ctx);
+
+    if (!json_object_get(copies, path))
+        json_object_set_new(copies, path, read_copy(source, &(struct stat){0}));
+    return store_copies(ctx, copies, err);
 }
 
 void drift_save_since(const struct exec_ctx *ctx, time_t since)

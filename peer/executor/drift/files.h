@@ -33,6 +33,9 @@ void drift_save_proven(const struct exec_ctx *ctx, const struct step_result *res
 /* After a step that has succeeded: saves the files that have changed since its start. */
 void drift_save_since(const struct exec_ctx *ctx, time_t since);
 
+/* Takes the file `source` as the copy of `path`, unless that has one. */
+int drift_supply_copy(const struct exec_ctx *ctx, const char *path, const char *source, struct err *err);
+
 /* This host is no longer a master, or no longer a Node. */
 void drift_forget_files(const struct exec_ctx *ctx);
 

@@ -98,6 +98,11 @@ static size_t announce_faults(struct repair *r)
         const json_t *change = json_array_get(changes, i);
         const char *remedy = r->is_master ? "create it again" : "join again with the same Node";
 
+        if (r->is_master && json_object_get(change, "fault") && !json_object_get(change, "saved") &&
+            repair_is_cluster_key(yamljson_text(change, "path"))) {
+            r->answer.is_keyless = true;
+            remedy = "take it from the newest backup";
+        }
         if (json_object_get(change, "fault") && !is_parked(r, change) && ++count <= LISTED_MAX)
             repair_announce(r, "%s %s: %s", yamljson_text(change, "path"), yamljson_text(change, "fault"),
                             json_object_get(change, "saved") ? "restore its last working version" : remedy);

@@ -19,12 +19,11 @@ json_t *repair_find_edit(const struct repair *r, const char *program);
 
 /* ---- regenerate.c: for files of which this host has no copy ---- */
 
-/* On a master. Sets the file aside, and gets another one from kubeadm or a backup. */
+/* On a master. Sets the file aside, and gets another one from kubeadm. */
 int repair_regenerate(struct repair *r, const char *path, bool keeps_edits, struct err *err);
 
-/* Opens an item of keep_list with the key of the CA. */
-struct parts_folder;
-int repair_open_backup(struct repair *r, const json_t *item, struct parts_folder *parts, struct err *err);
+/* Only a backup has such a file: see repair_recover_keys. */
+bool repair_is_cluster_key(const char *path);
 
 /* On a worker. */
 repair_part repair_join;

@@ -1,12 +1,10 @@
 /* A host has no copy of a file if the damage is older than this kpeer, or its state directory has suffered.
  */
 #include <errno.h>
-#include <sodium.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/backup/archive/keep.h"
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/controlplane/plane.h"
@@ -21,35 +19,40 @@
 #define NOT_READY_MS  120000
 #define JOIN_AGAIN_MS 5000
 
-int repair_open_backup(struct repair *r, const json_t *item, struct parts_folder *parts, struct err *err)
+int repair_recover_keys(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                        struct err *err)
 {
-    struct step open = {.backup = keep_backup_of(item)};
-    char path[PATH_MAX];
-    bool failed = keep_find(r->ctx, &open.backup, path, err) ||
-                  keep_read_key(r->ctx, &open.backup, open.backup_key, err) ||
-                  parts_open(r->ctx, &open, &r->record, parts, NULL, err);
+    cleanup_parts struct parts_folder parts = {0};
+    struct record record;
+    int rc = record_verify(step->record, step->record_bytes, &record, err);
 
-    sodium_memzero(&open, sizeof open);
-    return failed ? err->code : 0;
+    (void)result;
+    if (rc == 0)
+        rc = parts_open(ctx, step, &record, &parts, NULL, err);
+    for (size_t i = 0; rc == 0 && parts_pki[i]; i++)
+        rc = drift_supply_copy(ctx, TEXTF(KUBE_PKI "/%s", parts_pki[i]), PARTS_PATH(&parts, parts_pki[i]),
+                               err);
+    return rc;
 }
 
-/* kubeadm would create a new CA or signing key, which no other host trusts. */
-static int take_from_backup(struct repair *r, const char *path, const char *part, struct err *err)
+bool repair_is_cluster_key(const char *path)
 {
-    json_auto_t *backups = keep_list(r->ctx);
+    return text_after(path, KUBE_PKI "/") && text_is_one_of(path + strlen(KUBE_PKI "/"), parts_pki);
+}
 
-    for (size_t i = 0; i < json_array_size(backups); i++) {
-        cleanup_parts struct parts_folder parts = {0};
-        cleanup_text char *text = repair_open_backup(r, json_array_get(backups, i), &parts, err)
-                                      ? NULL
-                                      : file_text(PARTS_PATH(&parts, part), DRIFT_FILE_MAX);
+/* Such as an EncryptionConfiguration. */
+static int place_missing_files(struct exec_ctx *ctx, const json_t *custom, struct err *err)
+{
+    json_auto_t *missing = json_object();
+    const char *path;
+    json_t *file;
 
-        if (text && !drift_find_fault(r->ctx, path, text, ""))
-            return repair_set_aside(r, path, err) ? err->code : files_put(r->ctx, path, text, 0600, err);
+    json_object_foreach(json_object_get(custom, "files"), path, file)
+    {
+        if (!files_exists(ctx, path))
+            json_object_set(yamljson_object(missing, "files"), path, file);
     }
-    err_set(err, KPEER_ENOTFOUND, "%s is lost: this host has no copy, and can open no backup with it", path);
-    return err_hint(
-        err, "copy it from another master; or switch this host off, then on a worker: `sudo kpeer restore`");
+    return custom_place_files(ctx, missing, err);
 }
 
 static int run_phase(struct repair *r, const struct plane_phase *phase, const char *dropped_edits,
@@ -68,6 +71,8 @@ static int run_phase(struct repair *r, const struct plane_phase *phase, const ch
               plane_own_document(r->ctx, r->step, &r->record, kubeadm.version, &document, err) ||
               custom_merge(custom, kubeadm.api, &document, err)))
         rc = err->code;
+    if (rc == 0)
+        rc = place_missing_files(r->ctx, custom, err);
     if (rc == 0)
         rc = custom_begin(r->ctx, custom, document, err);
     if (rc == 0)
@@ -108,8 +113,8 @@ int repair_regenerate(struct repair *r, const char *path, bool keeps_edits, stru
     char *stem = TEXTF("%.*s", (int)(strrchr(path, '.') - path), path);
     const char *name = strrchr(stem, '/') + 1;
 
-    if (in_pki && text_is_one_of(in_pki, parts_pki))
-        return take_from_backup(r, path, in_pki, err);
+    if (repair_is_cluster_key(path)) /* kubeadm would create a new one, which no other host trusts */
+        return err_set(err, KPEER_ENOTFOUND, "this host has no copy of %s", path);
     if (strcmp(path, KUBE_KUBELET) == 0 || strcmp(path, API_CERTIFICATE) == 0)
         return renew_kubelet_identity(r, err);
     if (repair_set_aside(r, path, err))

@@ -27,7 +27,7 @@ struct repair {
     struct repair_answer answer;
 };
 
-step_function repair_task;
+step_function repair_task, repair_recover_keys;
 
 /* Reports a fault, its repair and what that loses, in one line of at most 200 bytes:
  * "/usr/bin/kubelet is missing: reinstall the package kubelet". Returns r->applies. */

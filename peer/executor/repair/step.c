@@ -79,7 +79,7 @@ static int open_task(struct repair *r, struct err *err)
     if (record_verify(step->record, step->record_bytes, &r->record, err) ||
         schema_decode(&repair_order_schema, step->blob, step->blob_bytes, &r->order, err))
         return err->code;
-    if (strcmp(journal->cluster_id, r->record.cluster_id) != 0)
+    if (journal->cluster_id[0] && strcmp(journal->cluster_id, r->record.cluster_id) != 0)
         return err_set(err, KPEER_EREFUSED, "kpeer has not joined this host to that cluster");
     r->masters = r->order.masters;
     r->is_master = planes_has(&r->masters, step->node_name);
