@@ -22,6 +22,7 @@
 #include "protocol/base/mem.h"
 
 #define MEMBER      TRIAL_DIR "/member"
+#define MARK        "/run/kpeer-etcd-trial" /* only a trial mounts it; the real member sees MEMBER too */
 #define SNAPSHOT    TRIAL_DIR "/etcd.db"
 #define URL         "http://127.0.0.1:2379"
 #define LOOPBACK    "127.0.0.1"
@@ -170,14 +171,16 @@ static int copy_member(struct exec_ctx *ctx, const char *from, struct err *err)
 static int run_etcd(struct exec_ctx *ctx, const char *const *argv, struct err *err)
 {
     char image[PARSE_IMAGE_BYTES];
-    const struct image_program program = {image, ETCD_API, {MEMBER}, argv, .isolated = true};
+    const struct image_program program = {image, ETCD_API, {MEMBER, MARK}, argv, .isolated = true};
 
-    return etcd_image(ctx, image, err) ? err->code : image_program_run(ctx, &program, err);
+    return file_make_dirs(MARK, 0700, err) || etcd_image(ctx, image, err)
+               ? err->code
+               : image_program_run(ctx, &program, err);
 }
 
 static pid_t find_trial(const struct exec_ctx *ctx)
 {
-    return process_find(ctx, "etcd", MEMBER);
+    return process_find(ctx, "etcd", MARK);
 }
 
 /* A trial that is merely slow is an error, not a verdict. */
@@ -240,6 +243,7 @@ void trial_end(const struct exec_ctx *ctx)
 
     if (leftover > 0)
         kill(leftover, SIGKILL);
+    (void)rmdir(MARK);
     (void)file_remove_tree(TRIAL_DIR, true, NULL);
 }
 
