@@ -6,11 +6,11 @@ kpeer-repair - repair a host that is up but broken
 
 # SYNOPSIS
 
-*kpeer repair* [_flags_] [_HOST_]
+*kpeer repair* [_flags_] [_host_]
 
 # DESCRIPTION
 
-Run it as root on any member. It checks _HOST_ (by default this host) and the cluster's system objects, prints what it will do and
+Run it as root on any member. It checks _host_ (by default this host) and the cluster's system objects, prints what it will do and
 what that loses, and asks. It ends with the health check. On a healthy host it changes nothing.
 
 It replaces missing or damaged files, certificates, programs, images and the container runtime's state, starts stopped services, and
@@ -20,7 +20,7 @@ aside, and the command prints where.
 A master whose etcd data is damaged gets it from the other masters. If etcd has no quorum, the repair includes all masters. It
 restores the newest sound backup only if no master has newer sound data.
 
-The repair continues after ^C, a hangup or a power cut. To stop it, use *kpeer-cancel*(1). The agents of _HOST_ and of a majority
+The repair continues after ^C, a hangup or a power cut. To stop it, use *kpeer-cancel*(1). The agents of _host_ and of a majority
 of the masters must be running.
 
 With *-o json* it prints _host_, _needed_, _dry\_run_, _backup_ (null unless one is restored) and _message_.

@@ -88,6 +88,8 @@ static uint64_t tolerance_ms(const struct node *n)
         return usual_ms * (is_cause_known(n) ? FAILING_TIMES : STARTING_TIMES);
     if (!h->passed && probe_is(h->check, PROBE_ETCD))
         return usual_ms * (h->cause[0] ? ETCD_TIMES : STARTING_TIMES);
+    if (probe_is(h->check, PROBE_API) && !node_is_master(n))
+        return usual_ms * 3 / 2; /* until the master has checked itself: the fault is usually there */
     bool is_pod = probe_is(h->check, PROBE_SYSTEM_POD);
     return is_pod || (!h->passed && h->of_proven) ? usual_ms / 2 : 0;
 }

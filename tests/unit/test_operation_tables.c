@@ -25,6 +25,9 @@ static const char *const released[OPERATION_KIND_COUNT][2] = {
                                    "1.72-8 0.73-2 0.44-10 1.45-4 0.46-1"},
     [OPERATION_CHECK_BACKUPS] = {"0.61 0.74", ""},
     [OPERATION_LEAVE] = {"2.2 2.27+1-1", "2.29-1"},
+    [OPERATION_REPAIR] = {"1.78 1.75 0.0 0.76 1.87 1.88 1.77 1.78 0.0 0.0+32768 1.79+1 1.80 1.81+1 1.82 2.82 "
+                          "1.83-1 0.0-32768 0.84 1.85 1.86 1.87 0.1",
+                          "1.83-1 0.0-32768"},
 };
 
 static void assert_table(const struct operation_step *steps, size_t count, const char *expected)

@@ -95,3 +95,15 @@ enum service_state services_state(struct exec_ctx *ctx, const char *unit)
         return SERVICE_FAILED;
     return strstr(res.out, "UnitFileState=disabled") ? SERVICE_DISABLED : SERVICE_STOPPED;
 }
+
+int services_force_restart(struct exec_ctx *ctx, const char *unit)
+{
+    enum service_state state = services_state(ctx, unit);
+
+    if (state == SERVICE_MASKED)
+        (void)exec_systemctl(ctx, "unmask", unit, NULL);
+    if (state == SERVICE_MASKED || state == SERVICE_DISABLED)
+        (void)exec_systemctl(ctx, "enable", unit, NULL);
+    (void)exec_systemctl(ctx, "reset-failed", unit, NULL);
+    return exec_systemctl(ctx, "restart", unit, NULL);
+}

@@ -17,6 +17,9 @@ enum service_state {
 };
 enum service_state services_state(struct exec_ctx *ctx, const char *unit);
 
+/* Also if a user has stopped, disabled or masked it: only for `kpeer repair`. */
+int services_force_restart(struct exec_ctx *ctx, const char *unit);
+
 /* The unit of the runtime that the kubelet goes by. */
 const char *services_runtime(const struct exec_ctx *ctx);
 

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <fstab.h>
 #include <signal.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -43,18 +42,6 @@ static int check_place(struct repair *r, struct err *err)
     return err_hint(err, "`sudo mount " ETCD_DATA "`, then: `sudo kpeer repair`");
 }
 
-static int open_backup(struct repair *r, const json_t *item, struct parts_folder *parts, struct err *err)
-{
-    struct step open = {.backup = keep_backup_of(item)};
-    char path[PATH_MAX];
-    bool failed = keep_find(r->ctx, &open.backup, path, err) ||
-                  keep_read_key(r->ctx, &open.backup, open.backup_key, err) ||
-                  parts_open(r->ctx, &open, &r->record, parts, NULL, err);
-
-    sodium_memzero(&open, sizeof open);
-    return failed ? err->code : 0;
-}
-
 /* Without the CA's key, which a later task restores, this only names the newest backup. */
 static int find_backup(struct repair *r, struct etcd_verdict *verdict, struct err *err)
 {
@@ -64,7 +51,8 @@ static int find_backup(struct repair *r, struct etcd_verdict *verdict, struct er
     for (size_t i = 0; !verdict->backup[0] && i < json_array_size(backups); i++) {
         cleanup_parts struct parts_folder parts = {0};
         const json_t *item = json_array_get(backups, i);
-        int rc = can_open ? open_backup(r, item, &parts, err) : KPEER_EAUTH;
+        int rc =
+            can_open ? parts_open_kept(r->ctx, keep_backup_of(item), &r->record, &parts, err) : KPEER_EAUTH;
 
         if (rc == KPEER_ENOSPC || (rc == 0 && trial_snapshot(r->ctx, parts.path, &verdict->revision, err)))
             return err->code;
@@ -192,9 +180,9 @@ int repair_rebuild_etcd(struct repair *r, struct err *err)
         repair_stop_plane(r, err) || (was_interrupted && install_staged(r, err)) || stage_data(r, err);
 
     trial_end(r->ctx);
-    if (failed || exec_sync(r->ctx, err) || install_staged(r, err) || repair_start_etcd(r, err))
+    if (failed || exec_sync(r->ctx, err))
         return err->code;
-    return repair_list_pods(r, err);
+    return install_staged(r, err);
 }
 
 bool repair_find_peers(struct repair *r, struct planes *peers)

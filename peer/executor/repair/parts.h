@@ -30,9 +30,6 @@ repair_part repair_join;
 
 /* ---- services.c ---- */
 
-/* Also unmasks and enables it. */
-int repair_restart_unit(struct repair *r, const char *unit);
-
 /* Starts the container runtime if an edit keeps it from running. */
 repair_part repair_runtime_edits;
 

@@ -82,7 +82,7 @@ static int start_daemon(struct repair *r, struct err *err)
     struct waiting wait = waiting_begin(START_S);
 
     wait.hint = "wait until the host is less busy" AGAIN;
-    int code = repair_restart_unit(r, UNIT);
+    int code = services_force_restart(r->ctx, UNIT);
     while (code != KPEER_EIO && services_runtime_accepts(ctx) &&
            (code = ask_cri(ctx, SOCKET)) == KPEER_ETIMEOUT)
         if (waiting_pause(ctx, &wait, err, "containerd is still starting"))
@@ -269,7 +269,7 @@ static int start_only(struct repair *r, struct err *err)
     const char *unit = services_runtime(r->ctx);
 
     if (services_runtime_accepts(r->ctx) || !repair_announce(r, "%s does not run: start it", unit) ||
-        !repair_restart_unit(r, unit))
+        !services_force_restart(r->ctx, unit))
         return 0;
     err_set(err, KPEER_EINVAL, "%s does not start", unit);
     return err_hint(err, "correct its configuration (`sudo journalctl -u %s -n 20`)" AGAIN, unit);

@@ -23,11 +23,12 @@
 #include "peer/executor/storage/volumes.h"
 #include "protocol/base/mem.h"
 
-#define SLOW_MS   240000 /* for a program that runs, but is not ready … */
-#define EDITED_MS 90000  /* … or so long if there is something else to try */
-#define ABSENT_MS 30000  /* for a static pod that does not run */
-#define STABLE_MS 2000   /* the kubelet responds before it has read all of its state */
-#define POLL_MS   250
+#define SLOW_MS    240000 /* for a program that runs, but is not ready … */
+#define EDITED_MS  90000  /* … or so long if there is something else to try */
+#define ABSENT_MS  30000  /* for a static pod that does not run */
+#define STABLE_MS  2000   /* the kubelet responds before it has read all of its state */
+#define BUSY_TRIES 2      /* a busy program may miss a request */
+#define POLL_MS    250
 
 static bool is_unit(const char *program)
 {
@@ -54,18 +55,6 @@ static bool is_running(struct repair *r, const char *program)
 }
 
 /* A new kubelet starts static pods without a backoff, and reads manifests without an API server. */
-int repair_restart_unit(struct repair *r, const char *unit)
-{
-    enum service_state state = services_state(r->ctx, unit);
-
-    if (state == SERVICE_MASKED)
-        (void)exec_systemctl(r->ctx, "unmask", unit, NULL);
-    if (state == SERVICE_MASKED || state == SERVICE_DISABLED)
-        (void)exec_systemctl(r->ctx, "enable", unit, NULL);
-    (void)exec_systemctl(r->ctx, "reset-failed", unit, NULL);
-    return exec_systemctl(r->ctx, "restart", unit, NULL);
-}
-
 static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
 {
     uint64_t began_ms = clock_ms(), failing_ms = began_ms, absent_ms = 0;
@@ -73,7 +62,7 @@ static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
     if (is_unit(program))
         (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
     if (is_unit(program) || !is_running(r, program))
-        repair_restart_unit(r, is_unit(program) ? program : "kubelet");
+        services_force_restart(r->ctx, is_unit(program) ? program : "kubelet");
     while (waiting_until(r->ctx, began_ms + limit_ms, POLL_MS)) {
         if (!is_working(r, program))
             failing_ms = clock_ms();
@@ -121,7 +110,11 @@ static bool start_with_reverts(struct repair *r, const char *program, bool has_f
 /* True: the caller has to start it. */
 static bool announce_start(struct repair *r, const char *program)
 {
-    if (is_working(r, program))
+    bool works = is_working(r, program);
+
+    for (int i = 0; !works && !r->applies && i < BUSY_TRIES && is_running(r, program); i++)
+        works = exec_pause(r->ctx, POLL_MS, NULL) == 0 && is_working(r, program);
+    if (works)
         return false;
     json_auto_t *edit = repair_find_edit(r, program);
     return r->applies ||
@@ -148,7 +141,7 @@ static int start_kubelet(struct repair *r, struct err *err)
         repair_announce(
             r, "its Node was deleted: register it again, with the labels and taints of the settings")) {
         maintenance_forget(r->ctx);
-        repair_restart_unit(r, "kubelet");
+        services_force_restart(r->ctx, "kubelet");
     }
     if (r->order.joins || !announce_start(r, "kubelet") || start_with_reverts(r, "kubelet", false))
         return 0;
@@ -207,15 +200,8 @@ int repair_start_etcd(struct repair *r, struct err *err)
 /* Sound data does not help a member that the others have removed, or left behind in an earlier repair. */
 static int start_member(struct repair *r, struct err *err)
 {
-    const struct etcd_verdict *verdict = repair_verdict_of(&r->order, r->step->node_name);
     struct planes peers;
 
-    if (!r->applies && etcd_is_damaged(verdict->state))
-        return repair_announce(r, "etcd's %s missing or damaged: set its directory aside%s",
-                               verdict->state == ETCD_LOST ? "data is" : "files are partly",
-                               r->masters.count > 1 && repair_rejoins_etcd(&r->order, r->step->node_name)
-                                   ? ", and copy the data from the other masters"
-                                   : "");
     if (r->applies && repair_rejoins_etcd(&r->order, r->step->node_name))
         return repair_rejoin_etcd(r, err);
     int rc = start_pod(r, COMPONENT_ETCD, r->masters.count > 1, err);
@@ -242,10 +228,17 @@ static int settle_data(struct repair *r, struct err *err)
 
 int repair_services(struct repair *r, struct err *err)
 {
+    const struct etcd_verdict *verdict = repair_verdict_of(&r->order, r->step->node_name);
     int rc = start_kubelet(r, err);
 
-    if (rc || !r->is_master)
+    if (rc || !verdict)
         return rc;
+    if (!r->applies && etcd_is_damaged(verdict->state))
+        return repair_announce(r, "etcd's %s missing or damaged: set its directory aside%s",
+                               verdict->state == ETCD_LOST ? "data is" : "files are partly",
+                               r->masters.count > 1 && repair_rejoins_etcd(&r->order, r->step->node_name)
+                                   ? ", and copy the data from the other masters"
+                                   : "");
     if (start_member(r, err) || (r->applies && !is_working(r, COMPONENT_API) && repair_etcd_space(r, err)) ||
         start_pod(r, COMPONENT_API, false, err) || settle_data(r, err))
         return err->code;

@@ -60,7 +60,7 @@ static const struct {
                                    .of_master = true},
     [TASK_REPAIR_HOST] = {.parts = {HOST_PARTS}},
     [TASK_REPAIR_STOP] = {{repair_stop_plane}, .of_master = true},
-    [TASK_REPAIR_REBUILD] = {{repair_rebuild_etcd}, .of_master = true},
+    [TASK_REPAIR_REBUILD] = {{repair_rebuild_etcd, repair_start_etcd, repair_list_pods}, .of_master = true},
     [TASK_REPAIR_FENCE] = {.parts = {repair_fence_pods}},
     [TASK_REPAIR_START] = {.parts = {repair_services}},
     [TASK_REPAIR_RESUME] = {.parts = {repair_resume}},

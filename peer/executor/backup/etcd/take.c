@@ -196,9 +196,10 @@ static int check_origin(struct exec_ctx *ctx, const struct record *record, struc
         !lacks_text(PARTS_PATH(&f, PARTS_ETCD), yamljson_text(system, "metadata.uid")))
         return rc;
     err_set(err, KPEER_ESTATE, "etcd was emptied after the backup of %s, so it is not backed up", made);
-    return err_hint(err,
-                    "restore its data: `sudo kpeer repair`; or, to keep it as it is, move %s/backups away",
-                    ctx->cfg->state_dir);
+    return err_hint(
+        err,
+        "restore its data: `sudo kpeer restore --to latest`; or, to keep it as it is, move %s/backups away",
+        ctx->cfg->state_dir);
 }
 
 /* etcd computes the checksum over whatever its file holds. Reading the revision checks every page. */
