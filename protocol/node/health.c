@@ -111,7 +111,7 @@ static void note_fault(struct node *n, const struct finding *f, const char *caus
     struct health *h = &n->health;
     bool same = strcmp(h->check, f->check) == 0, told = health_is_lost(h);
     if (!h->check[0] || is_of_apps(h->check) != is_of_apps(f->check) ||
-        (!same && probe_is(h->check, PROBE_ETCD)))
+        (!same && !cause[0] && probe_is(h->check, PROBE_ETCD)))
         h->since_ms = n->now_ms;
     mem_copy_text(h->check, sizeof h->check, f->check);
     mem_clip_text(h->error, sizeof h->error, f->detail);

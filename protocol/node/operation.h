@@ -45,6 +45,7 @@ struct operation {
     uint32_t expired;     /* the ID of a plan that paused for too long … */
     uint32_t dismissed;   /* … and of one that the user has canceled while it had no driver */
     uint64_t repaired_ms; /* when this host's last task of a repair ended */
+    bool repeats_check;   /* after a repair: the first one may pass with a stale Service proxy */
     char line[OPERATION_TEXT_BYTES];
 
     /* On the driver. */

@@ -88,6 +88,11 @@ static bool replaces_data(const struct step_context *c)
     return load_order(c).remedy != ETCD_KEEP;
 }
 
+static bool keeps_data(const struct step_context *c)
+{
+    return !replaces_data(c);
+}
+
 static bool is_included(const struct step_context *c)
 {
     const struct repair_order order = load_order(c);
@@ -259,7 +264,7 @@ static const struct operation_step steps[] = {
     {ON(lacks_verdict, FOR_ALL, TASK_REPAIR_EXAMINE, "checking etcd's data")},
     {ON(is_included, FOR_ALL, TASK_REPAIR_CHECK, "checking files, programs and services")},
     {FOR_CLUSTER, TASK_NONE, .judge = choose_remedy},
-    {ON(NULL, FOR_CLUSTER, TASK_REPAIR_CHECK_CLUSTER)},
+    {ON(keeps_data, FOR_CLUSTER, TASK_REPAIR_CHECK_CLUSTER)},
     {FOR_ALL, TASK_REPAIR_VERIFY, .applies = is_target, .judge = judge_undamaged},
 
     {FOR_ALL, TASK_REPAIR_KEYS, "taking the cluster's keys from a backup", .confirms = true,

@@ -70,8 +70,12 @@ static struct rpc_reply check_repaired(struct node *n)
     if (h->damage.count)
         return rpc_done(h->damage.item[0].confirmed ? KPEER_ESTATE : KPEER_ETIMEOUT,
                         h->damage.item[0].finding.detail, h->damage.item[0].finding.next);
-    if (n->work.phase == PHASE_READY && !h->check[0])
-        return rpc_done(0, "", "");
+    if (n->work.phase == PHASE_READY && !h->check[0]) {
+        if (!n->operation.repeats_check)
+            return rpc_done(0, "", "");
+        n->operation.repeats_check = false;
+        n->operation.repaired_ms = h->look_ms = n->now_ms;
+    }
     struct rpc_reply fault = check_health(n);
     if (fault.code == KPEER_EPREFLIGHT && work_failed(&n->work))
         return fault;
@@ -92,6 +96,12 @@ static struct rpc_reply check_start(const struct node *n, const struct task_orde
         return rpc_done(KPEER_EVERSION, "its kpeer is too old", "`sudo kpeer upgrade --kpeer`");
     if (type && type->expires && p->state == OPERATION_RUNNING && n->operation.expired == p->id)
         return rpc_done(KPEER_ETIMEOUT, OPERATION_EXPIRED, "");
+    for (size_t i = 0;
+         p && p->kind == OPERATION_REBOOT && checks && !order->force && i < n->health.damage.count; i++) {
+        const struct finding *f = &n->health.damage.item[i].finding; /* it would not come back */
+        if (probe_is(f->check, PROBE_FILES) || probe_is(f->check, PROBE_PROGRAMS))
+            return rpc_done(KPEER_EREFUSED, f->detail, "on that host: " PROBE_REPAIR);
+    }
     if (!n->work.joined[0] || n->work.leaving)
         return rpc_done(KPEER_ESTATE, "it is not part of the cluster", "on that host: `sudo kpeer why`");
     const struct member *source = p && order->kind == TASK_PROGRAM_TAKE ? node_member(n, &p->origin) : NULL;
@@ -254,8 +264,10 @@ static void task_result(struct node *n, const struct running *run, const struct 
         certify_end(n);
     if (run->kind == STEP_REPAIR_TASK)
         o->repaired_ms = n->now_ms;
-    if (run->kind == STEP_REPAIR_TASK && o->task.kind == TASK_REPAIR_PODS)
+    if (run->kind == STEP_REPAIR_TASK && o->task.kind == TASK_REPAIR_PODS) {
+        o->repeats_check = true;
         work_retry(n);
+    }
     set_result(n, run->id == o->parked_task.step ? &o->parked_task : &o->task,
                rpc_done(r->code, r->text, r->hint), r->blob, r->blob_bytes);
     send_reply(n);

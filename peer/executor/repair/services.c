@@ -133,10 +133,23 @@ int repair_runtime_edits(struct repair *r, struct err *err)
     return 0;
 }
 
+static void enable_unit(struct repair *r, const char *unit)
+{
+    cleanup_result struct spawn_result res = {0};
+
+    (void)exec_ask(r->ctx, TOOL_SYSTEMCTL, (const char *const[]){"", "is-enabled", unit, NULL}, ABSENT_MS,
+                   &res, NULL);
+    if (res.out && text_after(res.out, "disabled") &&
+        repair_announce(r, "%s does not start at boot: enable it", unit))
+        (void)exec_systemctl(r->ctx, "enable", unit, NULL);
+}
+
 static int start_kubelet(struct repair *r, struct err *err)
 {
     time_t since = time(NULL);
 
+    enable_unit(r, services_runtime(r->ctx));
+    enable_unit(r, "kubelet");
     if (maintenance_node_is_deleted(r->ctx) &&
         repair_announce(
             r, "its Node was deleted: register it again, with the labels and taints of the settings")) {

@@ -39,8 +39,8 @@ static int repair_cluster(struct repair *r, struct err *err)
     struct err why = {0};
 
     if (api_get(r->ctx, r->applies ? API_BRIEF | API_TEXT : API_QUICK | API_TEXT, "/readyz", NULL, &why) == 0)
-        return 0;
-    if (!r->applies && r->order.needed)
+        return repair_objects(r, err);
+    if (!r->applies && (r->order.needed || r->report[0]))
         return 0; /* the repair of the host may bring it back */
     err_set(err, KPEER_EIO, "%s", why.text);
     return err_hint(err, "`sudo kpeer repair %s`", r->step->node_name);
@@ -55,7 +55,7 @@ static const struct {
 } tasks[TASK_KIND_COUNT] = {
     [TASK_REPAIR_EXAMINE] = {{repair_examine_etcd}, .only_reports = true, .of_master = true},
     [TASK_REPAIR_CHECK] = {{HOST_PARTS, repair_services, repair_pods}, .only_reports = true},
-    [TASK_REPAIR_CHECK_CLUSTER] = {{repair_etcd_space, repair_cluster, repair_objects},
+    [TASK_REPAIR_CHECK_CLUSTER] = {{repair_etcd_space, repair_cluster},
                                    .only_reports = true,
                                    .of_master = true},
     [TASK_REPAIR_HOST] = {.parts = {HOST_PARTS}},
@@ -64,7 +64,7 @@ static const struct {
     [TASK_REPAIR_FENCE] = {.parts = {repair_fence_pods}},
     [TASK_REPAIR_START] = {.parts = {repair_services}},
     [TASK_REPAIR_RESUME] = {.parts = {repair_resume}},
-    [TASK_REPAIR_CLUSTER] = {{repair_etcd_space, repair_cluster, repair_objects}, .of_master = true},
+    [TASK_REPAIR_CLUSTER] = {{repair_etcd_space, repair_cluster}, .of_master = true},
     [TASK_REPAIR_JOIN] = {.parts = {repair_join}},
     [TASK_REPAIR_PODS] = {.parts = {check_disks, repair_pods}},
 };
