@@ -158,6 +158,7 @@ static int take_answer(const struct step_context *c, const struct rpc_reply *rep
         memcpy(order.pods, answer.pods, sizeof order.pods);
     if (verdict && answer.is_keyless)
         order.keyless |= 1U << (verdict - order.verdict);
+    order.may_reset_runtime |= answer.resets_runtime || !(c->plan->options & OPTION_ASK);
     order.joins |= answer.joins;
     order.needed |= answer.report_bytes > 0;
     store_order(c, &order);

@@ -32,10 +32,11 @@ enum etcd_remedy {
 struct repair_order {
     char host[STEP_NAME_BYTES]; /* the command sets only this; empty: its own host */
     uint64_t started_s;
-    bool needed;      /* the checks have found something */
-    bool restarts;    /* … or only that the host fails its health check */
-    bool joins;       /* the worker has lost files, and has no copies */
-    uint32_t keyless; /* likewise the masters and the CAs: a bit for each */
+    bool needed;            /* the checks have found something */
+    bool restarts;          /* … or only that the host fails its health check */
+    bool joins;             /* the worker has lost files, and has no copies */
+    uint32_t keyless;       /* likewise the masters and the CAs: a bit for each */
+    bool may_reset_runtime; /* the user has agreed that all pods of a host restart */
     enum etcd_remedy remedy;
     uint32_t source; /* that master, as an index */
     struct planes masters;
@@ -45,7 +46,7 @@ struct repair_order {
 
 struct repair_answer {
     struct etcd_verdict verdict;
-    bool joins, is_keyless;
+    bool joins, is_keyless, resets_runtime;
     const uint8_t *report; /* lines for the user; borrowed */
     size_t report_bytes;
     char pods[REPAIR_PODS_MAX];

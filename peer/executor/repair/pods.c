@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "peer/executor/api/api.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/drift/programs.h"
 #include "peer/executor/drift/state.h"
 #include "peer/executor/health/cause.h"
@@ -15,8 +16,10 @@
 #include "peer/executor/repair/node.h"
 #include "protocol/base/mem.h"
 
-#define CALL_MS  20000
-#define RECENT_S 120
+#define CALL_MS     20000
+#define STARTING_MS 20000
+#define POLL_MS     1000
+#define RECENT_S    120
 
 static bool is_garbled(struct exec_ctx *ctx, const char *path)
 {
@@ -195,26 +198,51 @@ static bool needs_new_sandbox(const json_t *pod)
            (status && strstr(status, "/sandboxes/") && !strstr(status, "\"running\":"));
 }
 
+/* Returns whether a system pod is among them. */
+static bool list_failing(struct health *h, json_t *images)
+{
+    bool has_system_pod = false;
+
+    json_decref(h->pods);
+    h->pods = NULL;
+    health_identify(h);
+    json_object_clear(images);
+    const json_t *pods = json_object_get(h->pods, "items");
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        cleanup_free char *status = json_dumps(json_object_get(pod, "status"), JSON_COMPACT);
+
+        if (!is_failing(pod) || cause_role(pod) == POD_PLANE)
+            continue;
+        has_system_pod |= needs_new_sandbox(pod);
+        if (needs_new_sandbox(pod) || (status && (strstr(status, "BackOff") || strstr(status, "Err"))))
+            add_images(pod, images);
+    }
+    return has_system_pod;
+}
+
+/* After the earlier parts, most pods are only starting. */
+static void await_system_pods(struct repair *r, struct health *h, json_t *images, uint32_t limit_ms)
+{
+    for (uint64_t until_ms = clock_ms() + limit_ms;
+         list_failing(h, images) && r->applies && waiting_until(r->ctx, until_ms, POLL_MS);)
+        ;
+}
+
+/* Verifying images is slow, so it is done only if nothing else explains a failing pod. */
 int repair_pods(struct repair *r, struct err *err)
 {
     struct step_result findings = {0};
     struct health h = {.ctx = r->ctx, .step = r->step, .result = &findings};
-    pid_t runtime = services_runtime_pid(r->ctx);
+    json_auto_t *images = json_object();
+    bool is_explained = !r->applies && r->report[0];
 
     if (!services_runtime_accepts(r->ctx) || !kubelet_responds())
         return 0; /* an earlier part has reported that */
-    health_identify(&h);
-    json_auto_t *list = h.pods;
-    json_auto_t *images = json_object();
-    const json_t *pods = json_object_get(list, "items");
-    for (size_t i = 0; i < json_array_size(pods); i++)
-        if (is_failing(json_array_get(pods, i)))
-            add_images(json_array_get(pods, i), images);
-    if (set_files_aside(r, "/var/lib/cni/{flannel,results}/*", is_garbled, err) ||
-        repair_images(r, images, err))
+    if (set_files_aside(r, "/var/lib/cni/{flannel,results}/*", is_garbled, err))
         return err->code;
-    if (runtime != services_runtime_pid(r->ctx))
-        return 0; /* all pods have just been restarted */
+    await_system_pods(r, &h, images, STARTING_MS);
+    const json_t *pods = json_object_get(h.pods, "items");
     if (pods && cni_of(r->ctx)->managed) {
         restore_reservations(r, pods);
         repair_network(r, &h);
@@ -224,5 +252,8 @@ int repair_pods(struct repair *r, struct err *err)
         if (is_failing(pod) && needs_new_sandbox(pod))
             recreate_pod(r, yamljson_text(pod, "metadata.namespace"), yamljson_text(pod, "metadata.name"));
     }
-    return 0;
+    if (r->applies)
+        await_system_pods(r, &h, images, 2 * STARTING_MS);
+    json_decref(h.pods);
+    return is_explained ? 0 : repair_images(r, images, err);
 }

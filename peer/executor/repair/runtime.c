@@ -261,6 +261,11 @@ static int propose_reset(const struct daemon *d, const char *fault, struct err *
 {
     if (refuse_shared(d, err))
         return err->code;
+    d->r->answer.resets_runtime = true;
+    if (d->r->applies && !d->r->order.may_reset_runtime) {
+        err_set(err, KPEER_EREFUSED, "%s, and restarting all of its pods needs your confirmation", fault);
+        return err_hint(err, "`sudo kpeer repair %s`", d->r->step->node_name);
+    }
     return repair_announce(d->r, "%s: " CURE, fault) ? reset_state(d, err) : 0;
 }
 
@@ -284,6 +289,7 @@ int repair_runtime(struct repair *r, struct err *err)
     if (access(MARK(r->ctx), F_OK) == 0)
         return propose_reset(&d, "a repair was interrupted", err);
     if (!services_runtime_accepts(r->ctx) || ask_cri(r->ctx, SOCKET)) {
+        r->answer.resets_runtime = true;
         if (!repair_announce(r, "containerd does not work: start it; if its state is damaged, " CURE))
             return 0;
         int code = start_daemon(r, err);

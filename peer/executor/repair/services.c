@@ -185,8 +185,9 @@ static int start_pod(struct repair *r, const char *program, bool has_fallback, s
 {
     time_t since = time(NULL);
 
+    bool is_explained = r->report[0];
     if (!announce_start(r, program))
-        return r->applies || is_working(r, program) ? 0 : repair_static_pod(r, program, err);
+        return r->applies || is_explained || !r->report[0] ? 0 : repair_static_pod(r, program, err);
     if (place_manifest(r, program, err))
         return err->code;
     if (start_with_reverts(r, program, has_fallback))
