@@ -72,6 +72,9 @@ int cmd_repair(struct call *call, struct err *err)
         show_new_notes(&op);
     if (rc)
         return rc;
+    if (!r.order.host[0])
+        return err_set(err, KPEER_EVERSION,
+                       "cannot read the result: the master has another version of kpeer");
     if (writer_is_data(&call->out))
         return writer_value_new(
             &call->out,

@@ -57,7 +57,7 @@ static bool is_running(struct repair *r, const char *program)
 /* A new kubelet starts static pods without a backoff, and reads manifests without an API server. */
 static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
 {
-    uint64_t began_ms = clock_ms(), failing_ms = began_ms, absent_ms = 0;
+    uint64_t began_ms = clock_ms(), failing_ms = began_ms, polled_ms = began_ms, absent_ms = 0;
 
     if (is_unit(program))
         (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
@@ -68,7 +68,8 @@ static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
             failing_ms = clock_ms();
         else if (!is_unit(program) || clock_ms() > failing_ms + STABLE_MS)
             return true;
-        absent_ms += is_running(r, program) ? 0 : POLL_MS;
+        absent_ms += is_running(r, program) ? 0 : clock_ms() - polled_ms;
+        polled_ms = clock_ms();
         if (absent_ms > (is_unit(program) ? 0 : ABSENT_MS))
             break;
     }
@@ -112,7 +113,7 @@ static bool announce_start(struct repair *r, const char *program)
 {
     bool works = is_working(r, program);
 
-    for (int i = 0; !works && !r->applies && i < BUSY_TRIES && is_running(r, program); i++)
+    for (int i = 0; !works && !r->applies && !r->report[0] && i < BUSY_TRIES && is_running(r, program); i++)
         works = exec_pause(r->ctx, POLL_MS, NULL) == 0 && is_working(r, program);
     if (works)
         return false;
@@ -185,7 +186,8 @@ static int start_pod(struct repair *r, const char *program, bool has_fallback, s
 {
     time_t since = time(NULL);
 
-    bool is_explained = r->report[0];
+    json_auto_t *edit = repair_find_edit(r, program);
+    bool is_explained = r->report[0] || edit;
     if (!announce_start(r, program))
         return r->applies || is_explained || !r->report[0] ? 0 : repair_static_pod(r, program, err);
     if (place_manifest(r, program, err))
