@@ -29,7 +29,7 @@ static void look_container_runtime(struct check_run *s)
                    "%s does not answer, though its socket exists", name);
     else if (name && unit_find(s->ctx, units, COUNT_OF(units), &unit) < COUNT_OF(units) && unit_runs(&unit) &&
              !unit_enabled(&unit))
-        check_tell(s, FINDING_WARN, "`sudo kpeer preflight --fix`",
+        check_tell(s, FINDING_WARN, check_repair_or(s, CHECK_FIX),
                    "the container runtime does not start at boot");
     else if (name)
         check_tell(s, FINDING_GREEN, "", "%s answers for containers", name);
@@ -84,11 +84,13 @@ static void look_kubelet_enabled(struct check_run *s)
     else if (!unit_systemd(s->ctx))
         check_tell(s, FINDING_GREEN, "", "no systemd here: kubelet is started by something else");
     else if (unit_read(s->ctx, "kubelet.service", &u, NULL))
-        check_tell(s, FINDING_WARN, "install the package kubelet", "there is no unit kubelet");
+        check_tell(s, FINDING_WARN, check_repair_or(s, "install the package kubelet"),
+                   "there is no unit kubelet");
     else if (unit_enabled(&u))
         check_tell(s, FINDING_GREEN, "", "kubelet starts at boot");
     else
-        check_tell(s, FINDING_WARN, "`sudo systemctl enable kubelet`", "kubelet does not start at boot");
+        check_tell(s, FINDING_WARN, check_repair_or(s, "`sudo systemctl enable kubelet`"),
+                   "kubelet does not start at boot");
 }
 
 /* A kubelet without a configuration only starts over and over: init and join start it. */

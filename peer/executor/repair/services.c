@@ -16,6 +16,7 @@
 #include "peer/executor/network/cni.h"
 #include "peer/executor/node/kubelet.h"
 #include "peer/executor/node/maintenance.h"
+#include "peer/executor/node/sandboxes.h"
 #include "peer/executor/node/services.h"
 #include "peer/executor/repair/node.h"
 #include "peer/executor/repair/cluster.h"
@@ -23,12 +24,13 @@
 #include "peer/executor/storage/volumes.h"
 #include "protocol/base/mem.h"
 
-#define SLOW_MS    240000 /* for a program that runs, but is not ready … */
-#define EDITED_MS  90000  /* … or so long if there is something else to try */
-#define ABSENT_MS  30000  /* for a static pod that does not run */
-#define STABLE_MS  2000   /* the kubelet responds before it has read all of its state */
-#define BUSY_TRIES 2      /* a busy program may miss a request */
-#define POLL_MS    250
+#define SLOW_MS     240000 /* for a program that runs, but is not ready … */
+#define EDITED_MS   90000  /* … or so long if there is something else to try */
+#define ABSENT_PART 3      /* of that time, for a static pod that does not run */
+#define QUERY_MS    15000
+#define STABLE_MS   2000 /* the kubelet responds before it has read all of its state */
+#define BUSY_TRIES  2    /* a busy program may miss a request */
+#define POLL_MS     250
 
 static bool is_unit(const char *program)
 {
@@ -61,6 +63,9 @@ static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
 
     if (is_unit(program))
         (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
+    /* Without etcd, an API server blocks the requests that a kubelet makes before it starts a pod. */
+    if (strcmp(program, COMPONENT_ETCD) == 0 && !is_running(r, program))
+        sandboxes_each(r->ctx, TEXTF("^" COMPONENT_API "-%s$", r->step->node_name), sandbox_end);
     if (is_unit(program) || !is_running(r, program))
         services_force_restart(r->ctx, is_unit(program) ? program : "kubelet");
     while (waiting_until(r->ctx, began_ms + limit_ms, POLL_MS)) {
@@ -70,7 +75,7 @@ static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
             return true;
         absent_ms += is_running(r, program) ? 0 : clock_ms() - polled_ms;
         polled_ms = clock_ms();
-        if (absent_ms > (is_unit(program) ? 0 : ABSENT_MS))
+        if (absent_ms > (is_unit(program) ? 0 : limit_ms / ABSENT_PART))
             break;
     }
     return false;
@@ -138,7 +143,7 @@ static void enable_unit(struct repair *r, const char *unit)
 {
     cleanup_result struct spawn_result res = {0};
 
-    (void)exec_ask(r->ctx, TOOL_SYSTEMCTL, (const char *const[]){"", "is-enabled", unit, NULL}, ABSENT_MS,
+    (void)exec_ask(r->ctx, TOOL_SYSTEMCTL, (const char *const[]){"", "is-enabled", unit, NULL}, QUERY_MS,
                    &res, NULL);
     if (res.out && text_after(res.out, "disabled") &&
         repair_announce(r, "%s does not start at boot: enable it", unit))

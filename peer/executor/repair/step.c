@@ -97,6 +97,8 @@ int repair_task(struct exec_ctx *ctx, const struct step *step, struct step_resul
 
     for (size_t i = 0; rc == 0 && i < PARTS_MAX && tasks[step->task].parts[i]; i++)
         rc = tasks[step->task].parts[i](&r, err);
+    for (struct text_lines l = {.rest = r.report}; rc && r.applies && text_next_line(&l);)
+        exec_say(ctx, NULL, -1, "%s", l.line); /* a failure has no answer */
     r.answer.report = (const uint8_t *)r.report;
     r.answer.report_bytes = strlen(r.report);
     return rc ? rc
