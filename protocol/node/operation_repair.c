@@ -158,6 +158,8 @@ static int take_answer(const struct step_context *c, const struct rpc_reply *rep
         memcpy(order.pods, answer.pods, sizeof order.pods);
     if (verdict && answer.is_keyless)
         order.keyless |= 1U << (verdict - order.verdict);
+    if (answer.edit[0] && is_target(c) && !c->plan->checked)
+        memcpy(order.edit, answer.edit, sizeof order.edit);
     order.may_reset_runtime |= answer.resets_runtime || !(c->plan->options & OPTION_ASK);
     order.joins |= answer.joins;
     order.needed |= answer.report_bytes > 0;
@@ -244,9 +246,11 @@ static int judge_undamaged(const struct step_context *c, const struct rpc_reply 
     order.needed = order.restarts = true;
     store_order(c, &order);
     add_note(c, reply->text);
-    add_note(c,
-             "no damage was found: revert the files that were edited since it last worked, and restart the "
-             "kubelet and the container runtime");
+    char note[ERR_TEXT_BYTES];
+    (void)snprintf(note, sizeof note, "no damage was found: %s%s",
+                   order.edit[0] ? "revert the edit of " : "restart the kubelet and the container runtime",
+                   order.edit);
+    add_note(c, note);
     return 0;
 }
 

@@ -18,6 +18,7 @@ static const struct schema_field order_fields[] = {
     SCHEMA_FIELD(repair_order, joins),
     SCHEMA_FIELD(repair_order, keyless),
     SCHEMA_FIELD(repair_order, may_reset_runtime),
+    SCHEMA_FIELD(repair_order, edit),
     SCHEMA_FIELD(repair_order, remedy, .max = ETCD_RESTORE),
     SCHEMA_FIELD(repair_order, source, .max = PLANES_MAX - 1),
     SCHEMA_LIST(repair_order, masters.host, masters.count, .schema = &plane_schema),
@@ -32,6 +33,7 @@ static const struct schema_field answer_fields[] = {
     SCHEMA_FIELD(repair_answer, joins),
     SCHEMA_FIELD(repair_answer, is_keyless),
     SCHEMA_FIELD(repair_answer, resets_runtime),
+    SCHEMA_FIELD(repair_answer, edit),
     SCHEMA_BLOB(repair_answer, report, report_bytes, REPAIR_PODS_MAX),
     SCHEMA_FIELD(repair_answer, pods),
 };

@@ -6,6 +6,7 @@
 #include "protocol/wire/schema.h"
 
 #define REPAIR_TIME_BYTES 24
+#define REPAIR_PATH_BYTES 256
 #define REPAIR_PODS_MAX   ((size_t)20 * 1024)
 
 /* Of one master's etcd. */
@@ -32,11 +33,12 @@ enum etcd_remedy {
 struct repair_order {
     char host[STEP_NAME_BYTES]; /* the command sets only this; empty: its own host */
     uint64_t started_s;
-    bool needed;            /* the checks have found something */
-    bool restarts;          /* … or only that the host fails its health check */
-    bool joins;             /* the worker has lost files, and has no copies */
-    uint32_t keyless;       /* likewise the masters and the CAs: a bit for each */
-    bool may_reset_runtime; /* the user has agreed that all pods of a host restart */
+    bool needed;                  /* the checks have found something */
+    bool restarts;                /* … or only that the host fails its health check */
+    bool joins;                   /* the worker has lost files, and has no copies */
+    uint32_t keyless;             /* likewise the masters and the CAs: a bit for each */
+    bool may_reset_runtime;       /* the user has agreed that all pods of a host restart */
+    char edit[REPAIR_PATH_BYTES]; /* with `restarts`, the newest edit on the host is reverted instead */
     enum etcd_remedy remedy;
     uint32_t source; /* that master, as an index */
     struct planes masters;
@@ -47,6 +49,7 @@ struct repair_order {
 struct repair_answer {
     struct etcd_verdict verdict;
     bool joins, is_keyless, resets_runtime;
+    char edit[REPAIR_PATH_BYTES];
     const uint8_t *report; /* lines for the user; borrowed */
     size_t report_bytes;
     char pods[REPAIR_PODS_MAX];

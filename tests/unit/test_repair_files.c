@@ -37,6 +37,13 @@ static const char *check_health(void)
     return result.findings[0].detail;
 }
 
+static size_t count_edits(const char *programs)
+{
+    json_auto_t *edits = repair_list_edits(&repair, programs);
+
+    return json_array_size(edits);
+}
+
 static int make_worker(void **state)
 {
     open_root();
@@ -48,6 +55,7 @@ static int make_worker(void **state)
     put_file("/state/executor/turn", "", 0600);
     put_file(KUBE_CA_CERT, ca.cert, 0644);
     put_file(PAIR, TEXTF("%s%s", ca.cert, ca.key), 0600);
+    put_file("/etc/containerd/config.toml", "version = 2\n", 0644);
     put_file(CONFIG, CONFIG_TEXT, 0644);
     put_file("/var/lib/kubelet/kubeadm-flags.env", "KUBELET_KUBEADM_ARGS=\"\"\n", 0644);
     put_file(KUBE_KUBELET,
@@ -65,6 +73,7 @@ static void test_damage_is_reported_and_set_aside(void **state)
         {CONFIG, "", "is empty"},
         {CONFIG, "a: b\n\tc: d\n", "is not valid YAML"},
         {CONFIG, "\xff\xfe", "is unreadable"},
+        {"/etc/containerd/config.toml", "version = 2\n[plugins\n", "is not valid TOML"},
         {KUBE_KUBELET, "kind: Config\n", "is not a valid kubeconfig"},
         {KUBE_CA_CERT, other.cert, "is not this cluster's CA"},
         {PAIR, TEXTF("%s%s", ca.cert, other.key), "has no valid key"},
@@ -92,17 +101,33 @@ static void test_an_edit_stays_until_it_is_reverted(void **state)
     assert_string_equal(check_health(), "");
     assert_int_equal(repair_files(&repair, &(struct err){0}), 0);
     assert_string_equal(repair.report, "");
-    assert_false(repair_revert_edit(&repair, "containerd"));
-    assert_true(repair_revert_edit(&repair, "kubelet"));
+    assert_int_equal(count_edits("containerd"), 0);
+    json_auto_t *edits = repair_list_edits(&repair, "etcd kubelet");
+    assert_true(repair_switch_edit(&repair, json_array_get(edits, 0), true));
     assert_string_equal(get_file(CONFIG), CONFIG_TEXT);
-    assert_false(repair_revert_edit(&repair, "kubelet"));
+    assert_int_equal(count_edits(NULL), 0);
+    assert_true(repair_switch_edit(&repair, json_array_get(edits, 0), false));
+    assert_string_equal(get_file(CONFIG), "kind: KubeletConfiguration\n");
+}
+
+static void test_a_new_encryption_key_is_never_reverted(void **state)
+{
+    put_file("/state/executor/custom.json", "{\"files\": {\"/etc/keys.yaml\": {}}}", 0600);
+    put_file("/etc/keys.yaml", "kind: EncryptionConfiguration\nkeys: [a]\n", 0600);
+    check_health();
+    put_file("/etc/keys.yaml", "kind: EncryptionConfiguration\nkeys: [b, a]\n", 0600);
+    assert_int_equal(count_edits(NULL), 0);
+    check_health();
+    assert_int_equal(unlink(in_root("/etc/keys.yaml")), 0);
+    assert_int_equal(repair_files(&repair, &(struct err){0}), 0);
+    assert_non_null(strstr(get_file("/etc/keys.yaml"), "[b, a]"));
 }
 
 static void test_the_change_of_a_step_is_saved_at_once(void **state)
 {
     put_file(CONFIG, "kind: KubeletConfiguration\n", 0644);
     drift_save_since(&ctx, 1);
-    assert_false(repair_revert_edit(&repair, "kubelet"));
+    assert_int_equal(count_edits(NULL), 0);
 }
 
 static void test_a_worker_without_copies_joins_again(void **state)
@@ -125,10 +150,12 @@ static void test_another_cluster_is_left_alone(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        ON_WORKER(test_damage_is_reported_and_set_aside), ON_WORKER(test_an_edit_stays_until_it_is_reverted),
-        ON_WORKER(test_the_change_of_a_step_is_saved_at_once),
-        ON_WORKER(test_a_worker_without_copies_joins_again), ON_WORKER(test_another_cluster_is_left_alone)};
+    const struct CMUnitTest tests[] = {ON_WORKER(test_damage_is_reported_and_set_aside),
+                                       ON_WORKER(test_an_edit_stays_until_it_is_reverted),
+                                       ON_WORKER(test_the_change_of_a_step_is_saved_at_once),
+                                       ON_WORKER(test_a_worker_without_copies_joins_again),
+                                       ON_WORKER(test_a_new_encryption_key_is_never_reverted),
+                                       ON_WORKER(test_another_cluster_is_left_alone)};
 
     return ca_make(time(NULL), &ca, NULL) || ca_make(time(NULL), &other, NULL) ||
            cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,9 +5,12 @@
 #include "peer/base/file.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/drift/files.h"
+#include "peer/executor/formats/parse_toml.h"
 #include "peer/executor/kube/paths.h"
 #include "peer/executor/tls/x509.h"
 #include "protocol/base/mem.h"
+
+#define DUMP_MS 15000
 
 struct candidate {
     const struct exec_ctx *ctx;
@@ -129,6 +132,16 @@ static const char *check_json(const struct candidate *c)
     return document ? NULL : "is not valid JSON";
 }
 
+/* containerd decides, because kpeer's parser is quick but does not know all of TOML. */
+static const char *check_toml(const struct candidate *c)
+{
+    if (toml_find(c->text, "version", &(struct toml_found){0}, NULL) == 0)
+        return NULL;
+    cleanup_free char *dump =
+        exec_output(c->ctx, (const char *const[]){"containerd", "config", "dump", NULL}, DUMP_MS, false);
+    return dump ? NULL : "is not valid TOML";
+}
+
 static const struct {
     const char *pattern;
     const char *(*check)(const struct candidate *c);
@@ -139,6 +152,7 @@ static const struct {
     {"*/pki/sa.pub", check_public_key},
     {"/var/lib/kubelet/pki/*.pem", check_pair},
     {"/etc/kubernetes/@(*admin|kubelet|scheduler|controller-manager).conf", check_kubeconfig},
+    {"/etc/containerd/config.toml", check_toml},
     {"*.yaml", check_yaml},
     {"/etc/cni/net.d/*", check_json},
 };

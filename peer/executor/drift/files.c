@@ -160,6 +160,11 @@ static json_t *scan_files(const struct exec_ctx *ctx, enum drift_scope scope, js
         struct tracked row = mounted;
 
         row.flags = !manifest || strstr(manifest, path) ? NEEDED : 0;
+        cleanup_text char *text = files_text(ctx, path, DRIFT_FILE_MAX);
+        if (text && strstr(text, "EncryptionConfiguration")) { /* never reverted: a new key may be in use */
+            row.program = "";
+            row.flags |= RELOADED;
+        }
         scan_file(&s, &row, path);
     }
     return s.changes;
@@ -199,7 +204,7 @@ static bool is_proven(const struct exec_ctx *ctx, const json_t *change)
     return started >= yamljson_number(change, "changed_s") && started + STABLE_S <= time(NULL);
 }
 
-/* `since` 0: those that are verified. While one file is damaged, the checks of the others may be wrong. */
+/* `since` 0: those that are verified. Without the right CA, the checks of the others may be wrong. */
 static void save_changes(const struct exec_ctx *ctx, time_t since, bool is_healthy)
 {
     json_auto_t *copies = load_copies(ctx);
@@ -211,8 +216,10 @@ static void save_changes(const struct exec_ctx *ctx, time_t since, bool is_healt
         const char *path = yamljson_text(change, "path");
         bool is_first_key = !json_object_get(change, "saved") && text_after(path, KUBE_PKI);
 
-        if (json_object_get(change, "fault"))
+        if (json_object_get(change, "fault") && strstr(path, "ca.crt"))
             return;
+        if (json_object_get(change, "fault"))
+            continue;
         if (!is_first_key &&
             !(since ? yamljson_number(change, "changed_s") >= since : is_healthy && is_proven(ctx, change)))
             continue;
@@ -264,6 +271,20 @@ static bool has_etcd_lost_files(const struct exec_ctx *ctx)
     return json_object_size(lost) > 0;
 }
 
+/* Only the kubelet can validate its configuration. */
+static void warn_of_untested(const struct exec_ctx *ctx, const json_t *changes, struct step_result *result)
+{
+    const json_t *edit = yamljson_find(changes, "path", KUBELET "/config.yaml");
+    time_t changed = yamljson_number(edit, "changed_s");
+    time_t started = json_object_get(edit, "saved") ? process_started(ctx, "kubelet") : 0;
+
+    if (started && started < changed && changed + STABLE_S < time(NULL))
+        probe_add(result, probe_finding(
+                              PROBE_FILES, FINDING_WARN,
+                              KUBELET "/config.yaml was edited, and the kubelet has not started with it yet",
+                              "test it before the next reboot does: `sudo systemctl restart kubelet`"));
+}
+
 void drift_check_files(struct exec_ctx *ctx, struct step_result *result)
 {
     json_auto_t *changes = drift_list_files(ctx, DRIFT_SAVED);
@@ -284,4 +305,6 @@ void drift_check_files(struct exec_ctx *ctx, struct step_result *result)
                       "files in " ETCD_DATA " were deleted: do not restart etcd or this host");
     if (text[0])
         probe_add(result, probe_finding(PROBE_FILES, FINDING_RED, text, NULL));
+    else
+        warn_of_untested(ctx, changes, result);
 }

@@ -178,6 +178,24 @@ static int run_etcd(struct exec_ctx *ctx, const char *const *argv, struct err *e
                : image_program_run(ctx, &program, err);
 }
 
+static long count_oom_kills(void)
+{
+    cleanup_free char *text = file_text("/proc/vmstat", (size_t)1 << 20);
+    const char *line = text ? strstr(text, "\noom_kill ") : NULL;
+
+    return line ? strtol(strchr(line, ' '), NULL, 10) : 0;
+}
+
+/* After a failure of etcd. 0: only the data explains it. */
+static int rule_out_host(struct exec_ctx *ctx, long kills_before, struct err *err)
+{
+    if (count_oom_kills() != kills_before)
+        return err_set(err, KPEER_ENOMEM, "this host ran out of memory");
+    return check_space(&(struct stat){0}, err)
+               ? err->code
+               : run_etcd(ctx, (const char *const[]){"etcd", "--version", NULL}, err);
+}
+
 static pid_t find_trial(const struct exec_ctx *ctx)
 {
     return process_find(ctx, "etcd", MARK);
@@ -187,6 +205,7 @@ static pid_t find_trial(const struct exec_ctx *ctx)
 static int question_trial(struct exec_ctx *ctx, pid_t runner, int64_t *revision, struct err *err)
 {
     struct waiting wait = waiting_quietly(START_MS, POLL_MS, NULL);
+    long kills = count_oom_kills();
     siginfo_t ended = {0};
     int rc = 0;
 
@@ -201,7 +220,7 @@ static int question_trial(struct exec_ctx *ctx, pid_t runner, int64_t *revision,
         }
         writes += found > 0 || trial.status == WEB_SERVER_ERROR; /* the alarm CORRUPT */
         if (waitid(P_PID, (id_t)runner, &ended, WEXITED | WNOHANG | WNOWAIT) != 0 || ended.si_pid)
-            return run_etcd(ctx, (const char *const[]){"etcd", "--version", NULL}, err);
+            return rule_out_host(ctx, kills, err);
         rc = waiting_pause(ctx, &wait, err, "etcd neither starts nor fails on a copy of its data");
     }
     return rc;
@@ -261,6 +280,7 @@ int trial_snapshot(struct exec_ctx *ctx, const char *directory, int64_t *revisio
     static const struct etcd_target target = {"default", "127.0.0.1", "default=https://127.0.0.1:2380",
                                               "trial",   1,           MEMBER};
     struct stat status;
+    long kills = count_oom_kills();
     bool bumped = false;
 
     *revision = 0;
@@ -276,5 +296,5 @@ int trial_snapshot(struct exec_ctx *ctx, const char *directory, int64_t *revisio
     }
     if (err->code != KPEER_EIO || file_make_dirs(MEMBER, 0700, err))
         return err->code;
-    return run_etcd(ctx, (const char *const[]){"etcd", "--version", NULL}, err);
+    return rule_out_host(ctx, kills, err);
 }

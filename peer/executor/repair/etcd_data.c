@@ -8,9 +8,11 @@
 
 #include "peer/base/file.h"
 #include "peer/executor/backup/archive/keep.h"
+#include "peer/executor/backup/rollback/rollback.h"
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
+#include "peer/executor/drift/files.h"
 #include "peer/executor/etcd/trial.h"
 #include "peer/executor/kubeadm/config/custom.h"
 #include "peer/executor/node/maintenance.h"
@@ -31,7 +33,13 @@ static int check_place(struct repair *r, struct err *err)
     json_auto_t *pod = NULL;
     cleanup_free char *mounts = file_text("/proc/self/mounts", (size_t)16 << 20);
 
-    (void)files_load(r->ctx, COMPONENT_MANIFEST(COMPONENT_ETCD), &pod, NULL);
+    json_auto_t *changes = drift_list_files(r->ctx, DRIFT_SAVED);
+    const json_t *change = yamljson_find(changes, "path", COMPONENT_MANIFEST(COMPONENT_ETCD));
+    const char *saved = yamljson_text(change, "saved.text");
+    if (!json_object_get(change, "fault"))
+        (void)files_load(r->ctx, COMPONENT_MANIFEST(COMPONENT_ETCD), &pod, NULL);
+    if (!pod && files_load(r->ctx, COMPONENT_PARKED(COMPONENT_ETCD), &pod, NULL))
+        (void)yamljson_load_first(saved, strlen(saved), &pod, NULL);
     const char *path =
         yamljson_text(yamljson_find(yamljson_at(pod, "spec.volumes"), "name", "etcd-data"), "hostPath.path");
     if (*path && !text_is_one_of(path, (const char *const[]){ETCD_DATA, ETCD_DATA "/", NULL}))
@@ -56,6 +64,8 @@ static int find_backup(struct repair *r, struct etcd_verdict *verdict, struct er
 
         if (rc == KPEER_ENOSPC || (rc == 0 && trial_snapshot(r->ctx, parts.path, &verdict->revision, err)))
             return err->code;
+        if (verdict->revision && rollback_check_encryption(r->ctx, &parts, err) == KPEER_EREFUSED)
+            repair_announce(r, "warning: %s", err->text);
         if (verdict->revision || !can_open)
             mem_clip_text(verdict->backup, sizeof verdict->backup, yamljson_text(item, "made"));
     }

@@ -5,7 +5,6 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/controlplane/component.h"
-#include "peer/executor/controlplane/plane.h"
 #include "peer/executor/drift/files.h"
 #include "peer/executor/repair/parts.h"
 #include "peer/executor/tls/ca.h"
@@ -31,46 +30,56 @@ static bool is_parked(const struct repair *r, const json_t *change)
 }
 
 /* The kubelet rotates its certificate only behind a symbolic link. */
-static int restore_copy(struct repair *r, const json_t *change, const char *to, struct err *err)
+static int write_copy(struct repair *r, const char *path, const json_t *copy, const char *to, struct err *err)
 {
-    const char *link = yamljson_text(change, "saved.link");
+    const char *link = yamljson_text(copy, "link");
     const char *linked = TEXTF("%.*s%s", *link == '/' ? 0 : (int)(strrchr(to, '/') + 1 - to), to, link);
 
-    if (repair_set_aside(r, yamljson_text(change, "path"), err) ||
-        (*link && repair_set_aside(r, linked, err)))
+    if (repair_set_aside(r, path, err) || (*link && repair_set_aside(r, linked, err)))
         return err->code;
-    if (!yamljson_at(change, "saved.text"))
+    if (!yamljson_at(copy, "text"))
         return 0;
-    if (files_put(r->ctx, *link ? linked : to, yamljson_text(change, "saved.text"),
-                  (mode_t)yamljson_number(change, "saved.mode"), err))
+    if (files_put(r->ctx, *link ? linked : to, yamljson_text(copy, "text"),
+                  (mode_t)yamljson_number(copy, "mode"), err))
         return err->code;
     return *link && symlink(link, exec_at(r->ctx, to)) != 0 ? err_errno(err, errno, "cannot create %s", to)
                                                             : 0;
 }
 
-json_t *repair_find_edit(const struct repair *r, const char *program)
+json_t *repair_list_edits(const struct repair *r, const char *programs)
 {
     json_auto_t *changes = list_changes(r);
-    json_t *newest = NULL;
+    json_t *edits = json_array();
 
     for (size_t i = 0; i < json_array_size(changes); i++) {
         json_t *change = json_array_get(changes, i);
+        const char *program = yamljson_text(change, "program");
+        size_t at = 0;
 
-        if (yamljson_is(change, "program", program) && json_object_get(change, "saved") &&
-            !json_object_get(change, "fault") &&
-            yamljson_number(change, "changed_s") >= yamljson_number(newest, "changed_s"))
-            newest = change;
+        while (yamljson_number(json_array_get(edits, at), "changed_s") > yamljson_number(change, "changed_s"))
+            at++;
+        if (*program && (!programs || strstr(programs, program)) && json_object_get(change, "saved") &&
+            !json_object_get(change, "fault"))
+            json_array_insert(edits, at, change);
     }
-    return json_incref(newest);
+    return edits;
 }
 
-bool repair_revert_edit(struct repair *r, const char *program)
+static void reload_program(struct repair *r, const char *program)
 {
-    json_auto_t *edit = repair_find_edit(r, program);
-    const char *path = yamljson_text(edit, "path");
+    if (!repair_is_unit(program))
+        return;
+    (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
+    (void)exec_systemctl(r->ctx, "try-restart", program, NULL); /* later parts check the result */
+}
 
-    return edit && restore_copy(r, edit, path, &(struct err){0}) == 0 &&
-           repair_announce(r, "reverted %s to its last working version", path);
+bool repair_switch_edit(struct repair *r, const json_t *edit, bool reverts)
+{
+    const char *path = yamljson_text(edit, "path");
+    int rc = write_copy(r, path, json_object_get(edit, reverts ? "saved" : "now"), path, &(struct err){0});
+
+    reload_program(r, yamljson_text(edit, "program"));
+    return rc == 0;
 }
 
 /* After `kubeadm reset`, the user may have made this host part of another cluster. */
@@ -117,8 +126,9 @@ static int replace_file(struct repair *r, const json_t *change, struct err *err)
     const char *path = yamljson_text(change, "path");
 
     if (json_object_get(change, "saved"))
-        return restore_copy(
-            r, change, is_manifest(change) ? COMPONENT_PARKED(yamljson_text(change, "program")) : path, err);
+        return write_copy(r, path, json_object_get(change, "saved"),
+                          is_manifest(change) ? COMPONENT_PARKED(yamljson_text(change, "program")) : path,
+                          err);
     r->answer.joins |= !r->is_master;
     if (!r->is_master)
         return 0;
@@ -153,7 +163,10 @@ int repair_files(struct repair *r, struct err *err)
     static const char *const units[] = {"containerd", "kubelet"};
     const struct etcd_verdict *verdict = repair_verdict_of(&r->order, r->step->node_name);
     json_auto_t *programs = json_object();
+    json_auto_t *edits = repair_list_edits(r, NULL);
+    const json_t *suspect = r->order.restarts ? yamljson_find(edits, "path", r->order.edit) : NULL;
 
+    mem_clip_text(r->answer.edit, sizeof r->answer.edit, yamljson_text(edits, "0.path"));
     if (check_cluster(r, err))
         return err->code;
     if ((!announce_faults(r) && !r->order.restarts) || !r->applies)
@@ -162,16 +175,12 @@ int repair_files(struct repair *r, struct err *err)
     if ((verdict && verdict->state == ETCD_LOST && component_park(r->ctx, COMPONENT_API, err)) ||
         replace_damaged(r, programs, err) || exec_sync(r->ctx, err))
         return err->code;
-    for (size_t i = 0; i < COUNT_OF(units); i++) {
-        while (r->order.restarts && repair_revert_edit(r, units[i]))
-            ;
-        if (r->order.restarts || json_object_get(programs, units[i])) { /* later parts check the result */
-            (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
-            (void)exec_systemctl(r->ctx, "try-restart", units[i], NULL);
-        }
-    }
-    for (size_t i = 0; r->order.restarts && i < PLANE_PODS; i++)
-        while (repair_revert_edit(r, plane_pods[i].name))
-            ;
+    if (suspect)
+        return repair_switch_edit(r, suspect, true)
+                   ? 0
+                   : err_set(err, KPEER_EIO, "cannot revert %s", r->order.edit);
+    for (size_t i = 0; i < COUNT_OF(units); i++)
+        if (r->order.restarts || json_object_get(programs, units[i]))
+            reload_program(r, units[i]);
     return 0;
 }

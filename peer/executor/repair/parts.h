@@ -11,11 +11,17 @@
 /* Replaces the damaged files. Manifests stay parked until repair_services. */
 repair_part repair_files;
 
-/* Reverts the newest edit among the files of a program. False: there is none. */
-bool repair_revert_edit(struct repair *r, const char *program);
+/* A new array of the edits among the files of these programs (NULL: all), the newest first. Its items are
+ * those of drift_list_files. */
+json_t *repair_list_edits(const struct repair *r, const char *programs);
 
-/* That edit, as an item of drift_list_files, which the caller releases; NULL: there is none. */
-json_t *repair_find_edit(const struct repair *r, const char *program);
+/* Reverts one of them, or applies it again. False: the file cannot be written. */
+bool repair_switch_edit(struct repair *r, const json_t *edit, bool reverts);
+
+static inline bool repair_is_unit(const char *program)
+{
+    return strcmp(program, "kubelet") == 0 || strcmp(program, "containerd") == 0;
+}
 
 /* ---- regenerate.c: for files of which this host has no copy ---- */
 

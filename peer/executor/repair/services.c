@@ -1,6 +1,6 @@
 /*
- * Gets the runtime, the kubelet and the control plane running, in this order. A program that does not start
- * loses its edits, the newest first.
+ * Gets the runtime, the kubelet and the control plane running, in this order. An edit is reverted only if
+ * the program starts without it, and does not start with it.
  */
 #include "peer/base/file.h"
 #include "peer/executor/api/api.h"
@@ -32,14 +32,9 @@
 #define BUSY_TRIES  2    /* a busy program may miss a request */
 #define POLL_MS     250
 
-static bool is_unit(const char *program)
-{
-    return strcmp(program, "kubelet") == 0 || strcmp(program, "containerd") == 0;
-}
-
 static bool is_working(struct repair *r, const char *program)
 {
-    if (is_unit(program))
+    if (repair_is_unit(program))
         return *program == 'k' ? kubelet_responds() : services_runtime_accepts(r->ctx);
     if (!files_exists(r->ctx, COMPONENT_MANIFEST(program)))
         return false;
@@ -52,8 +47,8 @@ static bool is_working(struct repair *r, const char *program)
 
 static bool is_running(struct repair *r, const char *program)
 {
-    return is_unit(program) ? services_state(r->ctx, program) == SERVICE_RUNS
-                            : component_runs(r->ctx, program);
+    return repair_is_unit(program) ? services_state(r->ctx, program) == SERVICE_RUNS
+                                   : component_runs(r->ctx, program);
 }
 
 /* A new kubelet starts static pods without a backoff, and reads manifests without an API server. */
@@ -61,21 +56,21 @@ static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
 {
     uint64_t began_ms = clock_ms(), failing_ms = began_ms, polled_ms = began_ms, absent_ms = 0;
 
-    if (is_unit(program))
+    if (repair_is_unit(program))
         (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
     /* Without etcd, an API server blocks the requests that a kubelet makes before it starts a pod. */
     if (strcmp(program, COMPONENT_ETCD) == 0 && !is_running(r, program))
         sandboxes_each(r->ctx, TEXTF("^" COMPONENT_API "-%s$", r->step->node_name), sandbox_end);
-    if (is_unit(program) || !is_running(r, program))
-        services_force_restart(r->ctx, is_unit(program) ? program : "kubelet");
+    if (repair_is_unit(program) || !is_running(r, program))
+        services_force_restart(r->ctx, repair_is_unit(program) ? program : "kubelet");
     while (waiting_until(r->ctx, began_ms + limit_ms, POLL_MS)) {
         if (!is_working(r, program))
             failing_ms = clock_ms();
-        else if (!is_unit(program) || clock_ms() > failing_ms + STABLE_MS)
+        else if (!repair_is_unit(program) || clock_ms() > failing_ms + STABLE_MS)
             return true;
         absent_ms += is_running(r, program) ? 0 : clock_ms() - polled_ms;
         polled_ms = clock_ms();
-        if (absent_ms > (is_unit(program) ? 0 : limit_ms / ABSENT_PART))
+        if (absent_ms > (repair_is_unit(program) ? 0 : limit_ms / ABSENT_PART))
             break;
     }
     return false;
@@ -87,7 +82,7 @@ static int report_failure(struct repair *r, const char *program, time_t since, s
 
     if (exec_pause(r->ctx, 0, err))
         return err->code;
-    if (is_unit(program))
+    if (repair_is_unit(program))
         last_words_kubelet(r->ctx, since, said);
     else
         last_words_pod(r->ctx, TEXTF("kube-system_%s-", program), since, said);
@@ -99,18 +94,40 @@ static int report_failure(struct repair *r, const char *program, time_t since, s
     return err_hint(err, "fix that, then: `sudo kpeer repair %s`", r->step->node_name);
 }
 
+/* A static pod also needs the kubelet and the runtime. */
+static json_t *list_suspects(const struct repair *r, const char *program)
+{
+    return repair_list_edits(r, repair_is_unit(program) ? program : TEXTF("%s kubelet containerd", program));
+}
+
+/* Without the edits from `first` to before `end`. If that does not help, they are applied again. */
+static bool try_without(struct repair *r, const char *program, const json_t *edits, size_t first, size_t end)
+{
+    if (exec_pause(r->ctx, 0, NULL))
+        return false;
+    for (size_t i = first; i < end; i++) {
+        exec_say(r->ctx, NULL, -1, "starting %s without the edit of %s", program,
+                 yamljson_text(json_array_get(edits, i), "path"));
+        (void)repair_switch_edit(r, json_array_get(edits, i), true);
+    }
+    bool works = try_start(r, program, EDITED_MS);
+    for (size_t i = first; i < end; i++)
+        if (works || !repair_switch_edit(r, json_array_get(edits, i), false))
+            repair_announce(r, "reverted %s to its last working version",
+                            yamljson_text(json_array_get(edits, i), "path"));
+    return works;
+}
+
 static bool start_with_reverts(struct repair *r, const char *program, bool has_fallback)
 {
-    for (unsigned attempt = 1;; attempt++) {
-        json_auto_t *edit = repair_find_edit(r, program);
+    json_auto_t *edits = list_suspects(r, program);
+    size_t count = json_array_size(edits);
 
-        exec_say(r->ctx, NULL, -1, "starting %s%s", program,
-                 attempt > 1 ? TEXTF(", attempt %u", attempt) : "");
-        if (try_start(r, program, edit || has_fallback ? EDITED_MS : SLOW_MS))
-            return true;
-        if (exec_pause(r->ctx, 0, NULL) || !repair_revert_edit(r, program))
-            return false;
-    }
+    exec_say(r->ctx, NULL, -1, "starting %s", program);
+    bool works = try_start(r, program, count || has_fallback ? EDITED_MS : SLOW_MS);
+    for (size_t i = 0; !works && i < count; i++)
+        works = try_without(r, program, edits, i, i + 1);
+    return works || (count > 1 && try_without(r, program, edits, 0, count));
 }
 
 /* True: the caller has to start it. */
@@ -122,19 +139,20 @@ static bool announce_start(struct repair *r, const char *program)
         works = exec_pause(r->ctx, POLL_MS, NULL) == 0 && is_working(r, program);
     if (works)
         return false;
-    json_auto_t *edit = repair_find_edit(r, program);
-    return r->applies ||
-           repair_announce(
-               r, "%s is not working: start it%s", program,
-               edit ? TEXTF(", and if that fails, revert the edit of %s", yamljson_text(edit, "path")) : "");
+    json_auto_t *edits = list_suspects(r, program);
+    char paths[ERR_HINT_BYTES] = "";
+    for (size_t i = 0; i < json_array_size(edits); i++)
+        text_append(paths, sizeof paths, " or ", "%s", yamljson_text(json_array_get(edits, i), "path"));
+    return r->applies || repair_announce(r, "%s is not working: start it%s%s", program,
+                                         paths[0] ? ", and if that fails, revert the edit of " : "", paths);
 }
 
 int repair_runtime_edits(struct repair *r, struct err *err)
 {
-    json_auto_t *edit = repair_find_edit(r, "containerd");
+    json_auto_t *edits = list_suspects(r, "containerd");
 
     (void)err;
-    if (edit && announce_start(r, "containerd"))
+    if (json_array_size(edits) && announce_start(r, "containerd"))
         (void)start_with_reverts(r, "containerd", false);
     return 0;
 }
@@ -191,8 +209,8 @@ static int start_pod(struct repair *r, const char *program, bool has_fallback, s
 {
     time_t since = time(NULL);
 
-    json_auto_t *edit = repair_find_edit(r, program);
-    bool is_explained = r->report[0] || edit;
+    json_auto_t *edits = list_suspects(r, program);
+    bool is_explained = r->report[0] || json_array_size(edits);
     if (!announce_start(r, program))
         return r->applies || is_explained || !r->report[0] ? 0 : repair_static_pod(r, program, err);
     if (place_manifest(r, program, err))

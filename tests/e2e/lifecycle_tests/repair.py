@@ -196,6 +196,16 @@ def wrong_flag(bed: Bed) -> None:
     bed.cure(bed.master, must_act=False)
 
 
+def wrong_pod_path(bed: Bed) -> None:
+    """The newer, harmless edit stays."""
+    manifest = f"{MANIFESTS}/etcd.yaml"
+    bed.master.sh("sed -i 's,/manifests$,/manifest,' /var/lib/kubelet/config.yaml; systemctl restart kubelet").expect(0)
+    wait_until("etcd stops", lambda: not bed.master.pods("etcd"), SECONDS)
+    bed.master.sh(f"echo '# mine' >> {manifest}").expect(0)
+    bed.cure(bed.master)
+    assert "# mine" in bed.master.get(manifest)
+
+
 def no_space(bed: Bed) -> None:
     with full_disk(bed.master):
         bed.write_until_refused()
@@ -266,6 +276,7 @@ ONE_MASTER: dict[str, Case] = {
     "newer-claim": newer_claim,
     "power-cut": power_cut,
     "wrong-flag": wrong_flag,
+    "wrong-pod-path": wrong_pod_path,
     "slow-start": slow_start,
     "full-disk": no_space,
 }

@@ -29,6 +29,9 @@ int rollback_open(struct exec_ctx *ctx, struct step *step, json_t **item, struct
 /* The EncryptionConfiguration of a customization, in base64; "" if the control plane mounts none. */
 const char *rollback_encryption_file(const json_t *custom);
 
+/* KPEER_EREFUSED: that of an open backup is not the current one. */
+int rollback_check_encryption(struct exec_ctx *ctx, const struct parts_folder *parts, struct err *err);
+
 /* Reads what has to stay current into the object `saved`. */
 int rollback_save(struct exec_ctx *ctx, json_t *saved, struct err *err);
 

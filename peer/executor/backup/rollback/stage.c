@@ -91,7 +91,7 @@ const char *rollback_encryption_file(const json_t *custom)
     return "";
 }
 
-static int check_encryption(struct exec_ctx *ctx, const struct parts_folder *parts, struct err *err)
+int rollback_check_encryption(struct exec_ctx *ctx, const struct parts_folder *parts, struct err *err)
 {
     json_auto_t *then = NULL, *now = NULL;
 
@@ -176,7 +176,7 @@ int rollback_stage(struct exec_ctx *ctx, const struct step *step, struct step_re
     struct step opened = *step;
     bool failed = rollback_open(ctx, &opened, &chosen, &parts, &result->backup, err) ||
                   check_version(ctx, &parts, err) ||
-                  (!staging->force && check_encryption(ctx, &parts, err)) ||
+                  (!staging->force && rollback_check_encryption(ctx, &parts, err)) ||
                   (!staging->dry_run && store_order(ctx, &opened, chosen, &parts, err));
     sodium_memzero(&opened, sizeof opened);
     return failed ? err->code : 0;
