@@ -56,6 +56,17 @@ void health_controllers(struct health *h)
                  health_fail(h, PROBE_CONTROLLERS, NULL, "%s", c->fault);
 }
 
+/* The log of an etcd that was killed ends with its routine work. */
+static bool ends_without_error(const char *log)
+{
+    bool is_routine = false;
+
+    for (struct text_lines l = {.rest = log}; text_next_line(&l);)
+        is_routine = !l.line[0] ? is_routine
+                                : text_after(l.line, "{\"level\":\"info\"") || strstr(l.line, "gRPC-gateway");
+    return is_routine && !strstr(log, "\"level\":\"error\"") && !strstr(log, "\"level\":\"fatal\"");
+}
+
 /* A log that is older than the manifest is of another pod. Without a log, the kubelet could not start one. */
 static void find_error(struct exec_ctx *ctx, const struct component *c, time_t changed, struct pod_failure *f)
 {
@@ -65,6 +76,8 @@ static void find_error(struct exec_ctx *ctx, const struct component *c, time_t c
     cleanup_free char *log = last_words_read_newest(ctx, TEXTF("%s_%s_", f->space, f->name), c->name, since);
     if (log)
         cause_take_log(f, log);
+    if (log && !f->known && ends_without_error(log))
+        snprintf(f->error, sizeof f->error, "it has stopped without logging an error");
     if (f->error[0])
         return;
     last_words_kubelet_about(ctx, since, c->name, said);
