@@ -11,13 +11,13 @@
 #include "peer/report/advice.h"
 #include "protocol/check/probe.h"
 
-#define ANSWER_MS  5000
-#define LIMIT_MS   30000 /* the master that acts may be another one by now */
-#define WATCH_MS   ((uint32_t)30 * 60 * 1000)
-#define LOOK_MS    1000
+#define ANSWER_MS   5000
+#define LIMIT_MS    30000 /* the master that acts may be another one by now */
+#define WATCH_MS    ((uint32_t)30 * 60 * 1000)
+#define LOOK_MS     1000
 #define TITLE_WIDTH 8
-#define DRAW_MS    100
-#define SETTLED_MS 20000 /* what is told for so long is so */
+#define DRAW_MS     100
+#define SETTLED_MS  20000 /* what is told for so long is so */
 
 static void print_masters(const struct writer *out, const json_t *masters, const json_t *members)
 {

@@ -426,14 +426,14 @@ static void health_result(struct node *n, const struct running *run, const struc
     disk_note(n, &r->health.disk);
     images_note(n, r);
     publish_fault(n);
+    if (h->damage.count)
+        h->look_ms = n->now_ms + n->cfg.health_ms / LASTING_TIMES;
     if (health_is_lost(h) && is_of_apps(h->check))
         h->look_ms = n->now_ms + n->cfg.health_ms / LASTING_TIMES;
     else if (h->of_proven && !h->passed)
         h->look_ms = h->began_ms + n->cfg.health_ms / AGAIN_TIMES;
     else if (h->check[0] || has_new_warning)
         h->look_ms = soon_ms(n);
-    else if (h->damage.count)
-        h->look_ms = n->now_ms + n->cfg.health_ms / LASTING_TIMES;
     if (!h->check[0] && n->now_ms >= h->repair_ms)
         h->repairs = 0; /* it has lasted */
     if (health_is_lost(h) && h->recovered && is_other_fault(h)) {

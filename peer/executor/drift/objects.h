@@ -14,8 +14,9 @@
 #include "peer/executor/base/context.h"
 
 #define OBJECTS_MISSING "is missing"
-#define OBJECTS_STAMP   "/run/kpeer-objects" /* the last check's result; without it, the next one is complete \
-                                              */
+#define OBJECTS_STAMP                                                                                        \
+    "/run/kpeer-objects" /* the last check's result; without it, the next one is complete                    \
+                          */
 
 /* Each may need those before it. */
 enum system_component {

@@ -17,11 +17,11 @@
 #include "peer/executor/network/policy.h"
 #include "protocol/base/mem.h"
 
-#define CANARY   PROBE_PATH "/services/" PROBE_NAME
-#define BACKENDS PROBE_PATH "/endpoints/" PROBE_NAME
-#define SERVERS  "/api/v1/namespaces/default/endpoints/kubernetes"
+#define CANARY       PROBE_PATH "/services/" PROBE_NAME
+#define BACKENDS     PROBE_PATH "/endpoints/" PROBE_NAME
+#define SERVERS      "/api/v1/namespaces/default/endpoints/kubernetes"
 #define UNAUTHORIZED 401
-#define API_PORT 6443
+#define API_PORT     6443
 /* The port follows from the time, so several masters agree on it. */
 #define PORT_S     15
 #define PORT_FIRST 10000
