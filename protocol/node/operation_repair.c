@@ -31,6 +31,16 @@ static void add_note(const struct step_context *c, const char *text)
     operation_add_notes(c, text, strlen(text));
 }
 
+/* Otherwise the plan would wait for them, and run long after its command has given up. */
+static bool has_most_masters(const struct node *n)
+{
+    size_t alive = 0;
+
+    for (size_t i = 0; i < n->member_count; i++)
+        alive += masters_has(n, &n->member[i]->id) && node_lives(n->member[i]);
+    return alive > n->masters.list.count / 2;
+}
+
 static int admit_host(const struct step_context *c, struct err *err)
 {
     struct repair_order order = load_order(c);
@@ -45,6 +55,10 @@ static int admit_host(const struct step_context *c, struct err *err)
     if (!node_lives(target)) {
         err_set(err, KPEER_EREFUSED, "kpeer on %s does not respond", target->profile.name);
         return err_hint(err, "switch it on, or on %s: `sudo kpeer up`", target->profile.name);
+    }
+    if (!has_most_masters(c->n)) {
+        err_set(err, KPEER_ETIMEOUT, "most of the masters do not respond");
+        return err_hint(err, "switch them on, " OPERATION_REPEAT);
     }
     order = (struct repair_order){.started_s = (uint64_t)c->n->wall_ms / 1000};
     memcpy(order.host, target->profile.name, sizeof order.host);
@@ -181,11 +195,17 @@ static int note_failure(const struct step_context *c, const struct rpc_reply *re
 static int check_unknown(const struct step_context *c, struct repair_order *order, struct err *err)
 {
     for (size_t i = 0; i < c->plan->host_count && !(c->plan->options & OPTION_FORCE); i++) {
-        const struct operation_host *host = &c->plan->host[i];
+        struct operation_host *host = &c->plan->host[i];
         const struct etcd_verdict *verdict = repair_verdict_of(order, host->name);
 
-        if (!verdict || verdict->state != ETCD_UNKNOWN || !(host->skipped || c->plan->checked))
+        if (!verdict || verdict->state != ETCD_UNKNOWN)
             continue;
+        if (!c->plan->checked && operation_is_alive(&(struct step_context){c->n, c->plan, host})) {
+            host->skipped = false; /* it may have returned since the start */
+            add_note(c, "not all masters could check their data yet; the following applies only if theirs is "
+                        "damaged too");
+            continue;
+        }
         err_set(err, KPEER_EREFUSED, "%s may have etcd's newest data, but %s", host->name,
                 host->skipped ? "does not respond" : "cannot check it");
         return err_hint(err, "%s, " OPERATION_REPEAT ". If its data is permanently lost, add --force",
