@@ -110,6 +110,11 @@ void tell_step(void *ctx, const struct content_note *note)
         path_of(h, CONTENT_INCOMING, &note->item[0], path);
         change_byte(path);
     }
+    if (note->word == CONTENT_HERE && h->restarts_one_file) {
+        path_of(h, CONTENT_INCOMING, &note->item[0], path);
+        assert_int_equal(truncate(path, 0), 0);
+        h->restarts_one_file = false;
+    }
     assert_int_equal(content_encode(note, &bytes, &n, NULL), 0);
     assert_int_equal(send(h->agent_fd, bytes, n, MSG_NOSIGNAL), n);
     free(bytes);

@@ -28,6 +28,7 @@ struct host {
     atomic_bool done;
     int code;
     bool changes_what_came; /* its agent was taken over */
+    bool restarts_one_file;
     char said[8192];
 };
 

@@ -224,6 +224,19 @@ static void test_an_agent_that_changes_what_came(void **state)
     close_group();
 }
 
+static void test_a_transfer_that_restarts_while_the_step_reads_it(void **state)
+{
+    open_group(2);
+    want(0);
+    run_group();
+    host[1].restarts_one_file = true;
+    want(1);
+    run_group();
+    assert_false(host[1].restarts_one_file);
+    assert_int_equal(count_had(&host[1]), FILES);
+    close_group();
+}
+
 static void test_full_disks(void **state)
 {
     open_group(2);
@@ -351,6 +364,7 @@ int main(void)
         cmocka_unit_test(test_a_member_with_a_changed_byte),
         cmocka_unit_test(test_own_files_with_a_changed_byte),
         cmocka_unit_test(test_an_agent_that_changes_what_came),
+        cmocka_unit_test(test_a_transfer_that_restarts_while_the_step_reads_it),
         cmocka_unit_test(test_full_disks),
         cmocka_unit_test(test_a_limit),
         cmocka_unit_test(test_no_link_is_followed),

@@ -18,6 +18,7 @@ struct get {
     uint64_t began_ms, moved_ms, said_ms;
     uint64_t bytes, done_bytes, partial_bytes;
     size_t taken;
+    bool retried[CONTENT_ITEMS_MAX];
     struct content_note note;
 };
 
@@ -97,7 +98,10 @@ static void take_item(struct get *g, size_t i)
     uint64_t ms = g->note.took_ms ? g->note.took_ms : 1;
     if (store_take(g->ctx, item, &why)) {
         exec_say(g->ctx, "download", -1, "%s from %s: %s", name, g->note.from, why.text);
-        settle_item(g, i, LEFT);
+        /* A repeated request that crosses the agent's reply makes the agent write the file again. */
+        if (g->retried[i])
+            settle_item(g, i, LEFT);
+        g->retried[i] = true;
         return;
     }
     g->taken++;
