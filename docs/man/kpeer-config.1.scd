@@ -56,7 +56,14 @@ refused while an operation is in progress. With *-o json*: _documents_.
 *--force*
 	With *apply*: also accept missing and older files, and store changes that it cannot make.
 
-It takes the agent's flags, listed in *kpeer-up*(1), to show their effect. For global flags, see *kpeer*(1).
+*--dry-run*
+	With *set*, *unset* and *apply*: check and show the change, but do not make it.
+
+*--mirror* _name_
+	With *apply*: check the file against this mirror's image repository.
+
+*print* and *validate* take the agent's flags, listed in *kpeer-up*(1), to show their effect.
+For global flags, see *kpeer*(1).
 
 # EXIT STATUS
 

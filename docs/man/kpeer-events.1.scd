@@ -157,7 +157,7 @@ For global flags, see *kpeer*(1).
 Print the last ten minutes, then follow:
 
 ```
-sudo kpeer events --since 10m
+sudo kpeer events --since 10m # continues until ^C
 ```
 
 Failures so far, as JSON:

@@ -90,6 +90,10 @@ exits with 1 if an object or a volume failed. Repeat it to complete the restore,
 *--force*
 	With *--to*: skip workers that do not respond, and accept a changed EncryptionConfiguration.
 
+*--bundle* _file_
+	At an offline site: first unpack this file of *kpeer-bundle*(1), and take restic, the other packages and the images
+	from it. It must have the backup's version of Kubernetes.
+
 *--yes*
 	Do not ask for confirmation.
 

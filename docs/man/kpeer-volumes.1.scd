@@ -83,7 +83,8 @@ reason. Run *give* and *remove* on the volume's host. Both refuse a volume that 
 
 *--force*
 	*move*, *restore*: continue even if a pod cannot run on _host_, a pod or Job would be lost, a PodDisruptionBudget forbids the
-	eviction, or less than 15% of the kubelet's disk would stay free.
+	eviction, or less than 15% of the kubelet's disk would stay free. *restore* also skips its check that all
+	claims together have space.
 
 *--yes*
 	Do not ask for confirmation.

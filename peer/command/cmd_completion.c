@@ -52,13 +52,20 @@ static struct value flag_value(const struct command_option *o)
 
 static struct value argument_value(const struct command *c)
 {
-    /* A placeholder such as VERSION has no values to offer. */
-    char *words = TEXTF("%s", isupper((unsigned char)*c->args) ? "" : c->args);
+    char *words = COMMAND_ARGS(c);
 
-    if (strcmp(c->args, "HOST") == 0)
+    if (strcmp(words, "HOST") == 0)
         return (struct value){" words=$(" MEMBERS ")", "HOST:_kpeer_members", " -a '(" MEMBERS ")'"};
-    if (text_after(c->args, "FILE"))
+    if (text_after(words, "FILE"))
         return (struct value){BASH_FILES("f"), "FILE:_files", " -F"};
+    if (text_after(words, "KEY="))
+        return (struct value){" [[ ${COMP_LINE-} =~ =[^\\ ]*$ ]] && return; compopt -o nospace 2> /dev/null; "
+                              "words=$(" KEYS " | sed s/$/=/)",
+                              "KEY:{compadd -S = $(" KEYS ")}", " -a '(" KEYS ")='"};
+    if (text_after(words, "KEY"))
+        return (struct value){" words=$(" KEYS ")", "KEY:{compadd $(" KEYS ")}", " -a '(" KEYS ")'"};
+    if (isupper((unsigned char)*words)) /* a placeholder such as VERSION has no values to offer */
+        *words = '\0';
     for (char *bar = words; (bar = strchr(bar, '|')) != NULL;)
         *bar = ' ';
     return word_value(words, false);
@@ -69,6 +76,14 @@ static void put_commands(FILE *to)
     for (size_t i = 0; i < command_count; i++)
         fprintf(to, "%s ", command_table[i].name);
     fputs("help", to);
+}
+
+/* Patterns for a case statement that matches any subcommand. */
+static void put_subcommands(FILE *to, const char *separator)
+{
+    for (size_t i = 0, n = 0; command_at(i); i++)
+        if (strchr(command_at(i)->name, ' '))
+            fprintf(to, "%s'%s'", n++ ? separator : "", command_at(i)->name);
 }
 
 /* Text within single quotes; `escape` names characters that want a backslash there. */
@@ -86,31 +101,26 @@ static void put_quoted(FILE *to, const char *text, const char *escape)
 
 /* ---- bash ---- */
 
-/* Each flag once: it means the same with every command that takes it. */
-static void bash_values(FILE *to)
+static void bash_command(FILE *to, const struct command *c)
 {
-    json_auto_t *seen = json_object();
+    struct command_options all = command_options(c, false);
 
-    for (size_t i = 0; i < command_count; i++) {
-        struct command_options all = command_options(&command_table[i], false);
-
-        for (const struct command_option *o = all.of; o < all.of + all.count; o++) {
-            if (!o->arg || json_object_get(seen, o->name))
-                continue;
-            json_object_set_new(seen, o->name, json_true());
-            fprintf(to, "        --%s%s)%s ;;\n", o->name, o->letter ? TEXTF(" | -%c", o->letter) : "",
-                    flag_value(o).bash);
-        }
-    }
+    for (const struct command_option *o = all.of; o < all.of + all.count; o++)
+        if (o->arg)
+            fprintf(to, "        '%s':--%s:*%s)%s ;;\n", c->name, o->name,
+                    o->letter ? TEXTF(" | '%s':-%c:*", c->name, o->letter) : "", flag_value(o).bash);
+    fprintf(to, "        '%s':*:-*) words='", c->name);
+    for (size_t k = 0; k < all.count; k++)
+        fprintf(to, " --%s", all.of[k].name);
+    fprintf(to, "' ;;\n        '%s':*)%s ;;\n", c->name, argument_value(c).bash);
 }
 
 static void put_bash(FILE *to)
 {
-
     fputs("# bash completion of kpeer, made by: kpeer completion bash\n\n"
           "_kpeer() {\n"
           "    local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD - 1]} "
-          "command=${COMP_WORDS[1]-} words=''\n"
+          "command=${COMP_WORDS[1]-} words='' word\n"
           "    COMPREPLY=()\n"
           "    # \"=\" is a word of its own here.\n"
           "    if [ \"$cur\" = = ]; then\n"
@@ -122,34 +132,16 @@ static void put_bash(FILE *to)
           "        mapfile -t COMPREPLY < <(compgen -W '",
           to);
     put_commands(to);
-    fputs("' -- \"$cur\")\n        return\n    fi\n    case $prev in\n", to);
-    bash_values(to);
-    fputs("        *)\n            case $command:$cur in\n", to);
-    for (size_t i = 0; i < command_count; i++) {
-        const struct command *c = &command_table[i];
-        struct command_options all = command_options(c, false);
-
-        fprintf(to, "                %s:-*) words='", c->name);
-        for (size_t k = 0; k < all.count; k++)
-            fprintf(to, " --%s", all.of[k].name);
-        fputs("' ;;\n", to);
-        if (c->run == cmd_config)
-            fputs("                config:*)\n"
-                  "                    words='print set unset validate export apply'\n"
-                  "                    case $COMP_CWORD:${COMP_WORDS[2]-} in\n"
-                  "                        2:*) ;;\n"
-                  "                        *:set) [[ ${COMP_LINE-} =~ =[^\\ ]*$ ]] && return\n"
-                  "                            compopt -o nospace 2> /dev/null; words=$(" KEYS
-                  " | sed s/$/=/) ;;\n"
-                  "                        *:unset) words=$(" KEYS ") ;;\n"
-                  "                    esac ;;\n",
-                  to);
-        else if (c->args)
-            fprintf(to, "                %s:*)%s ;;\n", c->name, argument_value(c).bash);
-    }
-    fputs("                help:*) words='", to);
+    fputs("' -- \"$cur\")\n        return\n    fi\n"
+          "    for word in \"${COMP_WORDS[@]:2:COMP_CWORD-2}\"; do\n        case \"$command $word\" in ",
+          to);
+    put_subcommands(to, " | ");
+    fputs(") command+=\" $word\" ;; esac\n    done\n    case $command:$prev:$cur in\n", to);
+    for (size_t i = 0; command_at(i); i++)
+        bash_command(to, command_at(i));
+    fputs("        help:*) words='", to);
     put_commands(to);
-    fputs("' ;;\n            esac\n            ;;\n    esac\n"
+    fputs("' ;;\n    esac\n"
           "    mapfile -t COMPREPLY < <(compgen -W \"$words\" -- \"$cur\")\n"
           "}\n\ncomplete -F _kpeer kpeer\n",
           to);
@@ -182,9 +174,6 @@ static void put_zsh(FILE *to)
           "_kpeer_members() {\n    local -a members\n"
           "    members=(${(f)\"$(kpeer completion members 2> /dev/null)\"})\n"
           "    compadd -a members\n}\n\n"
-          "_kpeer_settings() {\n    case $line[1] in\n"
-          "        set) compadd -S = $(" KEYS ") ;;\n        unset) compadd $(" KEYS ") ;;\n"
-          "        *) _files ;;\n    esac\n}\n\n"
           "_kpeer() {\n    local -a commands\n    commands=(\n",
           to);
     for (size_t i = 0; i < command_count; i++) {
@@ -194,19 +183,21 @@ static void put_zsh(FILE *to)
     }
     fputs("        'help:what a command does and takes'\n    )\n"
           "    if (( CURRENT == 2 )); then\n        _describe command commands\n        return\n    fi\n"
-          "    local command=$words[2]\n    shift words\n    (( CURRENT-- ))\n    case $command in\n",
+          "    local command=$words[2] i\n    shift words\n    (( CURRENT-- ))\n"
+          "    for (( i = 2; i < CURRENT; i++ )); do\n        case \"$command $words[i]\" in ",
           to);
-    for (size_t i = 0; i < command_count; i++) {
-        const struct command *c = &command_table[i];
+    put_subcommands(to, " | ");
+    fputs(") command+=\" $words[i]\"; words[i]=(); (( CURRENT-- )) ;; esac\n    done\n    case $command in\n",
+          to);
+    for (size_t i = 0; command_at(i); i++) {
+        const struct command *c = command_at(i);
         struct command_options all = command_options(c, false);
 
-        fprintf(to, "        %s)\n            _arguments -s", c->name);
+        fprintf(to, "        '%s')\n            _arguments -s", c->name);
         for (size_t k = 0; k < all.count; k++)
             zsh_flag(to, &all.of[k]);
-        if (c->args)
-            fprintf(to, " \\\n                '1:%s'", argument_value(c).zsh);
-        if (c->run == cmd_config)
-            fputs(" \\\n                '*:setting:_kpeer_settings'", to);
+        if (*COMMAND_ARGS(c))
+            fprintf(to, " \\\n                '%c:%s'", c->max_args > 1 ? '*' : '1', argument_value(c).zsh);
         fputs("\n            ;;\n", to);
     }
     fputs("        help) _describe command commands ;;\n    esac\n}\n\n"
@@ -226,7 +217,14 @@ static void fish_about(FILE *to, const char *text)
 
 static void put_fish(FILE *to)
 {
-    fputs("# fish completion of kpeer, made by: kpeer completion fish\n\ncomplete -c kpeer -f\n", to);
+    fputs("# fish completion of kpeer, made by: kpeer completion fish\n\nfunction _kpeer_is\n"
+          "    set -l words (commandline -opc)\n    set -l name $words[2]\n    for word in $words[3..]\n"
+          "        contains -- \"$name $word\" ",
+          to);
+    put_subcommands(to, " ");
+    fputs("; and set name \"$name $word\"\n    end\n    test \"$name\" = \"$argv\"\nend\n\ncomplete -c kpeer "
+          "-f\n",
+          to);
     for (size_t i = 0; i < command_count; i++) {
         fprintf(to, "complete -c kpeer -n __fish_use_subcommand -a %s", command_table[i].name);
         fish_about(to, command_table[i].summary);
@@ -236,17 +234,13 @@ static void put_fish(FILE *to)
           to);
     put_commands(to);
     fputs("'\n", to);
-    for (size_t i = 0; i < command_count; i++) {
-        const struct command *c = &command_table[i];
+    for (size_t i = 0; command_at(i); i++) {
+        const struct command *c = command_at(i);
         struct command_options all = command_options(c, false);
-        const char *start = TEXTF("complete -c kpeer -n '__fish_seen_subcommand_from %s'", c->name);
+        const char *start = TEXTF("complete -c kpeer -n '_kpeer_is %s'", c->name);
 
-        if (c->args)
+        if (*COMMAND_ARGS(c))
             fprintf(to, "%s%s\n", start, argument_value(c).fish);
-        if (c->run == cmd_config)
-            fputs("complete -c kpeer -n '__fish_seen_subcommand_from set' -a '(" KEYS ")='\n"
-                  "complete -c kpeer -n '__fish_seen_subcommand_from unset' -a '(" KEYS ")'\n",
-                  to);
         for (const struct command_option *o = all.of; o < all.of + all.count; o++) {
             fprintf(to, "%s -l %s%s", start, o->name, o->letter ? TEXTF(" -s %c", o->letter) : "");
             if (o->arg)

@@ -189,30 +189,69 @@ static int validate_named_file(struct call *call, struct err *err)
     return code ? code : validate_config(call, file, err);
 }
 
-int cmd_config(struct call *call, struct err *err)
+static int run_validate(struct call *call, struct err *err)
 {
-    const char *what = call->args[0];
-
-    if (strcmp(what, "set") == 0 || strcmp(what, "unset") == 0)
-        return config_set_command(call, err);
-    if (call->arg_count > 2)
-        return err_set(err, KPEER_EINVAL, "config: \"%.40s\" is an extra argument", call->args[2]);
-    if (strcmp(what, "apply") == 0 || (strcmp(what, "export") == 0 && call->arg_count == 1))
-        return config_apply(call, err);
-    if (call->arg_count > 1 && strcmp(what, "validate") == 0 && !is_kpeer_file(call->args[1]))
-        return validate_named_file(call, err);
-    if (call->arg_count > 1) {
-        err_set(err, KPEER_EINVAL,
-                "config: only apply and validate take a file, with kubeadm's configuration");
-        if (strcmp(what, "export") == 0)
-            return err_hint(err, "`sudo kpeer config export > %s`", call->args[1]);
-        return err_hint(err, "`kpeer config %s --config %s`", what, call->args[1]);
-    }
-    if (strcmp(what, "print") == 0)
-        return print_config(call, err);
-    if (strcmp(what, "validate") == 0)
+    if (call->arg_count == 1)
         return validate_config(call, NULL, err);
-    err_set(err, KPEER_EINVAL, "config: \"%.40s\" is not one of print, set, unset, validate, export, apply",
-            what);
-    return err_hint(err, "`kpeer config --help`");
+    if (!is_kpeer_file(call->args[1]))
+        return validate_named_file(call, err);
+    err_set(err, KPEER_EINVAL, "config validate: the argument must be a file with kubeadm's configuration");
+    return err_hint(err, "`kpeer config validate --config %s`", call->args[1]);
 }
+
+#define UP_FLAGS                                                                                             \
+    "key-file trust-subnet interface subnet role expect masters name no-fix timeout seed cni "               \
+    "backup-repository backup-credentials"
+
+const struct command cmd_config[] = {
+    {.name = "config print",
+     .summary = "show each setting's value, source and scope",
+     .run = print_config,
+     .takes_agent_flags = true,
+     .ignores = "force skip-unreachable",
+     .example = "  kpeer config print -o wide\n  kpeer config print -o yaml > kpeer.yaml"},
+    {.name = "config set",
+     .summary = "change the cluster's settings, on any member",
+     .run = config_set_command,
+     .args = "KEY=VALUE...",
+     .min_args = 1,
+     .max_args = COMMAND_SETTINGS_MAX,
+     .settings = "dry-run",
+     .ignores = "force skip-unreachable mirror " UP_FLAGS,
+     .example = "  sudo kpeer config set backup.repository=/mnt/usb/kpeer"},
+    {.name = "config unset",
+     .summary = "return settings of the cluster to their defaults",
+     .run = config_set_command,
+     .args = "KEY...",
+     .min_args = 1,
+     .max_args = COMMAND_SETTINGS_MAX,
+     .settings = "dry-run",
+     .ignores = "force skip-unreachable mirror " UP_FLAGS,
+     .example = "  sudo kpeer config unset backup.repository"},
+    {.name = "config validate",
+     .summary = "check kpeer.yaml, and kubeadm.yaml or FILE; exit 2 on an error",
+     .run = run_validate,
+     .args = "FILE",
+     .max_args = 1,
+     .takes_agent_flags = true,
+     .ignores = "force skip-unreachable",
+     .example = "  kpeer config validate --config kpeer.yaml"},
+    {.name = "config export",
+     .summary = "print the kubeadm configuration that is in effect",
+     .run = config_apply,
+     .ignores = "force skip-unreachable mirror dry-run " UP_FLAGS,
+     .example = "  sudo kpeer config export > kubeadm.yaml"},
+    {.name = "config apply",
+     .summary = "apply kubeadm's configuration to the running cluster",
+     .run = config_apply,
+     .args = "FILE",
+     .max_args = 1,
+     .flags = FLAGS({"force", NULL, "even if a missing or older file removes settings"},
+                    {"skip-unreachable", NULL, "leave out workers that do not respond"}),
+     .settings = "dry-run mirror",
+     .ignores = UP_FLAGS,
+     .about = "Applies FILE (default: /etc/kpeer/kubeadm.yaml) and /etc/kpeer/patches, one host at a time. "
+              "Rolls back a change that breaks a component. --dry-run only shows the differences.",
+     .example = "  sudo kpeer config apply --dry-run"},
+    {0},
+};

@@ -150,30 +150,51 @@ static int run_verb(struct call *call, const struct verb *verb, struct step_resu
     return code ? code : local_outcome(res, err);
 }
 
-int cmd_images(struct call *call, struct err *err)
+static int run_images(struct call *call, struct err *err)
 {
     cleanup_step struct step_result res = {0};
-    const struct verb *verb = NULL;
-    int code;
+    const struct verb *verb = verbs;
 
-    if (strcmp(call->args[0], "load") == 0)
-        return images_load(call, err);
-    if (strcmp(call->args[0], "remove") == 0)
-        return images_remove(call, err);
-    for (size_t i = 0; i < COUNT_OF(verbs); i++)
-        if (strcmp(verbs[i].word, call->args[0]) == 0)
-            verb = &verbs[i];
-    if (!verb) {
-        err_set(err, KPEER_EINVAL, "images: unknown word \"%.40s\"", call->args[0]);
-        return err_hint(err, "use list, load, remove, pull or verify, for example: `kpeer images list`");
-    }
-    if (call->arg_count > 1)
-        return err_set(err, KPEER_EINVAL, "images %s: unexpected argument \"%.40s\"", verb->word,
-                       call->args[1]);
     if (command_flag(call, "loaded"))
-        return verb->kind == STEP_IMAGES_LIST
-                   ? images_list_loaded(call, err)
-                   : err_set(err, KPEER_EINVAL, "--loaded applies only to images list");
-    code = run_verb(call, verb, &res, err);
+        return images_list_loaded(call, err);
+    while (strcmp(verb->word, call->args[0]) != 0)
+        verb++;
+    int code = run_verb(call, verb, &res, err);
     return code ? code : show_answer(call, verb, &res, err);
 }
+
+const struct command cmd_images[] = {
+    {.name = "images list",
+     .summary = "show which images this host needs and has",
+     .run = run_images,
+     .flags = FLAGS({"worker", NULL, "only the images that a worker needs"},
+                    {"loaded", NULL, "list the loaded images, and which hosts have them"}),
+     .example = "  kpeer images list\n  sudo kpeer images list --loaded"},
+    {.name = "images load",
+     .summary = "put a Docker or OCI archive on all present and future hosts",
+     .run = images_load,
+     .args = "FILE [NAME:TAG]",
+     .min_args = 1,
+     .max_args = 2,
+     .ignores = "loaded",
+     .example = "  sudo kpeer images load app.tar\n  docker save app:1 | sudo kpeer images load -"},
+    {.name = "images remove",
+     .summary = "remove loaded images from all hosts",
+     .run = images_remove,
+     .args = "IMAGE...",
+     .min_args = 1,
+     .max_args = 15,
+     .ignores = "loaded",
+     .example = "  sudo kpeer images remove app:1"},
+    {.name = "images pull",
+     .summary = "get missing images from archives, a mirror or their registry",
+     .run = run_images,
+     .flags = FLAGS({"worker", NULL, "only the images that a worker needs"}),
+     .example = "  sudo kpeer images pull --worker"},
+    {.name = "images verify",
+     .summary = "compare the images with images.second; exit 1 unless all match",
+     .run = run_images,
+     .flags = FLAGS({"worker", NULL, "only the images that a worker needs"}),
+     .example = "  sudo kpeer images verify -o json"},
+    {0},
+};

@@ -150,18 +150,37 @@ static int show_key(struct call *call, struct err *err)
     return code;
 }
 
-int cmd_key(struct call *call, struct err *err)
+static int rotate_key(struct call *call, struct err *err)
 {
-    const char *what = call->args[0];
-
-    if (strcmp(what, "generate") == 0)
-        return generate_key(call, err);
-    if (strcmp(what, "import") == 0)
-        return import_key(call, err);
-    if (strcmp(what, "show") == 0)
-        return show_key(call, err);
-    if (strcmp(what, "rotate") == 0)
-        return rotation_ask(call, "rotate", NULL, err);
-    err_set(err, KPEER_EINVAL, "key: \"%.40s\" is not one of generate, import, show, rotate", what);
-    return err_hint(err, "`kpeer key --help`");
+    return rotation_ask(call, "rotate", NULL, err);
 }
+
+const struct command cmd_key[] = {
+    {.name = "key generate",
+     .summary = "write a new group key",
+     .run = generate_key,
+     .flags = FLAGS({"force", NULL, "replace the existing key"},
+                    {"passphrase", NULL, "derive the key from a passphrase (prompt or standard input)"},
+                    {"exact", NULL, "use the passphrase exactly as typed, with all spaces and symbols"}),
+     .settings = "key-file",
+     .example = "  sudo kpeer key generate\n  sudo kpeer key generate --passphrase"},
+    {.name = "key import",
+     .summary = "read the key from KPEER_KEY, the terminal or standard input",
+     .run = import_key,
+     .flags = FLAGS({"force", NULL, "replace the existing key"}),
+     .settings = "key-file",
+     .ignores = "passphrase exact",
+     .example = "  sudo kpeer key import"},
+    {.name = "key show",
+     .summary = "print the group key",
+     .run = show_key,
+     .settings = "key-file",
+     .ignores = "force passphrase exact",
+     .example = "  sudo kpeer key show --key-file /root/group.key"},
+    {.name = "key rotate",
+     .summary = "give all members a new key, and wait until they use it",
+     .run = rotate_key,
+     .ignores = "force passphrase exact key-file",
+     .example = "  sudo kpeer key rotate"},
+    {0},
+};

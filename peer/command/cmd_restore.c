@@ -18,6 +18,7 @@
 #include "peer/command/operate.h"
 #include "peer/command/restore_anew.h"
 #include "peer/command/restore_namespace.h"
+#include "peer/command/sources.h"
 #include "peer/command/volumes_list.h"
 #include "peer/command/volumes_restore.h"
 #include "peer/config/keysource.h"
@@ -398,6 +399,8 @@ int cmd_restore(struct call *call, struct err *err)
         return err_hint(err, "`sudo kpeer restore --to BACKUP`");
     }
     if (restore_namespace_check(call, err) || (to && operate_need_root(call, err)))
+        return err->code;
+    if (command_flag(call, "bundle") && sources_use_bundle(call, command_flag(call, "bundle"), err))
         return err->code;
     int code = file ? copy_in(call, file, &s, err) : 0;
     if (!code && (file ? !to && backup_lock_of(s.lock) : call->cfg.executor.backup_repository[0] != '\0'))

@@ -2,16 +2,15 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/base/volumes.h"
 #include "peer/command/command.h"
+#include "peer/command/operate.h"
 #include "peer/command/volumes_list.h"
 #include "peer/command/volumes_move.h"
 #include "peer/command/volumes_restore.h"
-#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/migration.h"
 
@@ -24,6 +23,18 @@ static int check_claim(const char *claim, struct err *err)
         return 0;
     err_set(err, KPEER_EINVAL, "invalid claim \"%.100s\"", claim);
     return err_hint(err, "write it as NAMESPACE/NAME, such as default/data");
+}
+
+/* The volume that the first argument names; NULL after an error. */
+static const char *read_volume(const struct call *call, struct err *err)
+{
+    const char *name = call->args[1], *id = text_after(name, PREFIX) ? name + strlen(PREFIX) : name;
+    if (!apps_is_volume(id)) {
+        err_set(err, KPEER_EINVAL, "invalid volume name \"%.100s\"", name);
+        err_hint(err, "to list the names: `sudo kpeer volumes`");
+        return NULL;
+    }
+    return operate_need_root(call, err) ? NULL : id;
 }
 
 /* Opens the store for a volume that no claim and no pod uses. Close the store also after a failure. */
@@ -64,8 +75,11 @@ static void notify_master(const struct call *call)
 }
 
 /* The new name cuts every tie to the old PersistentVolume, also in backups. */
-static int give_volume(struct call *call, const char *id, const char *claim, struct err *err)
+static int give_volume(struct call *call, struct err *err)
 {
+    const char *claim = call->args[2], *id = check_claim(claim, err) ? NULL : read_volume(call, err);
+    if (!id)
+        return err->code;
     struct volume_store store = {.fd = -1};
     struct volume record = {.flags = VOLUME_RETAIN};
     mem_clip_text(record.claim, sizeof record.claim, claim);
@@ -99,11 +113,12 @@ static int confirm_removal(const struct call *call, const char *id, struct err *
                            err);
 }
 
-static int remove_volume(struct call *call, const char *id, struct err *err)
+static int remove_volume(struct call *call, struct err *err)
 {
+    const char *id = read_volume(call, err);
     struct volume_store store = {.fd = -1};
     char path[PATH_MAX];
-    int code = confirm_removal(call, id, err);
+    int code = id ? confirm_removal(call, id, err) : err->code;
     if (!code)
         code = open_unbound(&store, id, err);
     if (!code) {
@@ -139,42 +154,50 @@ static int restore_volumes(struct call *call, struct err *err)
     return volumes_restore(call, many ? NULL : claim, call->arg_count > 2 ? call->args[2] : "", err);
 }
 
-int cmd_volumes(struct call *call, struct err *err)
+static int move_volume(struct call *call, struct err *err)
 {
-    if (call->arg_count > 0 && strcmp(call->args[0], "restore") == 0)
-        return restore_volumes(call, err);
-    if (command_flag(call, "from") || command_flag(call, "only") || command_flag(call, "missing") ||
-        command_flag(call, "all"))
-        return err_set(err, KPEER_EINVAL,
-                       "--from, --only, --missing and --all are only for: kpeer volumes restore");
-    if (call->arg_count == 3 && strcmp(call->args[0], "move") == 0) {
-        const char *claim = TEXTF("%s%s", strchr(call->args[1], '/') ? "" : "default/", call->args[1]);
-        return check_claim(claim, err) ? err->code : volumes_move_claim(call, claim, call->args[2], err);
-    }
-    if (command_flag(call, "dry-run") || command_flag(call, "force"))
-        return err_set(err, KPEER_EINVAL,
-                       "--dry-run and --force are only for: kpeer volumes move, and kpeer volumes restore");
-    if (call->arg_count == 0)
-        return volumes_list(call, err);
-    bool gives = strcmp(call->args[0], "give") == 0 && call->arg_count == 3;
-    if (!gives && (strcmp(call->args[0], "remove") != 0 || call->arg_count != 2)) {
-        err_set(err, KPEER_EINVAL, "volumes: invalid arguments");
-        return err_hint(err, "`sudo kpeer volumes`, `sudo kpeer volumes move NAMESPACE/CLAIM HOST`, "
-                             "`sudo kpeer volumes give VOLUME NAMESPACE/CLAIM`, or "
-                             "`sudo kpeer volumes remove VOLUME`");
-    }
-    const char *name = call->args[1];
-    const char *id = strncmp(name, PREFIX, strlen(PREFIX)) == 0 ? name + strlen(PREFIX) : name;
-    if (!apps_is_volume(id)) {
-        err_set(err, KPEER_EINVAL, "invalid volume name \"%.100s\"", name);
-        return err_hint(err, "to list the names: `sudo kpeer volumes`");
-    }
-    int code = gives ? check_claim(call->args[2], err) : 0;
-    if (!code && geteuid() != 0) {
-        err_set(err, KPEER_EREFUSED, "only root can change volumes");
-        return err_hint(err, HINT_AS_ROOT);
-    }
-    if (code)
-        return code;
-    return gives ? give_volume(call, id, call->args[2], err) : remove_volume(call, id, err);
+    const char *claim = TEXTF("%s%s", strchr(call->args[1], '/') ? "" : "default/", call->args[1]);
+    return check_claim(claim, err) ? err->code : volumes_move_claim(call, claim, call->args[2], err);
 }
+
+#define FORCE "even if a pod is lost or cannot run there, a budget forbids it, or the disk gets nearly full"
+
+const struct command cmd_volumes[] = {
+    {.name = "volumes give",
+     .summary = "on the volume's host: reserve unclaimed data for a claim",
+     .run = give_volume,
+     .args = "VOLUME NAMESPACE/CLAIM",
+     .min_args = 2,
+     .max_args = 2,
+     .ignores = "yes",
+     .example = "  sudo kpeer volumes give local-0123456789ab shop/data-db-0"},
+    {.name = "volumes move",
+     .summary = "move a claim's data and pods to another host",
+     .run = move_volume,
+     .args = "NAMESPACE/CLAIM HOST",
+     .min_args = 2,
+     .max_args = 2,
+     .flags = FLAGS({"dry-run", NULL, "only run the checks"}, {"force", NULL, FORCE}, FLAG_YES),
+     .example = "  sudo kpeer volumes move shop/data-db-0 node3"},
+    {.name = "volumes remove",
+     .summary = "on the volume's host: delete unclaimed data",
+     .run = remove_volume,
+     .args = "VOLUME",
+     .min_args = 1,
+     .max_args = 1,
+     .flags = FLAGS(FLAG_YES),
+     .example = "  sudo kpeer volumes remove local-0123456789ab"},
+    {.name = "volumes restore",
+     .summary = "get a claim's data from the backup repository",
+     .run = restore_volumes,
+     .args = "NAMESPACE/CLAIM [HOST]",
+     .max_args = 2,
+     .flags =
+         FLAGS({"dry-run", NULL, "only run the checks"},
+               {"force", NULL, FORCE "; skips the check that all claims have space"},
+               {"from", "BACKUP", "the backup's time, or its start (default: the newest)"},
+               {"only", NULL, "not the other claims of the same pod"},
+               {"missing", NULL, "every claim whose data is lost"}, {"all", NULL, "every claim"}, FLAG_YES),
+     .example = "  sudo kpeer volumes restore shop/data-db-0\n  sudo kpeer volumes restore --missing"},
+    {0},
+};

@@ -15,6 +15,7 @@
 #include "protocol/base/err.h"
 
 #define COMMAND_SETTINGS_MAX 64
+#define COMMAND_ARGS_BYTES   100
 #define COMMAND_BUNDLE_ARGS  200
 #define COMMAND_DETACHED     130 /* exit status of `up` and `leave` after ^C, as a shell would have it */
 
@@ -25,29 +26,39 @@ struct command_flag {
     const char *doc; /* NULL: left out of help */
 };
 
+#define FLAGS(...) ((const struct command_flag[]){__VA_ARGS__, {NULL, NULL, NULL}})
+#define FLAG_YES                                                                                             \
+    {                                                                                                        \
+        "yes", NULL, "do not ask for confirmation"                                                           \
+    }
+
 struct call;
 
 struct command {
-    const char *name;
+    const char *name;    /* of a subcommand: "volumes move" */
     const char *summary; /* one line */
     const char *section; /* the heading in help, of this command and those after it; may be NULL */
-    const char *args;    /* "show|generate|rotate"; NULL: none */
+    const char *args;    /* "FILE [IMAGE...]"; NULL: none */
     const struct command_flag *flags; /* ended by a NULL name; may be NULL */
-    const char *about;                /* a paragraph for its help */
+    const char *about;                /* a paragraph for its help; NULL: the summary */
     const char *example;              /* lines of examples */
+    const char *settings;             /* the settings' flags that it takes: "key-file dry-run" */
+    const char *ignores;              /* flags without effect that a release accepted: they cause a warning */
+    const struct command *subcommands; /* ended by a NULL name; then `run` may be NULL */
     int min_args, max_args;
     bool takes_agent_flags;                         /* those of scope CONFIG_AGENT */
-    bool takes_key_file;                            /* of them, --key-file alone */
     bool no_config;                                 /* works without reading the configuration */
     bool no_data;                                   /* prints what is no data: -o json and yaml are refused */
     int (*run)(struct call *call, struct err *err); /* 0, a code, or a positive exit status of its own */
 };
 
-extern const struct command command_table[];
+extern const struct command command_table[], cmd_config[], cmd_images[], cmd_key[], cmd_volumes[];
 extern const size_t command_count;
 
 struct call {
     const struct command *command;
+    const struct command *parent; /* of a subcommand, whose word is args[0]; else NULL */
+    char ignored[200];            /* the given flags that have no effect: "--force, --yes" */
     struct config cfg;
     struct writer out;                                   /* to standard output, as -o says */
     const char *config_file;                             /* --config, or NULL */
@@ -120,7 +131,13 @@ struct command_options {
     struct command_option of[48];
 };
 
-const struct command *command_find(const char *name); /* NULL: there is none */
+/* Commands, each followed by its subcommands. NULL: there is none. */
+const struct command *command_at(size_t index);
+const struct command *command_find(const char *name);
+
+/* Its arguments as help shows them, or its subcommands: "give|move". Empty: none. */
+#define COMMAND_ARGS(command) command_args(command, (char[COMMAND_ARGS_BYTES]){0})
+char *command_args(const struct command *command, char out[static COMMAND_ARGS_BYTES]);
 
 /* All flags that the command takes, in the order of its help. `hidden`: also those that help leaves out. */
 struct command_options command_options(const struct command *command, bool hidden);
@@ -136,11 +153,8 @@ int cmd_backup(struct call *call, struct err *err);
 int cmd_bundle(struct call *call, struct err *err);
 int cmd_cancel(struct call *call, struct err *err);
 int cmd_completion(struct call *call, struct err *err);
-int cmd_config(struct call *call, struct err *err);
 int cmd_events(struct call *call, struct err *err);
 int cmd_evict(struct call *call, struct err *err);
-int cmd_images(struct call *call, struct err *err);
-int cmd_key(struct call *call, struct err *err);
 int cmd_kubeconfig(struct call *call, struct err *err);
 int cmd_leave(struct call *call, struct err *err);
 int cmd_masters(struct call *call, struct err *err);
@@ -157,7 +171,6 @@ int cmd_status(struct call *call, struct err *err);
 int cmd_up(struct call *call, struct err *err);
 int cmd_verify(struct call *call, struct err *err);
 int cmd_version(struct call *call, struct err *err);
-int cmd_volumes(struct call *call, struct err *err);
 int cmd_why(struct call *call, struct err *err);
 
 #endif

@@ -1,6 +1,8 @@
 /* Help, written from the tables. */
+#include <ctype.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/command/command.h"
 #include "peer/report/advice.h"
 
@@ -26,34 +28,28 @@ static void put_flag(FILE *to, const struct command_option *o)
     fputc('\n', to);
 }
 
-/* The settings' flags are told where they are typed most. */
-static void put_own_flags(FILE *to, const struct command *c)
+static void put_summary(FILE *to, const char *word, const char *summary)
 {
-    bool up = c->run == cmd_up || c->run == cmd_agent;
-    struct command_options all = command_options(c, false);
-
-    if (!up && !c->takes_key_file && !(c->flags && c->flags->doc)) {
-        if (c->takes_agent_flags)
-            fputs("\nTakes the flags of kpeer up.\n", to);
-        return;
-    }
-    fputs("\nFlags:\n", to);
-    for (size_t i = 0; i < all.count; i++)
-        if (!all.of[i].common && (!all.of[i].key || up || c->takes_key_file))
-            put_flag(to, &all.of[i]);
-    if (c->takes_agent_flags && !up)
-        fputs("and those of kpeer up.\n", to);
+    fprintf(to, "  %-12s", word);
+    advice_put_text(to, WIDTH, 14, summary);
+    fputc('\n', to);
 }
 
 static void help_command(FILE *to, const struct command *c)
 {
+    struct command_options all = command_options(c, false);
+
     fprintf(to, "usage: kpeer %s [flags]", c->name);
-    if (c->args)
-        fprintf(to, c->min_args ? " %s" : " [%s]", c->args);
+    if (*COMMAND_ARGS(c))
+        fprintf(to, c->min_args ? " %s" : " [%s]", COMMAND_ARGS(c));
     fputs("\n\n", to);
-    advice_put_text(to, WIDTH, 0, c->about);
-    fputc('\n', to);
-    put_own_flags(to, c);
+    advice_put_text(to, WIDTH, 0, c->about ? c->about : TEXTF("%c%s.", toupper(*c->summary), c->summary + 1));
+    fputs(c->subcommands ? "\n\nSubcommands, each with its own --help:\n" : "\n", to);
+    for (const struct command *sub = c->subcommands; sub && sub->name; sub++)
+        put_summary(to, sub->name + strlen(c->name) + 1, sub->summary);
+    fputs(all.of[0].common ? "" : "\nFlags:\n", to);
+    for (size_t i = 0; !all.of[i].common; i++)
+        put_flag(to, &all.of[i]);
     fprintf(to, "\n%sFlags of every command: kpeer --help\n\nExamples:\n%s\n",
             c->no_data ? "" : "-o json and -o yaml print machine-readable output.\n", c->example);
 }
@@ -63,9 +59,7 @@ static void put_commands(FILE *to)
     for (const struct command *c = command_table; c < command_table + command_count; c++) {
         if (c->section)
             fprintf(to, "\n%s:\n", c->section);
-        fprintf(to, "  %-12s", c->name);
-        advice_put_text(to, WIDTH, 14, c->summary);
-        fputc('\n', to);
+        put_summary(to, c->name, c->summary);
     }
 }
 

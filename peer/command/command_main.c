@@ -96,6 +96,8 @@ static int run_command(struct call *call, char *const *env, struct err *err)
     folders_set(&call->cfg, command_table, command_count);
     for (size_t at = 0; !call->command->no_config && config_unknown_variable(env, &at, err);)
         fprintf(stderr, "kpeer: warning: %s\n", err->text);
+    if (*call->ignored)
+        fprintf(stderr, "kpeer: warning: %s ignores %s\n", call->command->name, call->ignored);
     log_init((enum log_level)call->cfg.log_level);
     setlinebuf(stdout); /* a pipe or a file gets each line when it is printed, as a terminal does */
     call->out = (struct writer){
@@ -133,12 +135,13 @@ int command_main(int argc, char **argv, char *const *env)
 
     if (!call)
         return 1;
-    if (argc > 2 && is_help(argv[1]) && !command_find(argv[2])) { /* as if it had been typed itself */
+    if (argc > 2 && is_help(argv[1])) {
+        call->help = true;
         argv++;
         argc--;
     }
     if (argc >= 2 && is_help(argv[1])) {
-        command_help(stdout, argc > 2 ? command_find(argv[2]) : NULL);
+        command_help(stdout, NULL);
         return 0;
     }
     if (argc >= 2 && strcmp(argv[1], "--version") == 0)

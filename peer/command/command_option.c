@@ -1,7 +1,9 @@
 /* Which flags each command takes, for parsing, help and completion. */
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/command/command.h"
+#include "peer/config/config_near.h"
 #include "protocol/base/mem.h"
 
 /* Flags of every command which are no settings. */
@@ -12,12 +14,32 @@ static const struct command_option common_options[] = {
     {.name = "help", .letter = 'h', .doc = "this help"},
 };
 
+const struct command *command_at(size_t index)
+{
+    for (const struct command *c = command_table; c < command_table + command_count; c++) {
+        if (index-- == 0)
+            return c;
+        for (const struct command *sub = c->subcommands; sub && sub->name; sub++)
+            if (index-- == 0)
+                return sub;
+    }
+    return NULL;
+}
+
 const struct command *command_find(const char *name)
 {
-    for (size_t i = 0; i < command_count; i++)
-        if (strcmp(command_table[i].name, name) == 0)
-            return &command_table[i];
+    for (size_t i = 0; command_at(i); i++)
+        if (strcmp(command_at(i)->name, name) == 0)
+            return command_at(i);
     return NULL;
+}
+
+char *command_args(const struct command *command, char out[static COMMAND_ARGS_BYTES])
+{
+    mem_clip_text(out, COMMAND_ARGS_BYTES, command->args ? command->args : "");
+    for (const struct command *sub = command->subcommands; sub && sub->name; sub++)
+        text_append(out, COMMAND_ARGS_BYTES, "|", "%s", sub->name + strlen(command->name) + 1);
+    return out;
 }
 
 static void add_option(struct command_options *all, struct command_option o)
@@ -26,13 +48,12 @@ static void add_option(struct command_options *all, struct command_option o)
         all->of[all->count++] = o;
 }
 
-static void add_settings(struct command_options *all, const struct command *command, bool common)
+static void add_settings(struct command_options *all, const struct command *command, bool common, bool hidden)
 {
     for (const struct config_key *key = config_schema; key < config_schema + config_schema_count; key++) {
-        bool takes = common || command->takes_agent_flags ||
-                     (command->takes_key_file && strcmp(key->key, "key_file") == 0);
-
-        if (key->flag && key->common == common && takes)
+        if (!key->flag || key->common != common || (!hidden && config_is_among(key->flag, command->ignores)))
+            continue;
+        if (common || command->takes_agent_flags || config_is_among(key->flag, command->settings))
             add_option(all, (struct command_option){
                                 .name = key->flag,
                                 .arg = key->arg,
@@ -54,8 +75,8 @@ struct command_options command_options(const struct command *command, bool hidde
     for (const struct command_flag *f = command->flags; f && f->name; f++)
         if (f->doc || hidden)
             add_option(&all, (struct command_option){.name = f->name, .arg = f->arg, .doc = f->doc});
-    add_settings(&all, command, false);
-    add_settings(&all, command, true);
+    add_settings(&all, command, false, hidden);
+    add_settings(&all, command, true, hidden);
     for (size_t i = 0; i < COUNT_OF(common_options); i++) {
         struct command_option o = common_options[i];
 

@@ -182,6 +182,17 @@ static bool find_option(const struct command *command, const char *name, struct 
     return *opposite;
 }
 
+/* A flag may precede the subcommand, so all flags of a family are read. check_flag sorts them out. */
+static bool find_family_option(const struct call *call, const char *name, struct command_option *o,
+                               bool *opposite)
+{
+    for (const struct command *sub = (call->parent ? call->parent : call->command)->subcommands;
+         sub && sub->name; sub++)
+        if (find_option(sub, name, o, opposite))
+            return true;
+    return find_option(call->command, name, o, opposite);
+}
+
 /* Whether a switch is on: --force, --force=true. */
 static int read_switch(const struct call *call, const char *name, const char *inl, const char *next,
                        bool opposite, bool *on, struct err *err)
@@ -210,7 +221,7 @@ static int parse_flag(struct call *call, const char *name, const char *inl, cons
     struct command_option o;
     bool on, opposite;
 
-    if (!find_option(call->command, name, &o, &opposite))
+    if (!find_family_option(call, name, &o, &opposite))
         return unknown_flag(call->command, name, err);
     if (o.arg) {
         *used = !inl;
@@ -240,7 +251,7 @@ static int parse_short(struct call *call, const char *arg, const char *next, int
     if (arg[1] == 'o')
         return parse_flag(call, "output", arg[2] ? arg + 2 + (arg[2] == '=') : NULL, next, used, err);
     snprintf(name, sizeof name, "%.*s", (int)strcspn(arg + 1, "="), arg + 1);
-    if (arg[2] && !find_option(call->command, name, &o, &opposite))
+    if (arg[2] && !find_family_option(call, name, &o, &opposite))
         return unknown_flag(call->command, name, err);
     if (arg[2])
         err_set(err, KPEER_EINVAL, "%s: %.40s has one dash: type --%s", call->command->name, arg, name);
@@ -281,6 +292,19 @@ static void plain_dashes(char *arg)
     memset(arg, '-', dashes);
 }
 
+static int choose_subcommand(struct call *call, const char *word, struct err *err)
+{
+    const struct command *c = call->command, *sub = command_find(TEXTF("%s %s", c->name, word));
+
+    if (!sub) {
+        err_set(err, KPEER_EINVAL, "%s: \"%.40s\" is not one of %s", c->name, word, COMMAND_ARGS(c));
+        return hint_usage(c, err);
+    }
+    call->parent = c;
+    call->command = sub;
+    return 0;
+}
+
 /* The command's flags and arguments, which may be mixed; arguments are moved to the front of `argv`. */
 static int parse_rest(struct call *call, int argc, char **argv, struct err *err)
 {
@@ -300,6 +324,8 @@ static int parse_rest(struct call *call, int argc, char **argv, struct err *err)
             code = parse_long(call, argv[i], next, &used, err);
         else
             code = parse_short(call, argv[i], next, &used, err);
+        if (!code && args && call->command->subcommands)
+            code = choose_subcommand(call, argv[0], err);
         if (code)
             return code;
         i += used;
@@ -307,6 +333,30 @@ static int parse_rest(struct call *call, int argc, char **argv, struct err *err)
     call->args = (const char *const *)argv;
     call->arg_count = args;
     return 0;
+}
+
+static int check_flag(struct call *call, const char *name, bool is_on, struct err *err)
+{
+    if (config_is_among(name, call->command->ignores))
+        text_append(call->ignored, sizeof call->ignored, ", ", "--%s", name);
+    else if (is_on && !find_option(call->command, name, &(struct command_option){0}, &(bool){false}))
+        return unknown_flag(call->command, name, err);
+    return 0;
+}
+
+static int check_arguments(const struct call *call, struct err *err)
+{
+    const struct command *c = call->command;
+    int first = call->parent != NULL, count = call->arg_count - first;
+
+    if (count >= c->min_args && count <= c->max_args)
+        return 0;
+    if (count < c->min_args)
+        err_set(err, KPEER_EINVAL, "%s: an argument is missing: expected %s", c->name, COMMAND_ARGS(c));
+    else
+        err_set(err, KPEER_EINVAL, "%s: takes %s, and \"%.40s\" is an extra argument", c->name,
+                c->args ? c->args : "no arguments", call->args[first + c->max_args]);
+    return hint_usage(c, err);
 }
 
 int command_parse(struct call *call, int argc, char **argv, struct err *err)
@@ -318,7 +368,7 @@ int command_parse(struct call *call, int argc, char **argv, struct err *err)
         return hint_usage(NULL, err);
     }
     call->command = command_find(argv[1]);
-    if (!call->command)
+    if (!call->command || strchr(argv[1], ' '))
         return unknown_command(argv[1], err);
     code = parse_rest(call, argc - 2, argv + 2, err);
     if (code || call->help)
@@ -328,15 +378,10 @@ int command_parse(struct call *call, int argc, char **argv, struct err *err)
                 call->command->name);
         return hint_usage(call->command, err);
     }
-    if (call->arg_count >= call->command->min_args && call->arg_count <= call->command->max_args)
-        return 0;
-    if (call->command->args && call->arg_count)
-        err_set(err, KPEER_EINVAL, "%s: one of %s is expected, and \"%.40s\" is an extra argument",
-                call->command->name, call->command->args, call->args[call->arg_count - 1]);
-    else if (call->command->args)
-        err_set(err, KPEER_EINVAL, "%s: one of %s is expected", call->command->name, call->command->args);
-    else
-        err_set(err, KPEER_EINVAL, "%s: takes no arguments, but got \"%.40s\"", call->command->name,
-                call->args[0]);
-    return hint_usage(call->command, err);
+    code = check_arguments(call, err);
+    for (size_t i = 0; !code && i < call->own_count; i++)
+        code = check_flag(call, call->own[i].name, call->own[i].value != NULL, err);
+    for (size_t i = 0; !code && i < call->setting_count; i++)
+        code = check_flag(call, call->setting[i].key->flag, true, err);
+    return code;
 }

@@ -1,10 +1,8 @@
 /* The commands: what they are called, take and do. Parsing, help and the manual page's check go by this
  * table. */
 #include "peer/command/command.h"
+#include "peer/command/volumes_list.h"
 #include "protocol/base/mem.h"
-
-/* A list of flags, with its terminator. */
-#define FLAGS(...) ((const struct command_flag[]){__VA_ARGS__, {NULL, NULL, NULL}})
 
 /* In the order of help: what people need on the first day comes first. */
 const struct command command_table[] = {
@@ -64,7 +62,8 @@ const struct command command_table[] = {
      .section = "Inspect the cluster",
      .summary = "show this host's status; exit 0 only if healthy",
      .run = cmd_status,
-     .about = "Shows this host's phase, the election, the cluster, and the last error with its fix.",
+     .about = "Shows this host's phase, the election, the cluster, and the last error with its fix. Then "
+              "lists the problems of the cluster and all its hosts, each with its next step.",
      .example = "  sudo kpeer status\n  sudo kpeer status -o json"},
     {.name = "events",
      .summary = "stream the agent's events",
@@ -83,23 +82,11 @@ const struct command command_table[] = {
      .example = "  sudo kpeer verify\n  sudo kpeer verify --timeout 5m -o json"},
     {.name = "volumes",
      .summary = "list, move, restore, reassign or delete volumes",
-     .run = cmd_volumes,
-     .args = "give|move|remove|restore",
-     .flags = FLAGS({"dry-run", NULL, "move, restore: only check"},
-                    {"force", NULL, "move, restore: even if a pod is lost or cannot run on the host"},
-                    {"from", "BACKUP", "restore: the backup's time, or its start (default: the newest)"},
-                    {"only", NULL, "restore: not the other claims of the same pod"},
-                    {"missing", NULL, "restore: every claim whose data is lost"},
-                    {"all", NULL, "restore: every claim"}, {"yes", NULL, "do not ask for confirmation"}),
-     .max_args = 3,
-     .about = "Lists each volume with its host, claim, used space and state, including data whose claim is "
-              "gone. On the volume's host, `give VOLUME NAMESPACE/CLAIM` reserves such data for a claim, and "
-              "`remove VOLUME` deletes it. `move NAMESPACE/CLAIM HOST` moves a claim's data and pods to "
-              "another host. `restore NAMESPACE/CLAIM [HOST]` gets its data from the backup repository.",
-     .example = "  sudo kpeer volumes\n  sudo kpeer volumes move shop/data-db-0 node3\n"
-                "  sudo kpeer volumes restore shop/data-db-0\n"
-                "  sudo kpeer volumes give local-0123456789ab shop/data-db-0\n"
-                "  sudo kpeer volumes remove local-0123456789ab"},
+     .run = volumes_list,
+     .subcommands = cmd_volumes,
+     .ignores = "yes",
+     .about = "Lists each volume with its host, claim, used space and state, including data without a claim.",
+     .example = "  sudo kpeer volumes"},
     {.name = "metrics",
      .summary = "print Prometheus metrics",
      .run = cmd_metrics,
@@ -142,21 +129,10 @@ const struct command command_table[] = {
      .example = "  sudo kpeer evict node3\n  sudo kpeer evict --keep-key node3"},
     {.name = "key",
      .summary = "generate, import, show or rotate the group key",
-     .run = cmd_key,
-     .args = "generate|import|show|rotate",
-     .flags = FLAGS(
-         {"force", NULL, "generate, import: replace the existing key"},
-         {"passphrase", NULL, "generate: derive the key from a passphrase (prompt or standard input)"},
-         {"exact", NULL, "generate --passphrase: use it exactly as typed, with all spaces and symbols"}),
+     .subcommands = cmd_key,
      .min_args = 1,
-     .max_args = 1,
-     .takes_key_file = true,
-     .about = "Manages the key that the hosts of a group share. Anyone who has it can join the group. import "
-              "reads it from KPEER_KEY, the terminal or standard input. rotate gives all members a new key, "
-              "and exits when the group has switched to it.",
-     .example = "  sudo kpeer key generate\n  sudo kpeer key generate --passphrase\n  sudo kpeer key "
-                "import\n  sudo kpeer key rotate\n"
-                "  sudo kpeer key show --key-file /root/group.key"},
+     .about = "Manages the key that the hosts of a group share. Anyone who has it can join the group.",
+     .example = "  sudo kpeer key generate\n  sudo kpeer key rotate"},
     {.name = "upgrade",
      .summary = "upgrade Kubernetes or kpeer on all hosts, one at a time",
      .run = cmd_upgrade,
@@ -170,7 +146,7 @@ const struct command command_table[] = {
               "it drains, upgrades and verifies one host at a time, masters first. No minor version is "
               "skipped. VERSION defaults to the newest tested one. A failure stops the upgrade; run the "
               "command again on any member to resume. ^C only stops the output. --kpeer installs this host's "
-              "version of kpeer on the other hosts instead.",
+              "version of kpeer on the other hosts instead; ^C stops that after the current host.",
      .example = "  sudo kpeer upgrade --dry-run\n  sudo kpeer upgrade 1.37\n  sudo kpeer upgrade --kpeer"},
     {.name = "reboot",
      .summary = "drain and reboot all hosts, one at a time",
@@ -179,8 +155,7 @@ const struct command command_table[] = {
                     {"dry-run", NULL, "show the hosts in their order, and change nothing"},
                     {"force", NULL, "proceed although pods would be lost, or a budget allows no eviction"},
                     {"skip-unreachable", NULL, "leave out workers that do not respond"},
-                    {"timeout", "DURATION", "how long a host may take to return (default 15m)"},
-                    {"yes", NULL, "do not ask for confirmation"}),
+                    {"timeout", "DURATION", "how long a host may take to return (default 15m)"}, FLAG_YES),
      .about =
          "Drains a host, reboots it, waits until it has passed its health check, uncordons it, and continues "
          "with the next one: workers, then masters, and this host last. A host that does not return stops "
@@ -189,8 +164,7 @@ const struct command command_table[] = {
     {.name = "poweroff",
      .summary = "stop all pods and switch all hosts off",
      .run = cmd_poweroff,
-     .flags = FLAGS({"dry-run", NULL, "show the hosts in their order, and change nothing"},
-                    {"yes", NULL, "do not ask for confirmation"}),
+     .flags = FLAGS({"dry-run", NULL, "show the hosts in their order, and change nothing"}, FLAG_YES),
      .about =
          "Takes a backup, gives every pod its grace period, and switches the hosts off, masters last. Switch "
          "them on in any order: each pod starts again on its host.",
@@ -201,8 +175,7 @@ const struct command command_table[] = {
      .args = "HOST",
      .max_args = 1,
      .flags = FLAGS({"dry-run", NULL, "print what it would do, and change nothing"},
-                    {"force", NULL, "replace etcd's data although a master is off"},
-                    {"yes", NULL, "do not ask for confirmation"}),
+                    {"force", NULL, "replace etcd's data although a master is off"}, FLAG_YES),
      .about = "Finds what is missing or unusable on HOST (default: this host) and among the cluster's system "
               "objects. Prints what it will do and what that loses, and asks. Damaged data and edited files "
               "are set aside. It restores a backup only if etcd's data is lost.",
@@ -234,11 +207,12 @@ const struct command command_table[] = {
     {.name = "restore",
      .summary = "restore a lost master, or roll the cluster back",
      .run = cmd_restore,
+     .ignores = "expect",
      .args = "FILE",
      .flags = FLAGS({"to", "BACKUP", "roll a running cluster back: a UTC time, latest, or a file"},
                     {"namespace", "NAME", "with --to: only recreate what this namespace has lost"},
                     {"force", NULL, "with --to: despite workers that are off, or changed encryption keys"},
-                    {"yes", NULL, "do not ask for confirmation"}),
+                    {"bundle", "FILE", "install offline, from a file that kpeer bundle wrote"}, FLAG_YES),
      .max_args = 1,
      .about = "Makes this host the master of the same cluster after the old master is permanently lost. The "
               "other workers and their pods keep running. FILE defaults to the newest backup on this host. "
@@ -254,6 +228,7 @@ const struct command command_table[] = {
      .section = "Hosts, images and configuration",
      .summary = "check this host's requirements; --fix repairs, --undo reverts",
      .run = cmd_preflight,
+     .ignores = "no-fix timeout",
      .flags = FLAGS({"fix", NULL, "install missing packages and repair the host, then check"},
                     {"undo", NULL, "revert all repairs and installations on this host"}),
      .about = "Checks whether this host can be a Node, and prints a fix for each failed check (exit 5). "
@@ -263,20 +238,9 @@ const struct command command_table[] = {
      .takes_agent_flags = true},
     {.name = "images",
      .summary = "load images onto all hosts; list, remove, pull or verify images",
-     .run = cmd_images,
-     .args = "list|load|remove|pull|verify",
-     .flags = FLAGS({"worker", NULL, "only the images that a worker needs"},
-                    {"loaded", NULL, "list the loaded images, and which hosts have them"}),
+     .subcommands = cmd_images,
      .min_args = 1,
-     .max_args = 16,
-     .about =
-         "`load FILE` puts the images of a Docker or OCI archive on every host, including hosts that join "
-         "later; - reads standard input. `remove IMAGE...` removes them again. "
-         "list shows which images this host needs and has. pull gets missing images from archives, a mirror "
-         "or their own registry, and tags them with the names that Kubernetes uses. verify compares them "
-         "with a second source (exit 1 if one differs or is missing). `kpeer up` pulls automatically.",
-     .example = "  sudo kpeer images load app.tar\n  sudo kpeer images list --loaded\n"
-                "  kpeer images list\n  sudo kpeer images pull --worker\n  sudo kpeer images verify -o json"},
+     .example = "  sudo kpeer images load app.tar\n  kpeer images list"},
     {.name = "bundle",
      .summary = "download packages and images into one file, for offline hosts",
      .run = cmd_bundle,
@@ -289,23 +253,9 @@ const struct command command_table[] = {
      .example = "  sudo kpeer bundle site.tar\n  sudo kpeer bundle site.tar nginx:1.27 ./app.tar"},
     {.name = "config",
      .summary = "show, change or check settings, or apply kubeadm's configuration",
-     .run = cmd_config,
-     .args = "print|set|unset|validate|export|apply",
-     .flags = FLAGS({"force", NULL, "apply even if a missing or older file removes settings"},
-                    {"skip-unreachable", NULL, "apply: leave out workers that do not respond"}),
+     .subcommands = cmd_config,
      .min_args = 1,
-     .max_args = COMMAND_SETTINGS_MAX,
-     .about = "`set KEY=VALUE...` and `unset KEY...` change the cluster's settings, on any member. "
-              "print shows each setting's value, source and scope; -o yaml "
-              "prints a configuration file. validate checks the file given by --config (default: "
-              "/etc/kpeer/kpeer.yaml), and kubeadm.yaml or FILE, and prints the position of an error (exit "
-              "2). `apply [FILE]` applies FILE "
-              "(default: /etc/kpeer/kubeadm.yaml) and /etc/kpeer/patches to a running cluster, one host at a "
-              "time, and rolls back a change that breaks a component; --dry-run only shows the differences. "
-              "export prints the cluster's configuration in force as such a file.",
-     .example = "  sudo kpeer config set backup.repository=/mnt/usb/kpeer\n  kpeer config print -o wide\n"
-                "  kpeer config validate --config kpeer.yaml\n  sudo kpeer config apply --dry-run",
-     .takes_agent_flags = true},
+     .example = "  sudo kpeer config set backup.repository=/mnt/usb/kpeer\n  kpeer config print"},
     {.name = "completion",
      .section = "Other commands",
      .summary = "print a shell completion script",

@@ -284,11 +284,6 @@ int config_set_command(struct call *call, struct err *err)
         .call = call, .unsets = strcmp(call->args[0], "unset") == 0, .dry_run = call->cfg.dry_run};
 
     call->cfg.dry_run = false; /* the agent's setting has the same flag */
-    if (call->arg_count < 2) {
-        err_set(err, KPEER_EINVAL, "config %s takes settings as arguments: %s", call->args[0],
-                c.unsets ? "KEY…" : "KEY=VALUE…");
-        return err_hint(err, "to list the settings: `kpeer config print`");
-    }
     if (operate_need_root(call, err) || ask_cluster(&c, &c.before, err) || read_arguments(&c, err) ||
         check_members(&c, err) || share_files(&c, err) || (!c.dry_run && submit_edits(&c, err)))
         return err->code;

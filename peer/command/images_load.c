@@ -283,11 +283,8 @@ int images_load(struct call *call, struct err *err)
     cleanup_session struct session s = {.image = call->arg_count == 3 ? call->args[2] : NULL};
     char name[REFERENCE_BYTES];
 
-    if (s.image ? !reference_full(s.image, name) : call->arg_count != 2) {
-        err_set(err, KPEER_EINVAL,
-                "images load needs one archive, or - for standard input, and optionally NAME:TAG");
-        return err_hint(err, "for example: `sudo kpeer images load app.tar`");
-    }
+    if (s.image && !reference_full(s.image, name))
+        return err_set(err, KPEER_EINVAL, "invalid image name \"%.100s\": expected NAME:TAG", s.image);
     const char *path = strcmp(call->args[1], "-") == 0 ? NULL : call->args[1];
     if (open_session(&s, call, err))
         return err->code;
@@ -309,10 +306,8 @@ int images_remove(struct call *call, struct err *err)
         json_object_set(names, name, json_true());
     }
     cleanup_free char *text = json_dumps(names, JSON_COMPACT);
-    if (!text || call->arg_count < 2) {
-        err_set(err, KPEER_EINVAL, "images remove needs the name of a loaded image");
-        return err_hint(err, "list them: `sudo kpeer images list --loaded`");
-    }
+    if (!text)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
     struct step step = {
         .kind = STEP_IMAGES_REMOVE, .blob = (const uint8_t *)text, .blob_bytes = strlen(text)};
     return open_session(&s, call, err) || run_step(&s, &step, -1, err) ? err->code

@@ -269,9 +269,10 @@ static int start_plan(struct operating *op, struct display *d, struct err *err)
 
 int operate_run(struct operating *op, struct err *err)
 {
+    const struct command *top = op->call->parent ? op->call->parent : op->call->command;
     __attribute__((cleanup(close_display))) struct display d = {.stream = {.on_event = show_event, .ctx = &d},
                                                                 .lines = json_object(),
-                                                                .name = op->call->command->name,
+                                                                .name = top->name,
                                                                 .begun_ms = progress_now_ms()};
 
     progress_init(&d.progress, &op->call->out);

@@ -42,6 +42,8 @@ def check_calls(tables, where, code, faults):
             faults.tell(where, f"there is no command kpeer {command}")
             continue
         named.add(command)
+        if command == "events" and "--since" in rest and "--no-follow" not in rest and "^C" not in rest:
+            faults.tell(where, "kpeer events --since never returns: add --no-follow, or mention ^C")
         rest = re.split(r"\s#|[;|&]|\s\s\S", rest)[0]
         for flag in sorted(flags_in(rest) - tables.flags_of(command)):
             faults.tell(where, f"kpeer {command} has no flag --{flag}")

@@ -2,6 +2,7 @@
  *   command NAME SUMMARY
  *   args COMMAND ARGS           (as help shows them)
  *   flag COMMAND FLAG           (one of its own; those left out of help are left out here)
+ *   option FLAG NAME            (each flag of each command and subcommand)
  *   shared FLAG                 (of every command)
  *   agent FLAG                  (of `up` and `agent`)
  *   key KEY DEFAULT             (DEFAULT is "-" where there is none)
@@ -33,18 +34,21 @@
 #include "protocol/check/probe.h"
 #include "protocol/node/node.h"
 
+/* A command's manual page covers its subcommands, so their flags count as the command's. */
 static void put_command(const struct command *c)
 {
-    printf("command %s %s\n", c->name, c->summary);
-    if (c->args)
-        printf("args %s %s\n", c->name, c->args);
-    for (const struct command_flag *f = c->flags; f && f->name; f++)
-        if (f->doc)
-            printf("flag %s %s\n", c->name, f->name);
+    struct command_options all = command_options(c, false);
+    int top = (int)strcspn(c->name, " ");
+
+    if (!c->name[top])
+        printf("command %s %s\nargs %s %s\n", c->name, c->summary, c->name, COMMAND_ARGS(c));
+    for (const struct command_option *o = all.of; o < all.of + all.count; o++) {
+        printf("option %s %s\n", o->name, c->name);
+        if (!o->common && !(o->key && c->takes_agent_flags))
+            printf("flag %.*s %s\n", top, c->name, o->name);
+    }
     if (c->takes_agent_flags)
-        printf("takes %s\n", c->name);
-    if (c->takes_key_file)
-        printf("flag %s key-file\n", c->name);
+        printf("takes %.*s\n", top, c->name);
 }
 
 static void put_key(const struct config_key *key)
@@ -184,8 +188,9 @@ static void try_call(char *line, struct err *err)
         if (code)
             err_wrap(err, "--%s", s->key->flag);
     }
-    /* `args` describes the first argument; only `kpeer volumes` takes more. */
-    if (!code && call.arg_count > 0 && !has_word(call.command->args, call.args[0]))
+    if (!code && *call.ignored)
+        code = err_set(err, KPEER_EINVAL, "%s ignores %s", call.command->name, call.ignored);
+    if (!code && !call.parent && call.arg_count > 0 && !has_word(call.command->args, call.args[0]))
         code = err_set(err, KPEER_EINVAL, "%s: \"%s\" is none of %s", call.command->name, call.args[0],
                        call.command->args);
 }
@@ -205,12 +210,7 @@ static int try_lines(void (*try)(char *line, struct err *err))
 
 static int put_help(const char *name)
 {
-    const struct command *command = NULL;
-
-    for (size_t i = 0; i < command_count && name; i++)
-        if (strcmp(command_table[i].name, name) == 0)
-            command = &command_table[i];
-    command_help(stdout, command);
+    command_help(stdout, name ? command_find(name) : NULL);
     return 0;
 }
 
@@ -220,8 +220,8 @@ int main(int argc, char **argv)
         return put_help(argv[2]);
     if (argc > 1)
         return try_lines(strcmp(argv[1], "calls") == 0 ? try_call : try_keys);
-    for (size_t i = 0; i < command_count; i++)
-        put_command(&command_table[i]);
+    for (size_t i = 0; command_at(i); i++)
+        put_command(command_at(i));
     for (size_t i = 0; i < config_schema_count; i++)
         put_key(&config_schema[i]);
     put_calls(filter_allowed, filter_allowed_count, "allowed");

@@ -12,6 +12,7 @@ class Tables:
         self.shared, self.agent, self.takes_agent = set(), set(), set()
         self.environment, self.rows = set(), set()
         self.exits, self.words = collections.defaultdict(set), collections.defaultdict(set)
+        self.options = collections.defaultdict(set)
         for line in subprocess.run([program], check=True, text=True, capture_output=True).stdout.splitlines():
             kind, first, rest = (line.split(" ", 2) + [""])[:3]
             if kind == "command":
@@ -20,6 +21,8 @@ class Tables:
                 self.args[first] = rest
             elif kind == "flag":
                 self.commands[first].add(rest)
+            elif kind == "option":
+                self.options[rest].add(first)
             elif kind == "key":
                 self.keys[first] = rest
             elif kind == "scope":

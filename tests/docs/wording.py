@@ -68,5 +68,5 @@ def check_wording_of_tree(tree, faults):
 
 def check_wording_of_help(tables, faults):
     check_wording("kpeer --help", tables.help_of(), faults)
-    for command in tables.commands:
+    for command in tables.options:
         check_wording(f"kpeer {command} --help", tables.help_of(command), faults)

@@ -10,9 +10,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/command/command.h"
 #include "peer/command/daemon.h"
 #include "peer/config/config_load.h"
+#include "peer/config/config_near.h"
 #include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
@@ -159,8 +161,12 @@ static void test_wrong_usage(void **state)
         {"kpeer members -o xml", "table, wide, json or yaml"},
         {"kpeer completion bash -o json", "completion: -o: table or wide"},
         {"kpeer agent --output=yaml", "agent: -o: table or wide"},
-        {"kpeer key", "one of generate|import|show|rotate"},
-        {"kpeer key show me", "one of"},
+        {"kpeer key", "expected generate|import|show|rotate"},
+        {"kpeer key show me", "key show: takes no arguments"},
+        {"kpeer volumes move a/b", "expected NAMESPACE/CLAIM HOST"},
+        {"kpeer volumes mvoe a/b c", "is not one of give|move"},
+        {"kpeer volumes --dry-run remove x", "volumes remove: unknown flag --dry-run"},
+        {"kpeer images pull --loaded", "unknown flag --loaded"},
         {"kpeer up --pod-network-cidr=10.1.0.0/16", "unknown flag --pod-network-cidr"},
         {"kpeer leave --force=maybe", "takes no value but true or false"},
         {"kpeer up --averyveryveryveryveryveryverylongflagthatnobodyknows", "unknown flag"},
@@ -211,17 +217,24 @@ static void fits(const char *text)
     }
 }
 
+static char *help_text(const struct command *c)
+{
+    char *text = NULL;
+    size_t n;
+    FILE *to = open_memstream(&text, &n);
+
+    command_help(to, c);
+    fclose(to);
+    return text;
+}
+
 /* Help is complete: a summary, a paragraph, an example and a line for each flag that the command takes. */
 static void test_help_is_complete(void **state)
 {
-    for (size_t i = 0; i < command_count; i++) {
-        const struct command *c = &command_table[i];
-        char *text = NULL;
-        size_t n;
-        FILE *to = open_memstream(&text, &n);
+    for (size_t i = 0; command_at(i); i++) {
+        const struct command *c = command_at(i);
+        char *text = help_text(c);
 
-        command_help(to, c);
-        fclose(to);
         assert_true(strlen(c->summary) > 5);
         assert_non_null(strstr(text, "Examples:"));
         assert_non_null(strstr(text, c->example));
@@ -237,12 +250,109 @@ static void test_help_is_complete(void **state)
     }
 }
 
+/* A flag is in the help and accepted silently, or ignored with a warning, or refused: before and after the
+ * subcommand. */
+static void check_flag_of(const struct command *c, const char *help, const struct command_option *o)
+{
+    static struct call call;
+    const char *flag = TEXTF("--%s%s", o->name, o->arg ? " 1" : ""), *args = &" x x"[4 - 2 * c->min_args];
+    int top = (int)strcspn(c->name, " ");
+    const char *lines[] = {TEXTF("kpeer %s %s%s", c->name, flag, args),
+                           TEXTF("kpeer %.*s %s%s%s", top, c->name, flag, c->name + top, args)};
+    bool listed = strstr(help, TEXTF("\n  --%s ", o->name)), ignored = config_is_among(o->name, c->ignores);
+
+    for (size_t i = 0; i < COUNT_OF(lines); i++) {
+        bool accepted = parse(&call, lines[i], &(struct err){0}) == 0;
+
+        if (accepted != (listed || ignored) || (accepted && (call.command != c || listed == !!*call.ignored)))
+            fail_msg("%s: accepted %d, listed %d, warns of \"%s\"", lines[i], accepted, listed, call.ignored);
+    }
+}
+
+static void test_every_flag_with_every_command(void **state)
+{
+    const struct command *c;
+
+    for (size_t i = 0; (c = command_at(i)) != NULL; i++) {
+        cleanup_free char *help = help_text(c);
+
+        assert_true(c->run || (c->subcommands && c->min_args));
+        for (size_t k = 0; c->run && command_at(k); k++) {
+            struct command_options all = command_options(command_at(k), false);
+
+            for (const struct command_option *o = all.of; !o->common; o++)
+                if (strcmp(o->name, "fix") != 0) /* it also spells --no-fix=false */
+                    check_flag_of(c, help, o);
+        }
+    }
+}
+
+static void test_examples_of_subcommands(void **state)
+{
+    static struct call call;
+    const struct command *c;
+
+    for (size_t i = 0; (c = command_at(i)) != NULL; i++)
+        for (struct text_lines l = {.rest = c->example}; strchr(c->name, ' ') && text_next_line(&l);) {
+            l.line[strcspn(l.line, ">")] = '\0';
+            assert_int_equal(parse(&call, strstr(l.line, "kpeer "), NULL), 0);
+            assert_ptr_equal(call.command, c);
+            assert_string_equal(call.ignored, "");
+        }
+}
+
+/* In a release, all subcommands of a command shared these flags. */
+static void test_released_flags_stay_accepted(void **state)
+{
+    static const struct {
+        const char *command, *subcommands, *flags;
+    } released[] = {
+        {"config", "print,set a=b,unset a,validate,export,apply",
+         "--force --skip-unreachable --key-file=k --trust-subnet --interface=e --subnet=s --role=r "
+         "--expect=1 --masters=1 --name=n --no-fix --dry-run --timeout=1s --seed=s --mirror=m --cni=c "
+         "--backup-repository=r --backup-credentials=c"},
+        {"key", "generate,import,show,rotate", "--force --passphrase --exact --key-file=k"},
+        {"images", "list,load f,remove i", "--loaded"},
+        {"volumes", " ,give v c,move c h,remove v,restore c", "--yes --force=false"},
+    };
+    static struct call call;
+    char sub[32];
+
+    for (size_t i = 0; i < COUNT_OF(released); i++)
+        for (const char *at = released[i].subcommands; text_next_word(&at, ",", sub, sizeof sub);)
+            if (parse(&call, TEXTF("kpeer %s %s %s", released[i].command, sub, released[i].flags),
+                      &(struct err){0}))
+                fail_msg("%s %s", released[i].command, sub);
+    assert_int_equal(parse(&call, "kpeer config validate --force --skip-unreachable", NULL), 0);
+    assert_string_equal(call.ignored, "--force, --skip-unreachable");
+    assert_int_equal(parse(&call, "kpeer config set --mirror aliyun --dry-run a=b", NULL), 0);
+    assert_string_equal(call.ignored, "--mirror");
+}
+
+static void test_help_names_what_matters(void **state)
+{
+    static const char *const cases[][2] = {
+        {"volumes move", "usage: kpeer volumes move [flags] NAMESPACE/CLAIM HOST"},
+        {"volumes restore", "skips the check that all claims have space"},
+        {"restore", "--bundle FILE"},
+        {"upgrade", "^C stops that after the current host"},
+        {"status", "problems of the cluster"},
+    };
+    static struct call call;
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        assert_int_equal(parse(&call, TEXTF("kpeer %s --help", cases[i][0]), NULL), 0);
+        cleanup_free char *help = help_text(call.command);
+        assert_true(says(help, cases[i][1]));
+    }
+}
+
 /* No flag of a command may be hidden by one of the configuration's of the same name, nor the other way round,
  * but for `leave --timeout`, which takes no agent flags. */
 static void test_flags_do_not_clash(void **state)
 {
-    for (size_t i = 0; i < command_count; i++) {
-        struct command_options all = command_options(&command_table[i], true);
+    for (size_t i = 0; command_at(i); i++) {
+        struct command_options all = command_options(command_at(i), true);
 
         assert_true(all.count < COUNT_OF(all.of)); /* none was left out */
         for (size_t a = 0; a < all.count; a++)
@@ -346,11 +456,20 @@ static void test_each_error_has_a_next_step(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_switches),         cmocka_unit_test(test_switches_are_kept),
-        cmocka_unit_test(test_good_lines),       cmocka_unit_test(test_wrong_usage),
-        cmocka_unit_test(test_help_is_complete), cmocka_unit_test(test_flags_do_not_clash),
-        cmocka_unit_test(test_unit_text),        cmocka_unit_test(test_whose_unit),
-        cmocka_unit_test(test_odd_error),        cmocka_unit_test(test_each_error_has_a_next_step),
+        cmocka_unit_test(test_every_flag_with_every_command),
+        cmocka_unit_test(test_examples_of_subcommands),
+        cmocka_unit_test(test_released_flags_stay_accepted),
+        cmocka_unit_test(test_help_names_what_matters),
+        cmocka_unit_test(test_switches),
+        cmocka_unit_test(test_switches_are_kept),
+        cmocka_unit_test(test_good_lines),
+        cmocka_unit_test(test_wrong_usage),
+        cmocka_unit_test(test_help_is_complete),
+        cmocka_unit_test(test_flags_do_not_clash),
+        cmocka_unit_test(test_unit_text),
+        cmocka_unit_test(test_whose_unit),
+        cmocka_unit_test(test_odd_error),
+        cmocka_unit_test(test_each_error_has_a_next_step),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

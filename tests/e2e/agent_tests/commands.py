@@ -59,7 +59,8 @@ def test_configuration_is_printed_and_validated(trial):
     file.write_text("expect: 3\nexpct: 4\n")
     host.kpeer("config", "validate").expect(2, "kpeer.yaml:2:1", "expct")
     file.unlink()
-    host.kpeer("config", "shout").expect(2, "not one of print, set, unset, validate")
+    host.kpeer("config", "shout").expect(2, r"not one of print\|set\|unset\|validate")
+    host.kpeer("config", "validate", "--force").expect(0, "warning: config validate ignores --force")
     host.kpeer("config", "validate").expect(0, "not found: using the defaults")
 
 
@@ -230,7 +231,8 @@ def test_wrong_usage(trial):
         host.kpeer(habit).expect(2, f"unknown command \"{habit}\"\n  try: .*{right}")
     host.kpeer("key").expect(2, "try: kpeer key --help")
     host.kpeer("config", "shout").expect(2, "try: kpeer config --help")
-    host.kpeer("images", "shout").expect(2, "try: use list, load, remove, pull or verify, for example: kpeer images list")
+    host.kpeer("images", "shout").expect(2, r"not one of list\|load", "try: kpeer images --help")
+    host.kpeer("help", "volumes", "move").expect(0, "usage: kpeer volumes move")
     host.kpeer("completion", "tcsh").expect(2, "try: kpeer completion bash, zsh or fish")
     host.kpeer("completion", "fish").expect(0)
     host.kpeer("config", "print", "--json").expect(2, "try: -o json")

@@ -46,6 +46,7 @@ def test_unusable_files_and_arguments(trial: Trial) -> None:
         assert not host.has("/etc/kpeer/group.key") and not list(host.path("/var/lib/kpeer").glob("bundle*"))
     for words, message in (
         (["up", "--bundle", "/srv/none"], "No such file"),
+        (["restore", "--bundle", FILE], "is not a kpeer bundle"),
         (["bundle", FILE], "exists and is not a bundle"),
         (["bundle", "nginx:1.27"], "must be the file to write"),
         (["bundle", "/none/new.tar"], "cannot write /none/new.tar"),

@@ -109,3 +109,22 @@ def test_after_a_failed_start_and_then_an_upgrade(trial: Trial) -> None:
     master.kpeer("upgrade", kubernetes.minor(NEXT), seconds=UPGRADE_SECONDS).expect(0)
     for host in lab.hosts:
         host.run("kubelet", "--version").expect(0, NEXT)
+
+
+def test_an_offline_site_recovers_from_its_repository(trial: Trial) -> None:
+    """The new host has not even restic."""
+    machine = connected_machine(trial, OWN)
+    machine.kpeer("bundle", FILE, seconds=UP_SECONDS).expect(0)
+    old, new = trial.bare(2, keys=False).hosts
+    flags = ("--bundle", FILE, "--backup-repository", "/srv/backups")
+    kubectl = ("kubectl", "--kubeconfig=/etc/kubernetes/admin.conf")
+    shutil.move(machine.path(FILE), old.path(FILE))
+    old.kpeer("up", "--expect", "1", *flags, seconds=UP_SECONDS).expect(0)
+    old.run(*kubectl, "create", "namespace", "shop").expect(0)
+    made = old.kpeer("backup", "--init", "-o", "json", seconds=UP_SECONDS).expect(0).json()
+    shutil.copytree(old.path("/srv/backups"), new.path("/srv/backups"))
+    shutil.move(old.path(FILE), new.path(FILE))
+    old.lab.tool("stop", old.name)
+    assert not new.has("/usr/bin/restic")
+    new.run("kpeer", "restore", "--yes", *flags, text=made["repository"]["password"], seconds=UP_SECONDS).expect(0)
+    new.run(*kubectl, "get", "namespace", "shop").expect(0)
