@@ -205,6 +205,7 @@ static void serve_request(struct control_server *s, struct client *c, size_t n)
         c->calling = true;
         c->call = (struct control_call){
             .id = ++s->calls, .cmd = c->cmd, .args = args ? json_incref(args) : json_object(), .server = s};
+        c->call.is_privileged = control_may_change(c);
         s->callbacks->request(s->ctx, &c->call);
     }
     json_decref(request);

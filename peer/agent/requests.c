@@ -240,10 +240,12 @@ static void ask_version(struct agent *a, struct control_call *call)
 /* What the agent goes by, for whoever wants to know whether that has changed since. */
 static void ask_settings(struct agent *a, struct control_call *call)
 {
-    answer_call(call, json_pack("{s:s, s:o, s:o, s:I, s:I}", "file", a->cfg->file, "cluster",
-                                agent_cluster_settings(a), "settings", config_report_origins(a->cfg),
-                                "credentials_stamp", (json_int_t)a->cfg->executor.credentials_stamp,
-                                "key_epoch", (json_int_t)keyring_newest(node_keyring(a->node))));
+    json_t *values = config_report_origins(a->cfg);
+    answer_call(call, json_pack("{s:s, s:o*, s:o, s:I, s:I}", "file", a->cfg->file, "cluster",
+                                call->is_privileged ? agent_cluster_settings(a) : NULL, "settings",
+                                call->is_privileged ? values : config_hide_all(values), "credentials_stamp",
+                                (json_int_t)a->cfg->executor.credentials_stamp, "key_epoch",
+                                (json_int_t)keyring_newest(node_keyring(a->node))));
 }
 
 /* As on SIGTERM. The end of the socket is the answer. */

@@ -1,8 +1,7 @@
 #include "peer/base/location.h"
 
 #include <regex.h>
-#include <stdbool.h>
-#include <stddef.h>
+#include <string.h>
 
 /* An SFTP server's name goes into a command line for ssh. */
 #define VALID                                                                                                \
@@ -48,4 +47,39 @@ const char *location_doubt(const char *location)
     if (matches_pattern(location, "^sftp:([^/:]*:|//[^/]*/)~"))
         return "SFTP does not expand ~: omit ~/ for a path in the home directory";
     return NULL;
+}
+
+/* The length of the first login, which starts at text[*start]; 0: there is none. */
+static size_t find_login(const char *text, size_t *start)
+{
+    for (const char *at = text; (at = strchr(at, ':')) != NULL; at++) {
+        bool is_url = strncmp(at, "://", 3) == 0, is_sftp = at - text >= 4 && strncmp(at - 4, "sftp", 4) == 0;
+        const char *login = at + (is_url ? 3 : 1), *colon = login + strcspn(login, ":/@[ \n");
+        /* Unlike a port or a path, a password may go on after a slash. */
+        bool has_password = *colon == ':' && colon[1 + strspn(colon + 1, "0123456789")] != '/';
+        const char *end = memrchr(login, '@', strcspn(login, has_password ? " \n" : "/ \n"));
+
+        *start = (size_t)(login - text);
+        if (end && end > login && (is_sftp ? memchr(login, ':', (size_t)(end - login)) != NULL : is_url))
+            return (size_t)(end - login);
+    }
+    return 0;
+}
+
+bool location_has_login(const char *text)
+{
+    return find_login(text, &(size_t){0}) > 0;
+}
+
+char *location_hide(char *text)
+{
+    size_t start = 0, length = 0;
+
+    for (char *at = text; (length = find_login(at, &start)) > 0; at += start) {
+        size_t stars = strnlen(LOCATION_HIDDEN, length);
+
+        memset(at + start, '*', stars);
+        memmove(at + start + stars, at + start + length, strlen(at + start + length) + 1);
+    }
+    return text;
 }

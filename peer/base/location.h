@@ -2,6 +2,8 @@
 #ifndef KPEER_LOCATION_H
 #define KPEER_LOCATION_H
 
+#include <stdbool.h>
+
 #include "protocol/base/err.h"
 
 /* Also refuses a password in it, because every member's status shows the location. */
@@ -9,5 +11,12 @@ int location_check(const char *location, struct err *err);
 
 /* Why restic probably reads a valid location differently from its author; NULL: no reason. */
 const char *location_doubt(const char *location);
+
+#define LOCATION_HIDDEN "***"
+
+/* Hides the login of each URL in any text, in place. An SFTP user without a password stays. Returns `text`.
+ */
+char *location_hide(char *text);
+bool location_has_login(const char *text);
 
 #endif

@@ -311,19 +311,20 @@ static int put_noted(struct collect *c, const char *name, const char *text, stru
 static int put_config(struct collect *c, struct err *err)
 {
     const struct config *cfg = c->order->cfg;
-    json_t *all = json_object();
+    json_auto_t *all = json_object();
     cleanup_free char *text = NULL;
 
     for (size_t i = 0; all && i < config_schema_count; i++) {
-        json_t *value = config_report_value(cfg, &config_schema[i]);
+        json_auto_t *value = config_report_value(cfg, &config_schema[i]);
 
+        if (config_schema[i].is_secret && value && redact_add(c->redact, json_string_value(value), err))
+            return err->code;
         if (value)
             json_object_set_new(
                 all, config_schema[i].key,
-                json_pack("{s:o, s:s}", "value", value, "from", config_origin_word(cfg, &config_schema[i])));
+                json_pack("{s:O, s:s}", "value", value, "from", config_origin_word(cfg, &config_schema[i])));
     }
-    text = all ? json_dumps(all, JSON_INDENT(2)) : NULL;
-    json_decref(all);
+    text = all ? json_dumps(config_hide_all(all), JSON_INDENT(2)) : NULL;
     return text ? put_noted(c, "kpeer/config.json", text, err) : err_set(err, KPEER_ENOMEM, "out of memory");
 }
 

@@ -10,6 +10,7 @@
 #include "peer/config/config_cluster.h"
 #include "peer/config/config_near.h"
 #include "peer/config/config_own.h"
+#include "peer/config/config_report.h"
 #include "peer/config/config_yaml.h"
 #include "peer/config/mirror.h"
 #include "protocol/base/mem.h"
@@ -209,6 +210,13 @@ static json_t *report_value(const char *text, const char *key)
     return json_stringn(line.value, (size_t)line.value_bytes);
 }
 
+static json_t *hide_value(const struct config_key *key, json_t *value)
+{
+    if (value && !text_after(json_string_value(value), "data:") && key->type != CONFIG_REGISTRIES)
+        json_string_set(value, config_hide(key, TEXTF("%s", json_string_value(value))));
+    return value;
+}
+
 static json_t *report_edit(const struct change *c, const json_t *hosts, const struct config_key *key)
 {
     json_t *value = report_value(c->edits, key->key), *own = json_array();
@@ -229,7 +237,8 @@ static json_t *report_edit(const struct change *c, const json_t *hosts, const st
         }
     }
     return json_pack("{s:s,s:o?,s:o?,s:s,s:o}", "key", key->key, "before",
-                     report_value(writer_text(c->before, "text"), key->key), "value", value, "effect",
+                     hide_value(key, report_value(writer_text(c->before, "text"), key->key)), "value",
+                     hide_value(key, value), "effect",
                      TEXTF("%.*s", (int)strcspn(effect, value ? "" : ";"), effect), "overridden_on", own);
 }
 
@@ -266,7 +275,7 @@ static void print_edit(const struct change *c, const json_t *edit)
     if (key->content != CONFIG_PLAIN && !text_after(value, "http"))
         value = *value ? "the content of that file" : "";
     if (json_equal(json_object_get(edit, "before"), json_object_get(edit, "value")) &&
-        key->type != CONFIG_REGISTRIES)
+        key->type != CONFIG_REGISTRIES && !strchr(value, '*'))
         (void)fprintf(to, "%s is already %s\n", key->key, *value ? value : "unset");
     else
         (void)fprintf(to, "%s%s %s%s%s: in effect %s\n", c->dry_run ? "would " : "", verb, key->key,

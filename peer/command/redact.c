@@ -54,6 +54,7 @@ static const struct {
     /* In a URL up to the last @, but not to that of an image's digest; else where a port would be. */
     {"://([^][/@:[:space:]\"']*:)?([^[:space:]\"']+)@([^s]|s[^h]|sh[^a]|$)", 2, PLAIN},
     {"://[^][/@:[:space:]\"']+:(" PORTLIKE "*" NO_PORT "[^@[:space:]\"']*)([[:space:]\"']|$)", 1, PLAIN},
+    {"sftp:[^/@:[:space:]]+:([^/[:space:]][^[:space:]]*)@", 1, PLAIN},
     {"(^|[^A-Za-z])(Environment|SetCredential[A-Za-z]*)[[:space:]]*=[[:space:]]*[\"']?([A-Za-z0-9_]+=)?(.*)$",
      4, UNIT},
     {"KEY=(" QUOTED "|[^[:space:]]+)", 1, EXACT},

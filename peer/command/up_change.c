@@ -90,7 +90,8 @@ static void compare_setting(const struct config *now, const struct config_key *k
         config_value_text(mine, value, sizeof value);
         out->settings = true;
         out->version |= in_cluster && *value && strcmp(key->key, "kubernetes") == 0;
-        add_text(out->text, sizeof out->text, key->key, is_inherited ? "no longer set on this host" : value);
+        add_text(out->text, sizeof out->text, key->key,
+                 is_inherited ? "no longer set on this host" : config_hide(key, value));
         if (is_fixed(key, in_cluster) && !out->kept[0]) {
             config_value_text(theirs, value, sizeof value);
             snprintf(out->kept, sizeof out->kept, "%s stays %.100s while %s", key->key,

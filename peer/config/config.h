@@ -43,10 +43,12 @@ enum config_origin {
 enum config_hostnames { HOSTNAMES_KEEP = 0, HOSTNAMES_AUTO = 1, HOSTNAMES_CLONES = 2 };
 
 struct config {
-    uint8_t origin[CONFIG_KEYS_MAX]; /* enum config_origin of each key of the schema */
-    uint16_t line[CONFIG_KEYS_MAX];  /* where it stands in the file; 0: elsewhere */
-    uint8_t reading;                 /* enum config_origin of what is being read */
-    char file[CONFIG_PATH_BYTES];    /* that was read; empty: none */
+    uint8_t origin[CONFIG_KEYS_MAX];     /* enum config_origin of each key of the schema */
+    uint16_t line[CONFIG_KEYS_MAX];      /* where it stands in the file; 0: elsewhere */
+    uint8_t reading;                     /* enum config_origin of what is being read */
+    bool has_capital_m[CONFIG_KEYS_MAX]; /* a duration such as 1M, which may be meant as months */
+    size_t shared_ignores;        /* so many of executor.ignore are the cluster's, after this host's own */
+    char file[CONFIG_PATH_BYTES]; /* that was read; empty: none */
     char state_dir[CONFIG_PATH_BYTES];
     char run_dir[CONFIG_PATH_BYTES];
     char key_file[CONFIG_PATH_BYTES];
@@ -167,6 +169,7 @@ struct config_key {
     enum config_scope scope;
     enum config_content content;
     bool is_source;      /* of downloads: even a host with `role: worker` offers it to a new cluster */
+    bool is_secret;      /* the whole value, which is a text; a login in a URL is secret in any setting */
     bool stays_local;    /* hosts often differ in it, so only `kpeer config set` gives it to the cluster */
     const char *effect;  /* when a change applies; NULL: within a minute, or with the next download */
     const char *instead; /* the cluster keeps it elsewhere: how to change it */

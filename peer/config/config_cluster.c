@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "peer/base/file.h"
+#include "peer/base/location.h"
 #include "peer/base/text.h"
 #include "peer/config/config_report.h"
 #include "peer/config/config_yaml.h"
@@ -26,17 +27,29 @@ static bool has_data(const struct config_key *key, const struct settings_line *l
     return key && key->content == CONFIG_PUBLIC_FILE && text_after(line->value, DATA);
 }
 
+/* A setting of a newer kpeer may be a secret too. */
+static mode_t choose_mode(const char *text)
+{
+    for (struct settings_line line = {.rest = text}; settings_next(&line);)
+        if (!config_find_key(line.key) || config_find_key(line.key)->is_secret)
+            return S_IRUSR | S_IWUSR;
+    return location_has_login(text) ? S_IRUSR | S_IWUSR : FILE_MODE;
+}
+
+void config_cluster_protect(const struct config *cfg, const char *text)
+{
+    (void)chmod(PATH_OF(cfg, "cluster"), choose_mode(text));
+}
+
 int config_cluster_write(const struct config *cfg, const char *text, struct err *err)
 {
     int code = file_make_dirs(PATH_OF(cfg, ""), DIRECTORY_MODE, err);
-    mode_t mode = FILE_MODE;
+    mode_t mode = choose_mode(text);
 
     for (struct settings_line line = {.rest = text}; !code && settings_next(&line);) {
         uint8_t data[FILE_BYTES];
         size_t size = 0;
 
-        if (text_after(line.key, "packages.") && memchr(line.value, '@', (size_t)line.value_bytes))
-            mode = S_IRUSR | S_IWUSR; /* a URL with a password */
         if (has_data(config_find_key(line.key), &line) &&
             sodium_base642bin(data, sizeof data, line.value + strlen(DATA),
                               (size_t)line.value_bytes - strlen(DATA), NULL, &size, NULL, VARIANT) == 0)

@@ -18,6 +18,8 @@ static inline bool config_is_shared(const struct config_key *key)
 /* The caller frees it. NULL: there is none. */
 char *config_cluster_read(const struct config *cfg);
 int config_cluster_write(const struct config *cfg, const char *text, struct err *err);
+/* An older kpeer may have left secrets in the stored `text` readable by all users. */
+void config_cluster_protect(const struct config *cfg, const char *text);
 
 /* Replaces the layer; `text` may be NULL. Unknown keys and invalid values are skipped: they may come from a
  * newer kpeer. */

@@ -121,6 +121,8 @@ void config_own_init(struct config_own *own, struct config *cfg)
         if (!settings_find(own->offer, line.key, &found))
             (void)settings_put(own->offer, &line);
     mem_copy_text(own->stored, sizeof own->stored, stored ? stored : "");
+    if (stored && !cfg->dry_run)
+        config_cluster_protect(cfg, stored);
     take_lapsed(own, record);
     config_own_follow(own, own->stored);
 }
@@ -235,10 +237,10 @@ static json_t *report_conflict(const struct config_own *own, const struct config
     const char *remove = own->cfg->origin[key - config_schema] < CONFIG_FROM_ENVIRONMENT
                              ? TEXTF("remove it from %s, then: `sudo kpeer up`", place)
                              : "restart the agent without it: `sudo systemctl stop kpeer && sudo kpeer up`";
-    const char *share =
-        key->scope == CONFIG_CLUSTER && key->type != CONFIG_REGISTRIES
-            ? TEXTF("; or set it for all hosts: `sudo kpeer config set %s=%s`", key->key, typed)
-            : "";
+    const char *share = key->scope == CONFIG_CLUSTER && key->type != CONFIG_REGISTRIES
+                            ? TEXTF("; or set it for all hosts: `sudo kpeer config set %s=%s`", key->key,
+                                    config_hide(key, typed))
+                            : "";
     return json_pack("{s:s,s:o,s:o}", "key", key->key, "text",
                      json_sprintf("this host's %s (from %s) differs from the cluster's", key->key, place),
                      "next", json_sprintf("%s%s", remove, share));

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/location.h"
+#include "peer/base/text.h"
 #include "peer/config/config_registries.h"
 #include "peer/config/config_value.h"
 #include "protocol/base/mem.h"
@@ -160,4 +162,20 @@ json_t *config_report_origins(const struct config *cfg)
                                       config_origin_word(cfg, key)));
     }
     return root;
+}
+
+const char *config_hide(const struct config_key *key, char *text)
+{
+    return key->is_secret && *text ? LOCATION_HIDDEN : location_hide(text);
+}
+
+json_t *config_hide_all(json_t *origins)
+{
+    for (const struct config_key *key = config_schema; key < config_schema + config_schema_count; key++) {
+        json_t *value = json_object_get(json_object_get(origins, key->key), "value");
+
+        if (json_is_string(value))
+            json_string_set(value, config_hide(key, TEXTF("%s", json_string_value(value))));
+    }
+    return origins;
 }

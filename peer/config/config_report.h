@@ -24,4 +24,9 @@ json_t *config_report_origins(const struct config *cfg);
 /* Where the value in force comes from: "default", "cluster", "file", "environment", "flag". */
 const char *config_origin_word(const struct config *cfg, const struct config_key *key);
 
+/* A value without its secrets, which only `sudo kpeer config print` shows. May change and return `text`. */
+const char *config_hide(const struct config_key *key, char *text);
+/* The same for all values of config_report_origins, in place. Returns `origins`. */
+json_t *config_hide_all(json_t *origins);
+
 #endif

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/location.h"
+#include "peer/base/text.h"
 #include "peer/config/config_near.h"
 #include "peer/config/config_place.h"
 #include "protocol/base/address.h"
@@ -422,6 +424,7 @@ static int (*const set_as[])(void *field, const struct config_key *key, const ch
 static bool is_placeholder(const char *text)
 {
     return *text == '$' || strstr(text, "{{") || strstr(text, "$(") || (strstr(text, "${") && *text != '/') ||
+           strcmp(text, LOCATION_HIDDEN) == 0 || strstr(text, "/" LOCATION_HIDDEN "@") ||
            (*text == '<' && text[strlen(text) - 1] == '>');
 }
 
@@ -495,8 +498,8 @@ static int add_elements(struct config *cfg, const struct config_key *key, char *
     return 0;
 }
 
-int config_set_plain(struct config *cfg, const struct config_key *key, const char *text, bool append,
-                     struct err *err)
+static int parse_value(struct config *cfg, const struct config_key *key, const char *text, bool append,
+                       struct err *err)
 {
     cleanup_free char *plain = strdup(text);
     int code = plain ? make_plain(key, plain, err) : err_set(err, KPEER_ENOMEM, "out of memory");
@@ -510,4 +513,14 @@ int config_set_plain(struct config *cfg, const struct config_key *key, const cha
     if (!append)
         memset((char *)cfg + key->count_offset, 0, sizeof(size_t));
     return *plain || append ? add_elements(cfg, key, plain, err) : 0;
+}
+
+int config_set_plain(struct config *cfg, const struct config_key *key, const char *text, bool append,
+                     struct err *err)
+{
+    int code = parse_value(cfg, key, text, append, err);
+
+    if (code && err && strchr(err->text, '"') && (key->is_secret || location_has_login(text)))
+        mem_clip_text(err->text, sizeof err->text, TEXTF("the value%s", strrchr(err->text, '"') + 1));
+    return code;
 }

@@ -46,6 +46,7 @@ struct control_call {
     const char *cmd; /* valid until the call ends */
     json_t *args;    /* an object, borrowed; never NULL */
     struct control_server *server;
+    bool is_privileged; /* the caller may change things, and see secrets */
 };
 
 struct control_callbacks {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/location.h"
 #include "peer/base/text.h"
 #include "peer/executor/backup/etcd/backup.h"
 #include "peer/executor/backup/namespace/namespace.h"
@@ -372,6 +373,7 @@ static void plain_text(char *text, size_t n)
     char copy[ERR_TEXT_BYTES];
 
     text_escape(copy, n < sizeof(copy) ? n : sizeof(copy), text, strnlen(text, n));
+    location_hide(copy);
     memcpy(text, copy, strlen(copy) + 1);
 }
 

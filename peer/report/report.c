@@ -5,6 +5,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/location.h"
+#include "peer/base/text.h"
 #include "peer/report/backups.h"
 #include "peer/report/operation.h"
 #include "peer/report/writer.h"
@@ -23,6 +25,7 @@ void report_time(int64_t wall_us, char out[static 32])
 
 json_t *report_text(const char *s)
 {
+    s = location_hide(TEXTF("%s", s)); /* an older kpeer may have written it */
     json_t *value = json_string(s);
     char safe[ERR_TEXT_BYTES];
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/location.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/patience.h"
 #include "peer/executor/formats/parse_net.h"
@@ -70,7 +71,8 @@ static void tell_line(struct exec_ctx *ctx, const char *phase, int32_t percent, 
         return;
     if (phase)
         text_escape(p.phase, sizeof(p.phase), phase, strlen(phase));
-    text_escape(p.line, sizeof(p.line), line, n);
+    line = location_hide(TEXTF("%.*s", (int)n, line));
+    text_escape(p.line, sizeof(p.line), line, strlen(line));
     patience_news(ctx, p.line);
     ctx->progress(ctx->progress_arg, &p);
 }

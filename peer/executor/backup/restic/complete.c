@@ -5,6 +5,7 @@
 
 #include "peer/base/backup_lock.h"
 #include "peer/base/file.h"
+#include "peer/base/location.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/backup/archive/keep.h"
 #include "peer/executor/backup/restic/catalog.h"
@@ -214,8 +215,8 @@ static int report_claims(const json_t *settings, const json_t *claims, uint64_t 
     json_t *rows = json_array();
     json_auto_t *report =
         json_pack("{s:s*,s:s,s:I,s:I,s:b,s:o}", "warning", settings_warning(settings), "location",
-                  yamljson_text(settings, "location"), "made_s", (json_int_t)made_s, "interval_s",
-                  (json_int_t)interval_ms / 1000, "password_shown",
+                  location_hide(TEXTF("%s", yamljson_text(settings, "location"))), "made_s",
+                  (json_int_t)made_s, "interval_s", (json_int_t)interval_ms / 1000, "password_shown",
                   json_is_true(json_object_get(settings, "shown")), "claims", rows);
     const json_t *c;
 
