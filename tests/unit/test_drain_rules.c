@@ -104,6 +104,7 @@ static void test_budgets(void **state)
         {SELECTS, NEVER, "PodDisruptionBudget x, which never"},
         {"selector: {}", NEVER, "never"},
         {"", NEVER},
+        {SELECTS, "observedGeneration: 1, currentHealthy: 1, expectedPods: 0", "never"},
         {"selector: {matchExpressions: [{key: role, operator: NotIn, values: [primary]}]}", NEVER},
         {SELECTS ", unhealthyPodEvictionPolicy: AlwaysAllow", NEVER, "never"},
         {SELECTS, "conditions: [{reason: SyncFailed}]", "cannot evaluate"},
@@ -288,9 +289,39 @@ static void test_an_application_that_goes_down_is_stopped_last(void **state)
     assert_int_equal(rules_stage(&view, single), DRAIN_TIED);
 }
 
+/* Two of Rook's three disks are here. */
+static void begin_with_disks(bool share_controller, const char *owner, const char *status)
+{
+#define DISK "ownerReferences: [{kind: ReplicaSet, uid: osd%d, controller: true}]"
+    begin_with(TEXTF(DISK, 0), PINNED);
+    add_pod("here", "primary", TEXTF(DISK, !share_controller), PINNED);
+    add_pod("elsewhere", "primary", TEXTF(DISK, 2), "");
+    json_array_append(view.budgets, object_of("{metadata: {name: x, namespace: shop, %s}, spec: {" SELECTS
+                                              ", maxUnavailable: %d}, status: {%s}}",
+                                              owner, strcmp(status, ONE_OF_3) == 0, status));
+}
+
+static void test_rook_needs_no_force(void **state)
+{
+    const char *ceph = OWNER("ceph.rook.io/v1", "CephCluster");
+    struct err err = {0};
+
+    begin_with_disks(false, ceph, ONE_OF_3);
+    assert_finds(NULL, "operator");
+    begin_with_disks(false, "", ONE_OF_3);
+    assert_finds("lets only 1", "will be down");
+    begin_with_disks(true, ceph, ONE_OF_3);
+    assert_finds("lets only 1", "will be down");
+    begin_with_disks(false, ceph, "expectedPods: 3, desiredHealthy: 3, currentHealthy: 3");
+    assert_finds(NULL, "needs more healthy pods");
+    plan_advise(&view, &err);
+    assert_string_equal(err.hint, "resolve that, and wait until its operator lifts the budget x");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_rook_needs_no_force, objects_free),
         cmocka_unit_test_teardown(test_only_a_live_pod_without_a_controller_is_lost, objects_free),
         cmocka_unit_test_teardown(test_budgets, objects_free),
         cmocka_unit_test_teardown(test_budgets_that_an_operator_lifts_do_not_block, objects_free),

@@ -16,7 +16,9 @@
 #define PORT           "containers: [{ports: [{hostPort: 80, protocol: TCP}]}]"
 #define SPREAD(more)                                                                                         \
     "topologySpreadConstraints: [{maxSkew: 1, whenUnsatisfiable: DoNotSchedule, labelSelector: {}, " more "}]"
-#define TAINT "{key: gpu, value: big, effect: NoSchedule}"
+#define CPU(amount) "resources: {requests: {cpu: " amount "}}"
+#define SIDECAR     "{restartPolicy: Always, " CPU("500m") "}"
+#define TAINT       "{key: gpu, value: big, effect: NoSchedule}"
 
 /* The pod `db` moves to host b. Hosts a and b share a zone. */
 static const struct {
@@ -37,6 +39,14 @@ static const struct {
     {REQUESTS("cpu: 900m"), "nodeName: b, " REQUESTS("cpu: 100m, memory: 2Gi"), "", ""},
     {REQUESTS("cpu: 901m"), "nodeName: b, " REQUESTS("cpu: 100m"), "", "insufficient cpu"},
     {REQUESTS("example.com/gpu: '1'"), "", "", "insufficient example.com/gpu"},
+    {"initContainers: [{" CPU("1001m") "}]", "", "", "insufficient cpu"},
+    {"initContainers: [{" CPU("900m") "}, " SIDECAR "], " REQUESTS("cpu: 500m"), "", "", ""},
+    {"initContainers: [" SIDECAR ", {" CPU("501m") "}]", "", "", "insufficient cpu"},
+    {"initContainers: [" SIDECAR "], " REQUESTS("cpu: 501m"), "", "", "insufficient cpu"},
+    {CPU("900m") ", " REQUESTS("cpu: 500m"), "", "", ""},
+    {CPU("900m") ", overhead: {cpu: 101m}", "", "", "insufficient cpu"},
+    {CPU("900m") ", " REQUESTS("memory: 2Gi"), "", "", "insufficient memory"},
+    {REQUESTS("cpu: 500m"), "nodeName: b, " CPU("501m"), "", "insufficient cpu"},
     {PORT, "nodeName: a, " PORT, "", ""},
     {PORT, "nodeName: b, " PORT, "", "its host port 80/TCP is in use"},
     {SPREAD("topologyKey: host"), "nodeName: b", "", "its topology spread constraint is not met"},

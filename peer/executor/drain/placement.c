@@ -136,18 +136,24 @@ static void add_amount(json_t *sums, const char *name, double amount)
     json_object_set_new(sums, name, json_real(json_real_value(json_object_get(sums, name)) + amount));
 }
 
+enum merge { MERGE_SUM, MERGE_MAX };
+
+static void merge_amounts(json_t *sums, json_t *amounts, enum merge how)
+{
+    for (void *at = json_object_iter(amounts); at; at = json_object_iter_next(amounts, at)) {
+        const char *name = json_object_iter_key(at), *text = json_string_value(json_object_iter_value(at));
+        double amount = text ? quantity_parse(text) : json_real_value(json_object_iter_value(at));
+        double covered = how == MERGE_MAX ? json_real_value(json_object_get(sums, name)) : 0;
+        add_amount(sums, name, amount > covered ? amount - covered : 0);
+    }
+}
+
 /* A host port counts as a resource, of which a Node has one. */
 static void add_requests(json_t *sums, const json_t *container)
 {
-    json_t *requests = yamljson_at(container, "resources.requests"),
-           *ports = json_object_get(container, "ports");
-    const char *name;
-    json_t *each;
+    const json_t *ports = json_object_get(container, "ports"), *each;
 
-    json_object_foreach(requests, name, each)
-    {
-        add_amount(sums, name, quantity_parse(json_is_string(each) ? json_string_value(each) : ""));
-    }
+    merge_amounts(sums, yamljson_at(container, "resources.requests"), MERGE_SUM);
     for (size_t i = 0; (each = json_array_get(ports, i)) != NULL; i++)
         if (json_object_get(each, "hostPort"))
             add_amount(sums,
@@ -156,16 +162,26 @@ static void add_requests(json_t *sums, const json_t *container)
                        1);
 }
 
+/* As PodRequests in k8s.io/component-helpers: an init container runs beside the sidecars before it. */
 static void add_pod(json_t *sums, const json_t *pod)
 {
+    json_auto_t *running = json_object(), *peak = json_object();
     const json_t *each;
 
     add_amount(sums, "pods", 1);
-    for (size_t i = 0; (each = json_array_get(yamljson_at(pod, "spec.containers"), i)) != NULL; i++)
-        add_requests(sums, each);
-    for (size_t i = 0; (each = json_array_get(yamljson_at(pod, "spec.initContainers"), i)) != NULL; i++)
+    for (size_t i = 0; (each = json_array_get(yamljson_at(pod, "spec.initContainers"), i)) != NULL; i++) {
+        json_auto_t *starting = json_copy(running);
+        merge_amounts(starting, yamljson_at(each, "resources.requests"), MERGE_SUM);
+        merge_amounts(peak, starting, MERGE_MAX);
         if (yamljson_is(each, "restartPolicy", "Always"))
-            add_requests(sums, each);
+            add_requests(running, each);
+    }
+    for (size_t i = 0; (each = json_array_get(yamljson_at(pod, "spec.containers"), i)) != NULL; i++)
+        add_requests(running, each);
+    merge_amounts(peak, running, MERGE_MAX);
+    json_object_update(peak, yamljson_at(pod, "spec.resources.requests"));
+    merge_amounts(sums, peak, MERGE_SUM);
+    merge_amounts(sums, yamljson_at(pod, "spec.overhead"), MERGE_SUM);
 }
 
 static int check_resources(const json_t *pod, const json_t *pods, const json_t *node, struct err *err)

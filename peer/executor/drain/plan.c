@@ -116,7 +116,11 @@ int plan_advise(const struct drain_view *view, struct err *err)
     for (size_t i = 0; (pod = json_array_get(view->tied, i)) != NULL; i++) {
         struct budget_use use;
         struct volume v;
-        if (rules_judge_budget(view, pod, &use) != BUDGET_EXCEEDED)
+        enum budget_verdict verdict = rules_judge_budget(view, pod, &use);
+        if (verdict != BUDGET_ALLOWS && verdict != BUDGET_OPERATED && rules_is_managed(view, use.budget, pod))
+            return err_hint(err, "resolve that, and wait until its operator lifts the budget %s",
+                            apps_name(use.budget));
+        if (verdict != BUDGET_EXCEEDED)
             continue;
         const json_t *node = find_own_volume(view, pod, &v) ? find_spare_node(*view, pod, &use) : NULL;
         if (node)

@@ -108,6 +108,20 @@ static enum budget_verdict judge_operator(const struct drain_view *view, const j
     return available >= (has_operator ? replicas : 1) ? BUDGET_OPERATED : BUDGET_PRIMARY;
 }
 
+/* Rook has a Deployment for each disk. After the first eviction it frees the host's other disks, and blocks
+ * all other hosts until Ceph is healthy. The budget that an operator gives to a set of replicas is static. */
+bool rules_is_managed(const struct drain_view *view, const json_t *budget, const json_t *pod)
+{
+    bool is_managed = strchr(yamljson_text(controller_of(budget), "apiVersion"), '.') &&
+                      yamljson_at(budget, "spec.maxUnavailable") &&
+                      yamljson_is(controller_of(pod), "kind", "ReplicaSet") && !view->only_tied &&
+                      rules_is_tied(view, pod);
+
+    for (size_t i = 0; is_managed && i < json_array_size(view->pods); i++)
+        is_managed = !is_sibling(pod, json_array_get(view->pods, i));
+    return is_managed;
+}
+
 /* Movable pods go first, one at a time if need be. The tied ones are then down together. A missing pod is
  * expected only while another one starts or stops, because its controller may wait for that. */
 static void count_use(const struct drain_view *view, const json_t *pod, struct budget_use *use)
@@ -162,6 +176,11 @@ enum budget_verdict rules_judge_budget(const struct drain_view *view, const json
     count_use(view, pod, use);
     if (yamljson_number(status, "disruptionsAllowed") >= use->needed)
         return BUDGET_ALLOWS;
+    if (yamljson_number(status, "observedGeneration") && !yamljson_number(status, "expectedPods"))
+        return BUDGET_BLOCKS; /* it has neither minAvailable nor maxUnavailable, for example */
+    if (rules_is_managed(view, use->budget, pod) &&
+        use->spare + yamljson_number(status, "desiredHealthy") >= yamljson_number(status, "expectedPods"))
+        return yamljson_number(status, "disruptionsAllowed") ? BUDGET_OPERATED : BUDGET_WAITS;
     if (use->spare > 0)
         return use->spare >= use->needed ? BUDGET_WAITS : BUDGET_EXCEEDED;
     if (yamljson_number(status, "desiredHealthy") < yamljson_number(status, "expectedPods"))

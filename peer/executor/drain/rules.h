@@ -48,6 +48,9 @@ struct budget_use {
 enum budget_verdict rules_judge_budget(const struct drain_view *view, const json_t *pod,
                                        struct budget_use *use);
 
+/* Whether an operator replaces the pod's budget while hosts are drained, and while its data recovers. */
+bool rules_is_managed(const struct drain_view *view, const json_t *budget, const json_t *pod);
+
 /* The pods of one stage are gone before the next stage begins. */
 enum drain_stage {
     DRAIN_MOVABLE,
