@@ -422,6 +422,31 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	The same for monthly backups, starting at 6. Default: _auto_.
 	Scope: _cluster_. Example: _backup: {keep_monthly: 12}_.
 
+*notify.url*
+	An http or https URL to which errors and warnings are posted. *kpeer config set* sends a test message, and changes
+	nothing if that fails. Requests use curl, the host's CAs and the proxy in _/etc/environment_. Hosts install curl if
+	it is missing; for a bundle, add it to *packages.extra*. Every member has the URL: replace it after an eviction.
+	Scope: _cluster_. Example: _notify: {url: "https://ntfy.sh/TOPIC"}_.
+
+	A condition is reported after three minutes, and its end after two. Both take ten times as long during a reboot, an
+	upgrade or another operation, except a backup. If it returns twice, each time within six hours, its end is reported
+	only after two quiet hours. While the master is down, only unreachable hosts are reported.
+
+	The acting master sends. If it is down or its request fails, other members try, three hosts at most. A failed
+	message is retried after 1 to 16 minutes, unless its condition has ended by then. If the network splits, each
+	part that reaches the URL reports the other.
+
+*notify.template*
+	A JSON body for *notify.url*. The first _{message}_ is replaced by the escaped text, with a space after each _<_ so
+	that it starts no mention or link. Write other characters than ASCII as JSON escapes.
+	Without a template, the body is plain text.
+	Scope: _cluster_. Example: _notify: {template: '{"text":"{message}"}'}_.
+
+*notify.heartbeat*
+	A URL that one host requests with GET about once a minute, unless an error or warning has lasted long enough for
+	*notify.url*. To accept a warning, add it to *ignore_preflight*.
+	Scope: _cluster_. Example: _notify: {heartbeat: "https://hc-ping.com/UUID"}_.
+
 *share.disk*
 	MB of downloaded packages and images that this host caches for other members, in _STATE_DIR/shared_; the oldest are
 	deleted first. Loaded images do not count. 0: this host neither sends nor receives any. Default: _1000_.
@@ -431,7 +456,7 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	Upload limit to other members, in MB/s. 0: no limit. Default: _50_.
 	Scope: _host_. Example: _share: {rate: 10}_.
 
-*tools.kubeadm*, *tools.kubectl*, *tools.kubelet*, *tools.systemctl*, *tools.crictl*, *tools.ctr*, *tools.ip*, *tools.iptables-save*, *tools.iptables-restore*, *tools.ping*, *tools.modprobe*, *tools.apt-get*, *tools.apt-cache*, *tools.apt-mark*, *tools.apt-helper*, *tools.dpkg*, *tools.dpkg-deb*, *tools.dpkg-query*, *tools.swapon*, *tools.swapoff*, *tools.ufw*, *tools.firewall-cmd*, *tools.nft*, *tools.journalctl*, *tools.docker*, *tools.tar*
+*tools.kubeadm*, *tools.kubectl*, *tools.kubelet*, *tools.systemctl*, *tools.crictl*, *tools.ctr*, *tools.ip*, *tools.iptables-save*, *tools.iptables-restore*, *tools.ping*, *tools.modprobe*, *tools.apt-get*, *tools.apt-cache*, *tools.apt-mark*, *tools.apt-helper*, *tools.dpkg*, *tools.dpkg-deb*, *tools.dpkg-query*, *tools.swapon*, *tools.swapoff*, *tools.ufw*, *tools.firewall-cmd*, *tools.nft*, *tools.journalctl*, *tools.docker*, *tools.tar*, *tools.curl*
 	Absolute paths of the programs that kpeer runs. Unset tools are found on a fixed search path. *tools.ping* has no effect.
 	Scope: _host_. Example: _tools: {kubeadm: /opt/bin/kubeadm}_.
 

@@ -44,7 +44,7 @@ static int persist_bytes(struct agent *a, const struct action *act, struct err *
         (uint64_t)((after.tv_sec - before.tv_sec) * 1000000 + (after.tv_nsec - before.tv_nsec) / 1000));
     if (rc == KPEER_ENOSPC)
         err_hint(err, "free up space on the disk of %s, then: `sudo kpeer up`", a->cfg->state_dir);
-    return rc;
+    return act->store == STORE_ALERTS ? 0 : rc; /* reporting a full disk must not stop the agent */
 }
 
 static int run_step(struct agent *a, const struct step *step, struct err *err)

@@ -67,6 +67,7 @@ struct agent {
     uint64_t wake_ms;             /* of the core */
     struct conditions conditions; /* as last collected … */
     uint64_t conditions_ms;       /* … and when they are collected again */
+    unsigned idle_rounds;         /* without a condition */
     size_t refused_count;
     struct agent_refused refused[AGENT_REFUSED_MAX];
 

@@ -1,6 +1,8 @@
 /* Keeps this host's list of conditions current: since when each has lasted, events, and the other members. */
+#include <fcntl.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "peer/agent/agent_state.h"
 #include "peer/base/text.h"
@@ -11,6 +13,8 @@
 #include "peer/report/writer.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
+
+enum { IDLE_ROUNDS = 5 };
 
 /* Only the latest operation is on record, and backups start by themselves. They settle no other's failure. */
 static void keep_failed_operation(const struct agent *a, struct conditions *list)
@@ -31,6 +35,9 @@ static void collect_conditions(const struct agent *a, struct conditions *list)
     report_operation_conditions(a->node, list);
     keep_failed_operation(a, list);
     report_backup_conditions(a->node, list);
+    if (!a->cfg->dry_run && faccessat(AT_FDCWD, "/run/reboot-required", F_OK, 0) == 0)
+        conditions_add(list, HOST_CONDITION("reboot-required", CONDITION_AGENT, SEVERITY_INFO),
+                       "`sudo kpeer reboot --needed`", "installed updates need a reboot");
     for (size_t i = 0; i < json_array_size(conflicts); i++)
         conditions_add(list, HOST_CONDITION("setting-conflict", CONDITION_SETTING, SEVERITY_WARNING),
                        writer_text(json_array_get(conflicts, i), "next"), "%s",
@@ -82,7 +89,7 @@ void agent_update_conditions(struct agent *a)
     bool were_any = a->conditions.count > 0;
     a->conditions.count = list.count;
     memcpy(a->conditions.item, list.item, list.count * sizeof *list.item);
-    if (were_any || list.count > 0)
+    if (were_any || list.count > 0 || ++a->idle_rounds % IDLE_ROUNDS == 0)
         agent_feed(a, &(struct node_event){.kind = EV_CONDITIONS, .conditions = &list});
 }
 

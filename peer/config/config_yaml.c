@@ -14,8 +14,8 @@
 #include "protocol/base/typed.h"
 
 /* The maps within the file, by the part of a key before its dot. */
-static const char *const map_words[] = {"images", "packages", "multicast", "flannel",
-                                        "tools",  "roles",    "share",     "backup"};
+static const char *const map_words[] = {"images", "packages", "multicast", "flannel", "tools",
+                                        "roles",  "share",    "backup",    "notify"};
 _Static_assert(COUNT_OF(map_words) <= READING_MAPS_MAX, "struct reading has room for each map");
 
 /* The keys that may stand under `prefix` ("" or "flannel"), without it. Returns how many. */

@@ -1,5 +1,6 @@
 /* What `kpeer config set` needs root or Kubernetes for. The configuration already has the new values. */
 #include "peer/base/text.h"
+#include "peer/executor/alert/alert.h"
 #include "peer/executor/backup/restic/settings.h"
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/preflight/cluster_registries.h"
@@ -31,6 +32,8 @@ int settings_share(struct exec_ctx *ctx, const struct step *step, struct step_re
         return err_set(err, KPEER_EREFUSED, "only a command can share settings");
     if ((settings_find(edits, "virtual_ip", &line) || settings_find(edits, "load_balancer_ips", &line)) &&
         check_addresses(ctx, result, err))
+        return err->code;
+    if (alert_test(ctx, edits, err))
         return err->code;
     if (settings_find(edits, "backup.credentials_file", &line) &&
         settings_share_credentials(ctx, TEXTF("%.*s", line.value_bytes, line.value), err))

@@ -11,6 +11,7 @@
 #include "peer/base/file.h"
 #include "peer/base/location.h"
 #include "peer/base/text.h"
+#include "peer/executor/alert/alert.h"
 #include "peer/executor/backup/etcd/backup.h"
 #include "peer/executor/backup/namespace/namespace.h"
 #include "peer/executor/backup/restic/repository.h"

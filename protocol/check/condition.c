@@ -4,7 +4,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "protocol/base/mem.h"
+#include "protocol/wire/schema.h"
+
+static const struct schema_field condition_fields[] = {
+    SCHEMA_FIELD(condition, name),  SCHEMA_FIELD(condition, source), SCHEMA_FIELD(condition, severity),
+    SCHEMA_FIELD(condition, cause), SCHEMA_FIELD(condition, next),   SCHEMA_FIELD(condition, since_s),
+};
+static const struct schema condition_schema = SCHEMA(condition, condition_fields, .fields_max = 16);
+static const struct schema_field list_fields[] = {
+    SCHEMA_LIST(conditions, item, count, .schema = &condition_schema)};
+const struct schema conditions_schema =
+    SCHEMA(conditions, list_fields, .depth = PACK_DEPTH_MAX, .fields_max = 16);
 
 /* A newer member may send values that are unknown here. */
 const char *severity_word(enum severity severity)
@@ -19,6 +29,14 @@ const char *condition_source_word(enum condition_source source)
     static const char *const words[] = {"agent", "preflight", "health", "backup", "operation", "setting"};
 
     return words[source < COUNT_OF(words) ? source : CONDITION_AGENT];
+}
+
+bool conditions_have(const struct conditions *list, const char *name)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (strcmp(list->item[i].name, name) == 0)
+            return true;
+    return false;
 }
 
 void conditions_add(struct conditions *list, struct condition_type type, const char *next, const char *fmt,

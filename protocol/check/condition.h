@@ -50,6 +50,9 @@ struct condition_type {
 /* Does nothing if `list` is NULL or has this cause already. In a full list it replaces a less severe one. */
 void conditions_add(struct conditions *list, struct condition_type type, const char *next, const char *fmt,
                     ...) __attribute__((format(printf, 4, 5)));
+bool conditions_have(const struct conditions *list, const char *name);
+
+extern const struct schema conditions_schema;
 
 const char *severity_word(enum severity severity);
 const char *condition_source_word(enum condition_source source);

@@ -39,6 +39,7 @@ enum statement_kind {
     STATEMENT_DISK = 25,          /* protocol/node/disk.c */
     STATEMENT_SETTINGS = 26,      /* protocol/node/settings.c */
     STATEMENT_CONDITIONS = 27,    /* protocol/node/conditions.c */
+    STATEMENT_ALERTS = 28,        /* protocol/node/alerts.c */
     STATEMENT_KIND_MAX = 127,
 };
 

@@ -11,18 +11,27 @@
 #include "protocol/check/condition.h"
 
 struct node;
-struct peer_id;
+struct member_view;
 
 /* What the core knows to be wrong now. */
 void node_conditions(const struct node *n, struct conditions *out);
 
-/* What a member has published since its agent started. False, and *out empty: nothing. */
-bool node_conditions_of(const struct node *n, const struct peer_id *id, struct conditions *out);
+/* Returns `own` for this host, else `out`: what the member has published, or that it is unreachable. */
+const struct conditions *node_member_conditions(const struct node *node, const struct member_view *m,
+                                                const struct conditions *own, uint64_t now_s,
+                                                struct conditions *out);
 
 /* Adds the warning of a filling disk, unless it is empty (disk.c). */
 void disk_list_warning(struct conditions *list, const char *warning);
 
 /* EV_CONDITIONS: sends those about this host to the other members, if they have changed. */
 void conditions_publish(struct node *n, const struct conditions *list);
+/* EV_CONDITIONS: records them as Events of this host's Node. The acting master adds those of the cluster. */
+void conditions_record(struct node *n, const struct conditions *list);
+
+struct recorder {
+    uint64_t digest, again_ms; /* of the last list, and when its Events are renewed */
+    uint32_t step;
+};
 
 #endif

@@ -161,6 +161,7 @@ struct member *node_member_add(struct node *n, const struct peer_id *id);
 const char *node_name_of(struct node *n, const struct peer_id *id);
 /* Whether people still see this member. */
 bool view_shows(const struct node *n, const struct member *m);
+void view_member(const struct node *n, const struct member *m, uint64_t now_ms, struct member_view *out);
 /* Whom somebody means who types a name, an id or at least eight digits of its beginning; *found: how many
  * that could be. With `gone`, who is here is not meant if another one has the name. */
 struct member *node_member_named(struct node *n, const char *who, bool gone, size_t *found);

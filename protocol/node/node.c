@@ -44,6 +44,7 @@ static const struct part *const parts[] = {
     &part_volumes,         /* lists of all hosts' volumes */
     &part_health,          /* whether this host's Node is well */
     &part_recheck,         /* whether its preflight checks still pass */
+    &part_alerts,          /* notifications and the heartbeat */
     &part_floating,        /* the virtual IP, and the addresses of Services */
     &part_backup,          /* backups, and copies of them */
     &part_unseal,          /* their keys */
@@ -130,6 +131,7 @@ static int node_init(struct node *n, const struct node_config *cfg, const struct
     if (!rc)
         rc = operation_load(n, &stored[STORE_OPERATION], err);
     repository_load(n, &stored[STORE_REPOSITORY]);
+    alerts_load(n, &stored[STORE_ALERTS]);
     return rc ? rc : home_load(n, &stored[STORE_HOME], err);
 }
 
@@ -391,6 +393,8 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         break;
     case EV_CONDITIONS:
         conditions_publish(n, ev->conditions);
+        alerts_update(n, ev->conditions);
+        conditions_record(n, ev->conditions);
         break;
     case EV_RECHECK:
         recheck_request(n, ev->request);

@@ -111,6 +111,8 @@ struct node_config {
     bool floating;           /* virtual_ip or load_balancer_ips is set here */
     uint32_t health_ms;      /* from one look at this host's Node to the next; 0: nobody looks */
     bool repository;         /* backup.repository is set */
+    bool notifies;           /* notify.url is set */
+    bool sends_heartbeat;    /* notify.heartbeat is set */
     uint32_t backup_ms;      /* from one backup to the next; 0: none is taken without being asked for */
     uint8_t masters;         /* so many are to be masters; 0: not told */
     uint32_t master_away_ms; /* a master that is gone so long is replaced; default 600000 */
@@ -136,6 +138,7 @@ enum store_key {
     STORE_MASTERS = 6, /* protocol/node/masters.c; none where there never was more than one */
     STORE_OPERATION = 7,
     STORE_REPOSITORY = 8,
+    STORE_ALERTS = 9,
     STORE_KEY_COUNT
 };
 
@@ -242,7 +245,7 @@ enum node_event_kind {
     EV_UNHEARD,    /* others are heard, and none of them hears this host any more */
     EV_IMAGES,     /* the user has changed the loaded images; answered by ACT_REPLY */
     EV_SETTINGS,   /* the user edits the cluster's settings by the text `bytes`; answered by ACT_REPLY */
-    EV_CONDITIONS, /* this host's `conditions`, for the other members */
+    EV_CONDITIONS, /* this host's `conditions`; at least every ten seconds */
     EV_RECHECK,    /* the user wants the preflight checks repeated; answered by ACT_REPLY */
 };
 

@@ -8,6 +8,7 @@
 #include "protocol/formation/formation.h"
 #include "protocol/formation/gossip.h"
 #include "protocol/formation/succession.h"
+#include "protocol/node/alerts.h"
 #include "protocol/node/alive.h"
 #include "protocol/node/apps.h"
 #include "protocol/node/backup.h"
@@ -156,6 +157,8 @@ struct node {
     struct disk_usage disk;
     struct health health;
     struct recheck recheck;
+    struct recorder recorder;
+    struct alerts *alerts; /* NULL: no member has had a URL to notify */
     struct backup backup;
     struct unseal unseal;
     struct master master;

@@ -70,7 +70,11 @@ static enum member_role role_of(const struct node *n, const struct member *m)
 
 void node_member_view(const struct node *n, size_t i, uint64_t now_ms, struct member_view *out)
 {
-    const struct member *m = find_shown(n, i);
+    view_member(n, find_shown(n, i), now_ms, out);
+}
+
+void view_member(const struct node *n, const struct member *m, uint64_t now_ms, struct member_view *out)
+{
     struct note note;
     memset(out, 0, sizeof *out);
     if (!m)

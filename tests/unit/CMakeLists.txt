@@ -23,6 +23,8 @@ endforeach()
 # A few nodes on a virtual clock; the tests of node share them.
 target_sources(test_cluster_settings PRIVATE node_world.c)
 target_sources(test_conditions PRIVATE node_world.c)
+target_sources(test_alerts PRIVATE node_world.c)
+target_link_options(test_alerts PRIVATE -Wl,--wrap=node_operation)
 target_sources(test_node PRIVATE node_world.c)
 target_sources(test_node_memory PRIVATE node_world.c)
 target_sources(test_node_survey PRIVATE node_world.c)

@@ -1,6 +1,9 @@
 """One host's problem is in every view, on every host, until it is fixed."""
 
-from harness.lab import Host, wait_until
+import json
+
+from harness.lab import STATE, Host, wait_until
+from harness.receiver import ADDRESS, TOKEN, Receiver
 from harness.run import Trial
 
 ROUTE = "10.0.0.0/8 via 192.168.56.1"
@@ -39,3 +42,43 @@ def test_a_warning_is_in_every_view_until_its_check_passes(trial: Trial) -> None
     odd.configure("ignore_preflight: [cidr]\n")
     odd.kpeer("up", "--expect", "2", seconds=120).expect(0, "note: node2: ")
     assert {each["severity"] for each in listed(odd, "cidr")} == {"info"}
+
+
+def test_setting_a_notification_url_tests_it(trial: Trial) -> None:
+    lab = trial.lab(1)
+    lab.form("--expect", "1", "--interface", "eth1")
+    host, = lab.hosts
+    host.sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=receiver -keyout - "
+            f"-addext subjectAltName=IP:{ADDRESS} > /etc/receiver.pem").expect(0)
+    plain, secure = Receiver(lab), Receiver(lab, str(host.path("/etc/receiver.pem")))
+
+    def configure(status: int, text: str, *words: str) -> None:
+        done = host.kpeer("config", "set", *words).expect(status, text)
+        assert TOKEN not in done.text, done
+
+    configure(2, "not an http or https URL", f"notify.url={ADDRESS}/{TOKEN}")
+    configure(2, "not JSON", f"notify.url={plain.url}", 'notify.template={"text": {message}}')
+    configure(0, "would set", f"notify.url={plain.url}", "--dry-run")
+    configure(1, "nothing was changed.*certificate", f"notify.url={secure.url}")
+    assert not plain.messages and not secure.messages
+    host.sh("openssl x509 -in /etc/receiver.pem >> /etc/ssl/certs/ca-certificates.crt").expect(0)
+    configure(0, "sent a test message", f"notify.url={secure.url}")
+    assert len(secure.messages) == 1 and (secure.path, secure.media_type) == (f"/{TOKEN}", "text/plain")
+    configure(0, "answers: thanks", r'notify.template={"a": {"text": "\"\u96c6\u7fa4\" {message}"}}')
+    assert json.loads(secure.messages[1]) == {"a": {"text": f'"集群" {secure.messages[0]}'}}
+    assert secure.media_type == "application/json"
+
+    host.put("/etc/environment", f"http_proxy={plain.origin}\n")
+    plain.status = 404
+    configure(6, "HTTP status 404", f"notify.url={plain.url}")
+    assert plain.path == plain.url  # only a proxy gets the whole URL
+    assert host.path(f"{STATE}/settings/cluster").stat().st_mode & 0o077 == 0
+    for view in ("status -o json", "events --no-follow"):
+        assert TOKEN not in host.kpeer(*view.split()).text, view
+    host.remove("/usr/bin/curl")
+    host.configure("packages: {install: false}\n")
+    configure(6, "curl is missing", f"notify.url={plain.url}")
+
+    assert not listed(host, "reboot-required")
+    host.put("/run/reboot-required", "")
+    host.kpeer("status").expect(0, "note .*updates need a reboot")

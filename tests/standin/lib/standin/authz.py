@@ -47,6 +47,8 @@ def node_may(store, node, ask):
         return "no relationship found between node '%s' and this object" % node if pod else ""
     if resource == "services" and verb in ("get", "list", "watch") or (resource, verb) == ("endpoints", "get"):
         return None
+    if resource == "events" and verb in ("create", "update", "patch"):
+        return None
     if resource == "certificatesigningrequests" and verb in ("create", "get"):
         return None
     if resource == "configmaps" and verb == "get" and name in ("kubeadm-config", "kube-proxy", "kube-root-ca.crt"):
