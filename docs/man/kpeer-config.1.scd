@@ -20,11 +20,12 @@ kpeer-config - show, change or check settings, or apply kubeadm's configuration
 
 *print* shows every setting of *kpeer.yaml*(5), its effective value, its source (default, cluster, kubeadm.yaml, file,
 environment or flag) and its scope. *-o wide* adds descriptions; *-o yaml* prints a configuration file, without
-the cluster's registries and secrets. Keep only its host settings: any other value in it overrides the cluster's. A running agent reads its file only when it starts.
+the cluster's registries and secrets. Keep only its host settings: any other value in it overrides the cluster's. The values are those of the running agent, which reads its file only when it starts; *--config* shows a file's instead.
+If they cannot be read, *print* warns, and a source may be _unknown_. Long values follow the table. Only root sees secrets.
 
 *set* and *unset* change settings of the scope _cluster_. They need root, and work on any member that _roles.console_
-allows. Values are written as in the environment. If one is refused, nothing changes. The command says when each takes
-effect, and names the hosts that have a value of their own, are absent or run an older kpeer. With *-o json*:
+allows. Values are written as in the file, and checked as by *validate*. Files and directories must exist on this host. If one is refused, nothing changes. The command says when each takes
+effect, and names the hosts that have a value or a mirror of their own, are absent or run an older kpeer. With *-o json*:
 _applied_, _absent_, _older_, and _changes_ with _key_, _before_, _value_, _effect_ and _overridden_on_.
 
 *validate* checks the file given by *--config*, or the default file, and prints the file, line and column of an error.

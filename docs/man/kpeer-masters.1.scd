@@ -40,7 +40,7 @@ For global flags, see *kpeer*(1).
 See *kpeer*(1). *0*: the number is reached. *1*: it is not, and no promotion is in progress; the message gives the
 reason. *2*: invalid _n_. *4*: no master responds, or timeout. *130*: interrupted by ^C.
 
-Without _n_, *1* means that a master is unreachable, or that its etcd member or API server does not work. The cause
+Without _n_, *1* means that a master is unreachable, or has a condition of the severity _error_. The cause
 and the next step are printed, with *-o json* as _causes_.
 
 # EXAMPLES

@@ -17,7 +17,7 @@ the time of the last backup, the number of masters, what the host is waiting for
 
 It ends with the _conditions_ of the cluster and of all its hosts: every known problem, with its name, age and next
 step. The manual's page on troubleshooting explains the names. The exit status follows this host's health, as
-defined below: another host's condition does not change it, and neither does a preflight check on a member.
+defined below: another host's condition does not change it.
 
 Each member continuously checks that its Node is Ready, the kubelet and the container runtime run, pods respond, disks
 have space, the clock matches the group's, the kubelet's certificate is valid, and a name server that worked still
@@ -32,6 +32,7 @@ blocks no command. If the host resolves external names and its pods do not, that
 
 A host is healthy if it is ready, has a verified address and has no error. These are errors too:
 
+- A preflight check fails on a member. Its Node still works: _working_ stays true, and *kpeer up* exits 0.
 - The host was evicted, or the group has a second cluster.
 - The certificates cannot be renewed, or an upgrade was interrupted.
 - No other member has had a copy of the backup for three hours.
@@ -39,7 +40,7 @@ A host is healthy if it is ready, has a verified address and has no error. These
 
 With *-o json* it prints one object with these fields:
 
-- _id_, _name_, _group_, _phase_, _phase_ms_, _role_, _healthy_, _address_, _interface_, _kubernetes_,
+- _id_, _name_, _group_, _phase_, _phase_ms_, _role_, _healthy_, _working_, _address_, _interface_, _kubernetes_,
   _kubernetes_why_, _waiting_, _error_, _hint_, _steps_running_, _etcd_kept_
 - _conditions_, the most severe first: _name_, _host_ and _address_ (null if it is about the cluster), _severity_
   (_error_, _warning_ or _info_), _source_ (_agent_, _preflight_, _health_, _backup_, _operation_ or _setting_), _cause_,

@@ -20,13 +20,17 @@ cluster's, from its creation on. A new cluster takes the last two from the files
 value overrides the cluster's.
 
 Each key has an environment variable: *KPEER\_* and the key in upper case, with an underscore for each dot. Lists are
-separated by commas. Flags override the environment, which overrides the file. A variable named after a flag instead
+separated by commas, with or without brackets. Flags override the environment, which overrides the file. A variable named after a flag instead
 of its key is an error; other unknown variables with this prefix cause a warning.
 
 Durations need a unit: _500ms_, _10s_, _5m_, _1h30m_, _7d_ or _5 minutes_. Booleans are _true_ and _false_, _yes_ and
 _no_, or _on_ and _off_. Limits: _expect_ 1 to 512; _seeds_ 32 entries, _roles.console_ and _ignore_preflight_ 16;
 _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.parallel_ 1 to 16; _images.retries_ up to
 20.
+
+The login in a URL is a secret: only *sudo kpeer config print* shows it, and only root can read an apt source that has
+one. Other users can still read a variable of the agent's service, a configuration file with mode 0644, and the
+arguments of apt while it downloads a signing key. To avoid that, put a mirror's login into _/etc/apt/auth.conf.d_.
 
 # KEYS
 
@@ -269,7 +273,9 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 
 *ignore_preflight*
 	Checks that only warn and are not repaired, by their names in *kpeer-preflight*(1) or kubeadm. _all_: every check.
-	Scope: _host_. Example: _ignore_preflight: [NumCPU, Mem]_.
+	With _NumCPU_ or _Mem_, a smaller host can be a master. A host ignores its own list and the cluster's, up to 16 checks
+	together. The list in a file stays on its host.
+	Scope: _cluster_. Example: _ignore_preflight: [NumCPU, Mem]_.
 
 *cni*
 	The pod network of a new cluster: _flannel_, or _none_ to install your own, such as Cilium or Calico. One host with
@@ -358,7 +364,8 @@ _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.par
 	*ca*: a PEM file with the registry's CA, up to 256 KiB. *credentials_file*: a file with _USER:PASSWORD_, of mode 0600.
 	*insecure*: use plain HTTP. *skip_verify*: do not verify the registry's certificate.
 	A mirror is contacted as the entry of its own _HOST[:PORT]_ says. The entry "\*" gives mirrors to all other registries. At
-	most 16 entries. After changing a file that it names, repeat *kpeer config set*, or *kpeer up* for a host's own entry. In the environment, write the map on
+	most 16 entries. With *kpeer config set*, an entry without *ca* or *credentials_file* keeps the stored ones; to remove
+	them, first set the map without that entry. After changing a file that it names, repeat *kpeer config set*, or *kpeer up* for a host's own entry. In the environment, write the map on
 	one line, as in the example.
 	Scope: _cluster_. Example: _registries: {docker.io: {mirrors: [https://cache.example]}, cache.example: {ca: /etc/kpeer/ca.crt}}_.
 

@@ -177,7 +177,8 @@ static void put_group(struct page *p)
 
     begin_metric(p, "gauge", "kpeer_build_info", "The running version; always 1.");
     put_labelled(p, "version", KPEER_VERSION, 1);
-    put_gauge(p, "kpeer_healthy", "1 if this host is ready and has no problems.", s->healthy);
+    put_gauge(p, "kpeer_healthy", "1 if this host is ready and has no problems.",
+              s->healthy && !p->src->has_error);
     begin_metric(p, "gauge", "kpeer_phase", "1 for the phase that this host is in, 0 for the others.");
     for (int phase = 0; phase < PHASE_COUNT; phase++)
         put_labelled(p, "phase", phase_word((enum phase)phase), s->phase == (enum phase)phase);

@@ -49,6 +49,7 @@ struct metrics_source {
     const uint64_t *heard;            /* discovery_dropped */
     const struct share_stats *shared; /* NULL: nothing is */
     const json_t *conditions;         /* report_conditions */
+    bool has_error;                   /* one of them is an error of this host */
     uint64_t now_ms;
 };
 

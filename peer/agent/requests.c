@@ -75,6 +75,9 @@ char *agent_metrics(void *ctx, size_t *n)
         return NULL;
     json_auto_t *conditions = report_conditions(a->node, &a->conditions, src.now_ms);
     src.conditions = conditions;
+    for (size_t i = 0; i < a->conditions.count; i++)
+        src.has_error |=
+            a->conditions.item[i].severity == SEVERITY_ERROR && !a->conditions.item[i].of_cluster;
     src.links = transport_stats(a->transport);
     src.link_count = transport_link_count(a->transport, &src.links_up);
     src.heard = discovery_dropped(a->discovery);

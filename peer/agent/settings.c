@@ -34,13 +34,15 @@ json_t *agent_cluster_settings(const struct agent *a)
 
     for (size_t i = 0; record && i < node_member_count(a->node); i++) {
         struct stated_settings stated;
+        char id[PEER_ID_TEXT];
 
         node_member_view(a->node, i, clock_ms(), &m);
+        peer_id_text(&m.id, id);
         bool known = node_settings_of(a->node, &m.id, &stated);
         uint64_t serial = known ? settings_serial((const char *)stated.text, record->cluster_id) : 0;
         if (m.state != STATE_LEFT && strcmp(m.cluster, record->cluster_id) == 0)
-            json_array_append_new(hosts, json_pack("{s:s,s:b,s:b,s:b,s:I,s:s}", "name", m.name, "master",
-                                                   m.role == MEMBER_MASTER, "absent",
+            json_array_append_new(hosts, json_pack("{s:s,s:s,s:b,s:b,s:b,s:I,s:s}", "id", id, "name", m.name,
+                                                   "master", m.role == MEMBER_MASTER, "absent",
                                                    m.state == STATE_FAILED || !m.heard, "older",
                                                    !m.follows_settings, "serial", (json_int_t)serial, "own",
                                                    known ? (const char *)stated.own : ""));

@@ -78,20 +78,25 @@ static size_t keep_certificates(char *text)
     return used;
 }
 
-int registry_read_ca(const struct registry_entry *entry, char **out, struct err *err)
+int registry_read_pem(const char *path, char **out, struct err *err)
 {
     char *text = NULL;
     size_t n = 0;
-    int code = file_read(entry->ca, CA_MAX_BYTES, &text, &n, err);
+    int code = file_read(path, CA_MAX_BYTES, &text, &n, err);
 
     if (code == 0 && keep_certificates(text) == 0)
-        code = err_set(err, KPEER_EINVAL, "%s contains no PEM certificate", entry->ca);
+        code = err_set(err, KPEER_EINVAL, "%s contains no PEM certificate", path);
     if (code == 0) {
         *out = text;
         return 0;
     }
     free(text);
-    return err_wrap(err, "registries: %s", entry->host);
+    return code;
+}
+
+int registry_read_ca(const struct registry_entry *entry, char **out, struct err *err)
+{
+    return registry_read_pem(entry->ca, out, err) ? err_wrap(err, "registries: %s", entry->host) : 0;
 }
 
 int registry_check_files(const struct registry_entry *entries, size_t count, struct err *err)

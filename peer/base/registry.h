@@ -32,6 +32,7 @@ struct registry_entry {
 int registry_read_credentials(const struct registry_entry *entry, char **out, struct err *err);
 
 /* The certificates in the entry's CA file, without anything else that it holds; the caller frees them. */
+int registry_read_pem(const char *path, char **out, struct err *err);
 int registry_read_ca(const struct registry_entry *entry, char **out, struct err *err);
 
 /* Whether the CA and the credentials of each entry are usable. */

@@ -196,14 +196,15 @@ int backup_repository_save(struct call *call, json_t **out, struct err *err)
         .ctx = *out = json_object()};
     int code = operate_run(&op, err);
 
-    json_object_update_new(*out, backup_repository_status(call));
+    json_auto_t *after = backup_repository_status(call);
+    json_object_update(*out, after);
     if (writer_number(op.plan, "id") == op.order.id &&
         text_after(writer_text(op.plan, "data"), "7b")) /* a report */
         show_claims(&op, json_object_get(*out, "claims"));
     if (!code && *writer_text(*out, "made")) {
         operate_say(
             &op, TEXTF("stored backup %s in %s", writer_text(*out, "made"), writer_text(*out, "location")));
-    } else if (!code && (json_object_size(*out) || call->cfg.executor.backup_repository[0] || creates)) {
+    } else if (!code && (after || call->cfg.executor.backup_repository[0] || creates)) {
         err_set(err, KPEER_ESTATE, "the master's agent has no backup.repository, so no volume was backed up");
         return err_hint(err, "`sudo kpeer config set backup.repository=LOCATION`");
     }

@@ -5,34 +5,68 @@
 
 #include "discovery/pin.h"
 #include "peer/base/credentials.h"
+#include "peer/base/text.h"
 #include "peer/command/command.h"
 #include "peer/command/config_apply.h"
 #include "peer/command/config_set.h"
 #include "peer/config/config_check.h"
+#include "peer/config/config_cluster.h"
 #include "peer/config/config_load.h"
 #include "peer/config/config_report.h"
 #include "protocol/base/mem.h"
 
 #define KUBEADM_FILE "/etc/kpeer/kubeadm.yaml"
+#define ANSWER_MS    5000
 
-static int print_table(struct call *call, struct err *err)
+/* The running agent's values, except where this command's own flags, variables or file ask for others. */
+static json_t *read_values(const struct call *call)
+{
+    const struct config *cfg = &call->cfg;
+    json_t *values = config_report_origins(cfg);
+    json_auto_t *agent = NULL;
+    struct err why = {0};
+    bool is_closed =
+        access(TEXTF("%s/" EXECUTOR_SETTINGS "/cluster", cfg->state_dir), R_OK) && errno == EACCES;
+
+    if (!call->config_file && !getenv("KPEER_CONFIG") &&
+        command_ask(call, "settings", NULL, ANSWER_MS, &agent, &why) && why.code != KPEER_ENOAGENT)
+        fprintf(stderr, "kpeer: warning: cannot read the running agent's values: %s\n", why.text);
+    if (is_closed && !agent)
+        fputs("kpeer: warning: cannot read the cluster's settings: run this command with sudo\n", stderr);
+    for (size_t i = 0; i < config_schema_count; i++) {
+        const char *key = config_schema[i].key;
+        json_t *running = json_object_get(json_object_get(agent, "settings"), key);
+
+        if (running && cfg->origin[i] < CONFIG_FROM_ENVIRONMENT)
+            json_object_set(values, key, running);
+        else if (is_closed && cfg->origin[i] == CONFIG_FROM_DEFAULT && config_is_shared(&config_schema[i]))
+            json_object_set_new(values, key, json_pack("{s:n,s:s}", "value", "origin", "unknown"));
+    }
+    return geteuid() == 0 ? values : config_hide_all(values);
+}
+
+static int print_table(struct call *call, const json_t *values, struct err *err)
 {
     static const struct writer_column columns[] = {
         {"KEY", false}, {"VALUE", false}, {"FROM", false}, {"SCOPE", false}, {"WHAT IT IS", true}};
     static const char *const scopes[] = {"host", "cluster", "fixed"};
     cleanup_free struct writer_cell *cells = calloc(config_schema_count * COUNT_OF(columns), sizeof *cells);
+    char text[SETTINGS_BYTES], long_values[CONFIG_FILE_BYTES] = "";
 
     if (!cells)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     for (size_t i = 0; i < config_schema_count; i++) {
         const struct config_key *key = &config_schema[i];
         struct writer_cell *row = cells + i * COUNT_OF(columns);
-        json_auto_t *value = config_report_value(&call->cfg, key);
-        const char *from = config_origin_word(&call->cfg, key);
-        char text[sizeof row->text];
+        const json_t *value = json_object_get(json_object_get(values, key->key), "value");
+        const char *from = writer_text(json_object_get(values, key->key), "origin");
 
         snprintf(row[0].text, sizeof row[0].text, "%s", key->key);
         config_value_text(value, text, sizeof text);
+        if (strlen(text) >= sizeof row->text - sizeof "…") {
+            text_append(long_values, sizeof long_values, "", "%s: %s\n", key->key, text);
+            strcpy(text, "(below)");
+        }
         writer_safe(row[1].text, sizeof row[1].text, json_is_array(value) && !*text ? "[]" : text);
         snprintf(row[2].text, sizeof row[2].text, "%s", from);
         snprintf(row[3].text, sizeof row[3].text, "%s", scopes[key->scope]);
@@ -40,20 +74,23 @@ static int print_table(struct call *call, struct err *err)
         row[1].tint = strcmp(from, "default") == 0 ? TINT_DIM : TINT_BOLD;
         row[2].tint = row[3].tint = TINT_DIM;
     }
-    return writer_table(&call->out, columns, COUNT_OF(columns), cells, config_schema_count, err);
+    int code = writer_table(&call->out, columns, COUNT_OF(columns), cells, config_schema_count, err);
+    fputs(long_values, call->out.to);
+    return code;
 }
 
 static int print_config(struct call *call, struct err *err)
 {
+    json_auto_t *values = read_values(call);
+
     if (!writer_is_data(&call->out))
-        return print_table(call, err);
-    json_t *report = config_report(&call->cfg);
+        return print_table(call, values, err);
     /* In a file, the cluster's entries would lack their CAs and credentials. */
-    for (size_t i = call->cfg.executor.own_registry_count; i < call->cfg.executor.registry_count; i++)
-        json_object_del(json_object_get(report, "registries"), call->cfg.executor.registries[i].host);
-    if (!call->cfg.executor.own_registry_count)
-        json_object_del(report, "registries");
-    return writer_value_new(&call->out, report, err);
+    call->cfg.executor.registry_count = call->cfg.executor.own_registry_count;
+    json_object_set_new(
+        values, "registries",
+        json_pack("{s:o?}", "value", config_report_value(&call->cfg, config_find_key("registries"))));
+    return writer_value_new(&call->out, config_report(json_incref(values)), err);
 }
 
 /* What is well written and will fail all the same: files that are named and not there, checks that nobody
@@ -75,22 +112,14 @@ static size_t warn_missing(const struct call *call)
         fprintf(stderr, "kpeer: warning: %s: %s: %s\n", key->key, path, strerror(errno));
         missing++;
     }
-    if (config_pin(&call->cfg, &pin, &unknown) || pin_check(&pin, &unknown)) {
-        fprintf(stderr, "kpeer: warning: %s\n", unknown.text);
-        missing++;
-    }
+    if (config_pin(&call->cfg, &pin, &unknown) || pin_check(&pin, &unknown))
+        missing += fprintf(stderr, "kpeer: warning: %s\n", unknown.text) > 0;
     if (geteuid() == 0 &&
-        registry_check_files(call->cfg.executor.registries, call->cfg.executor.registry_count, &unknown)) {
-        fprintf(stderr, "kpeer: warning: %s\n", unknown.text);
-        missing++;
-    }
-    if (registry_check_paths(call->cfg.executor.registries, call->cfg.executor.registry_count, &unknown)) {
-        fprintf(stderr, "kpeer: warning: %s: %s\n", unknown.text, unknown.hint);
-        missing++;
-    }
-    for (size_t at = 0; config_unknown_check(&call->cfg, &at, &unknown); missing++)
-        fprintf(stderr, "kpeer: warning: %s\n", unknown.text);
-    return missing;
+        registry_check_files(call->cfg.executor.registries, call->cfg.executor.registry_count, &unknown))
+        missing += fprintf(stderr, "kpeer: warning: %s\n", unknown.text) > 0;
+    if (registry_check_paths(call->cfg.executor.registries, call->cfg.executor.registry_count, &unknown))
+        missing += fprintf(stderr, "kpeer: warning: %s: %s\n", unknown.text, unknown.hint) > 0;
+    return missing + config_warn(&call->cfg);
 }
 
 /* The default files of kubeadm belong to the default configuration. */
@@ -140,7 +169,7 @@ static int validate_config(struct call *call, const char *kubeadm_file, struct e
     if (code)
         return code;
     missing = warn_missing(call);
-    if (validate_repository(&call->cfg.executor, &missing, err))
+    if (config_check_values(&call->cfg, err) || validate_repository(&call->cfg.executor, &missing, err))
         return err->code;
     if (kubeadm_file) {
         file = kubeadm_file;

@@ -9,7 +9,7 @@
 #include "peer/command/progress.h"
 #include "peer/command/why.h"
 #include "peer/report/advice.h"
-#include "protocol/check/probe.h"
+#include "peer/report/conditions.h"
 
 #define ANSWER_MS   5000
 #define LIMIT_MS    30000 /* the master that acts may be another one by now */
@@ -41,21 +41,7 @@ static void print_masters(const struct writer *out, const json_t *masters, const
     fputc('\n', to);
 }
 
-/* Whether it is unreachable, or its control plane or the services below that have failed. */
-static bool is_down(const json_t *master, const json_t *conditions)
-{
-    for (size_t i = 0; i < json_array_size(conditions); i++) {
-        const json_t *c = json_array_get(conditions, i);
-        enum probe_id id = probe_id_of(writer_text(c, "name"));
-
-        if (writer_is(c, "host", writer_text(master, "name")) && writer_is(c, "severity", "error") &&
-            id >= PROBE_STOPPED && id <= PROBE_API_WRITE)
-            return true;
-    }
-    return writer_is(master, "state", "failed");
-}
-
-/* For each master that is down, the cause that `kpeer why` names. */
+/* For each master that is down or has an error, the cause that `kpeer why` names. */
 static json_t *find_problems(const json_t *status, const json_t *members)
 {
     json_auto_t *picture = json_pack("{s:O, s:O}", "status", status, "members", members);
@@ -66,7 +52,9 @@ static json_t *find_problems(const json_t *status, const json_t *members)
         const json_t *m = json_array_get(list, i);
         json_auto_t *answer = NULL;
 
-        if (writer_is(m, "role", "master") && is_down(m, json_object_get(status, "conditions")) &&
+        if (writer_is(m, "role", "master") &&
+            (writer_is(m, "state", "failed") ||
+             report_has_error(json_object_get(status, "conditions"), writer_text(m, "name"))) &&
             why_judge(picture, writer_text(m, "id"), &answer, NULL) == 0 &&
             json_is_object(json_object_get(answer, "cause")))
             json_array_append(problems, json_object_get(answer, "cause"));

@@ -11,6 +11,7 @@
 #include "peer/command/why.h"
 #include "peer/control/last_error.h"
 #include "peer/report/checks.h"
+#include "peer/report/conditions.h"
 
 #define ANSWER_MS   5000
 #define TITLE_WIDTH 8
@@ -166,7 +167,8 @@ int cmd_why(struct call *call, struct err *err)
         code = writer_value(&call->out, answer, err);
     else
         show_answer(call, answer);
-    bool well =
-        json_is_true(json_object_get(answer, "ready")) && json_is_null(json_object_get(answer, "cause"));
+    bool well = json_is_true(json_object_get(answer, "ready")) &&
+                json_is_null(json_object_get(answer, "cause")) &&
+                !report_has_error(json_object_get(answer, "conditions"), "");
     return code ? code : well ? 0 : 1;
 }

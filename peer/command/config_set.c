@@ -1,6 +1,8 @@
 #include "peer/command/config_set.h"
 
+#include <errno.h>
 #include <sodium.h>
+#include <unistd.h>
 
 #include "peer/base/text.h"
 #include "peer/command/kubeconfig.h"
@@ -20,7 +22,7 @@ enum { ANSWER_MS = 25000, CONFIRM_MS = 10000, POLL_MS = 100, DECIMAL = 10 };
 struct change {
     struct call *call;
     bool unsets, dry_run;
-    char edits[SETTINGS_BYTES];
+    char edits[SETTINGS_BYTES], result[SETTINGS_BYTES];
     json_t *before, *after; /* as agent_cluster_settings reports them */
     json_int_t serial;
 };
@@ -108,30 +110,32 @@ static int read_argument(struct change *c, const char *argument, struct err *err
     cfg->reading = CONFIG_FROM_FLAG;
     if (equals && config_set(cfg, key, equals + 1, false, err))
         return err_wrap(err, "%s", key->key);
+    if (equals && key->type == CONFIG_PATH && access((char *)cfg + key->offset, R_OK) != 0)
+        return err_errno(err, errno, "%s: cannot read %s on this host", key->key, equals + 1);
     if (key->type == CONFIG_REGISTRIES)
         cfg->executor.own_registry_count = cfg->executor.registry_count;
     return add_edit(c, key, err);
 }
 
-/* The values are checked together with the cluster's other ones, and without this host's own. */
+/* The values are checked first by themselves, so that a bad stored value blocks no other change. */
 static int read_arguments(struct change *c, struct err *err)
 {
     struct config *cfg = &c->call->cfg;
-    char result[SETTINGS_BYTES];
     int code = 0;
 
     for (size_t i = 0; i < config_schema_count; i++)
         if (config_is_shared(&config_schema[i]))
             config_cluster_reset(cfg, &config_schema[i]);
-    mem_copy_text(result, sizeof result, writer_text(c->before, "text"));
-    config_cluster_apply(cfg, result);
+    mem_copy_text(c->result, sizeof c->result, writer_text(c->before, "text"));
     for (int i = 1; !code && i < c->call->arg_count; i++)
         code = read_argument(c, c->call->args[i], err);
     for (struct settings_line edit = {.rest = c->edits}; !code && settings_next(&edit);)
-        if (!settings_put(result, &edit))
+        if (!settings_put(c->result, &edit))
             code = err_set(err, KPEER_ELIMIT, "the cluster's settings would exceed 12 KiB");
     if (!code)
-        code = config_check_pool(cfg, err);
+        code = config_check_values(cfg, err);
+    config_warn(cfg);
+    config_cluster_apply(cfg, c->result);
     return code ? code
                 : registry_check_files(cfg->executor.registries, cfg->executor.own_registry_count, err);
 }
@@ -153,6 +157,23 @@ static int check_members(const struct change *c, struct err *err)
             return err_hint(err, "`sudo kpeer upgrade --kpeer`; then repeat this command");
         }
     return 0;
+}
+
+/* A name may be that of a future member. */
+static void warn_of_strangers(const struct change *c)
+{
+    const struct config *cfg = &c->call->cfg;
+    const json_t *hosts = json_object_get(c->before, "hosts"), *host;
+    struct settings_line line;
+
+    for (size_t i = 0; settings_find(c->edits, "roles.console", &line) && i < cfg->console_count; i++) {
+        bool is_known = strcmp(cfg->console[i], "none") == 0;
+
+        for (size_t k = 0; (host = json_array_get(hosts, k)) != NULL; k++)
+            is_known |= writer_is(host, "name", cfg->console[i]) || writer_is(host, "id", cfg->console[i]);
+        if (!is_known)
+            (void)fprintf(stderr, "kpeer: warning: roles.console: %s is not a member\n", cfg->console[i]);
+    }
 }
 
 /* The master gives its kubeconfig to the same hosts that may change settings, so a dry run learns that too.
@@ -210,13 +231,6 @@ static json_t *report_value(const char *text, const char *key)
     return json_stringn(line.value, (size_t)line.value_bytes);
 }
 
-static json_t *hide_value(const struct config_key *key, json_t *value)
-{
-    if (value && !text_after(json_string_value(value), "data:") && key->type != CONFIG_REGISTRIES)
-        json_string_set(value, config_hide(key, TEXTF("%s", json_string_value(value))));
-    return value;
-}
-
 static json_t *report_edit(const struct change *c, const json_t *hosts, const struct config_key *key)
 {
     json_t *value = report_value(c->edits, key->key), *own = json_array();
@@ -234,11 +248,13 @@ static json_t *report_edit(const struct change *c, const json_t *hosts, const st
             json_array_append(own, json_object_get(host, "name"));
             if (json_is_true(json_object_get(host, "master")) && !key->is_source && !key->stays_local)
                 effect = "only when the master's own value is removed";
+        } else if (value && config_cluster_rival(key->key, writer_text(host, "own"), c->result)) {
+            json_array_append(own, json_object_get(host, "name"));
         }
     }
     return json_pack("{s:s,s:o?,s:o?,s:s,s:o}", "key", key->key, "before",
-                     hide_value(key, report_value(writer_text(c->before, "text"), key->key)), "value",
-                     hide_value(key, value), "effect",
+                     config_hide(key, report_value(writer_text(c->before, "text"), key->key)), "value",
+                     config_hide(key, value), "effect",
                      TEXTF("%.*s", (int)strcspn(effect, value ? "" : ";"), effect), "overridden_on", own);
 }
 
@@ -282,9 +298,10 @@ static void print_edit(const struct change *c, const json_t *edit)
                       *value ? " to " : "", value, writer_text(edit, "effect"));
     if (key->words == mirror_words && *value && mirror_find(value)->trusts)
         (void)fprintf(to, "this mirror trusts %s\n", mirror_find(value)->trusts);
-    print_hosts(c, json_object_get(edit, "overridden_on"),
-                TEXTF("its own %s still counts there; `sudo kpeer status` on that host says how to remove it",
-                      key->key));
+    print_hosts(
+        c, json_object_get(edit, "overridden_on"),
+        TEXTF("its own %s%s still counts there; `sudo kpeer status` on that host says how to remove it",
+              key->key, config_cluster_rival(key->key, "*mirror=", "*packages.mirror=") ? " or mirror" : ""));
 }
 
 int config_set_command(struct call *call, struct err *err)
@@ -296,6 +313,7 @@ int config_set_command(struct call *call, struct err *err)
     if (operate_need_root(call, err) || ask_cluster(&c, &c.before, err) || read_arguments(&c, err) ||
         check_members(&c, err) || share_files(&c, err) || (!c.dry_run && submit_edits(&c, err)))
         return err->code;
+    warn_of_strangers(&c);
     json_auto_t *report = report_change(&c);
     if (writer_is_data(&call->out))
         return writer_value(&call->out, report, err);

@@ -14,6 +14,7 @@
 #include "peer/config/config_own.h"
 #include "peer/config/keysource.h"
 #include "peer/config/mirror.h"
+#include "peer/report/conditions.h"
 #include "protocol/base/wanted.h"
 #include "protocol/trust/invite.h"
 
@@ -168,7 +169,7 @@ int up_resume(struct up *up, struct err *err)
         code = take_changes(up, err);
     if (code == KPEER_ENOAGENT)
         return code;
-    ready = strcmp(up_phase(up), "ready") == 0 && json_is_true(json_object_get(up->status.last, "healthy")) &&
+    ready = strcmp(up_phase(up), "ready") == 0 && report_is_working(up->status.last) &&
             !outcome_lacks_network(up->status.last);
     up->stood = !code && ready;
     if (!code && !ready)
@@ -202,6 +203,7 @@ static int start_agent(struct up *up, struct err *err)
             up->call->cfg.port);
     up->restores = config_has_state(&up->call->cfg, "executor/adopted");
     up->established |= up->restores || config_has_state(&up->call->cfg, "agent/cluster");
+    config_warn(&up->call->cfg);
     code = config_check_start(&up->call->cfg, err);
     bool is_first = starts_group(up->call);
     if (!code && is_first && up->call->cfg.fix && !up->call->cfg.dry_run)

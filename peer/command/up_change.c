@@ -87,11 +87,10 @@ static void compare_setting(const struct config *now, const struct config_key *k
         config_value_text(theirs, value, sizeof value);
         keep_setting(key, value);
     } else if (moves || (mine ? !json_equal(mine, theirs) : !json_is_null(theirs))) {
-        config_value_text(mine, value, sizeof value);
+        config_value_text(config_hide(key, mine), value, sizeof value);
         out->settings = true;
         out->version |= in_cluster && *value && strcmp(key->key, "kubernetes") == 0;
-        add_text(out->text, sizeof out->text, key->key,
-                 is_inherited ? "no longer set on this host" : config_hide(key, value));
+        add_text(out->text, sizeof out->text, key->key, is_inherited ? "no longer set on this host" : value);
         if (is_fixed(key, in_cluster) && !out->kept[0]) {
             config_value_text(theirs, value, sizeof value);
             snprintf(out->kept, sizeof out->kept, "%s stays %.100s while %s", key->key,

@@ -3,6 +3,7 @@
 #include "peer/command/folders.h"
 #include "peer/command/outcome.h"
 #include "peer/command/up.h"
+#include "peer/report/conditions.h"
 
 int up_failed(struct up *up, struct err *err)
 {
@@ -74,7 +75,7 @@ static void refresh_status(struct up *up)
     if (up->stood || assess_is_outdated(up->status.last, NULL))
         assess_recheck(up->call);
     if (control_ask(up->status.client, "status", NULL, UP_ANSWER_MS, &status, NULL) == 0 &&
-        json_is_true(json_object_get(status, "healthy"))) {
+        report_is_working(status)) {
         json_decref(up->status.last);
         up->status.last = json_incref(status);
     }

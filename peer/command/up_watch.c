@@ -2,7 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/command/up.h"
+#include "peer/report/conditions.h"
+#include "protocol/base/phrases.h"
 
 #define DRAW_MS  100
 #define FOUND_MS 3000 /* whoever comes within so long is told of in one line */
@@ -83,7 +86,7 @@ static int take_events(struct up *up, int wait_ms, struct err *err)
 /* KPEER_ENOTFOUND: not yet known. */
 static int is_well(struct up *up)
 {
-    if (json_is_true(json_object_get(up->status.last, "healthy")))
+    if (report_is_working(up->status.last))
         return 0;
     if (!up->unwell_ms)
         up->unwell_ms = progress_now_ms();
@@ -106,7 +109,10 @@ static int watch_loop(struct up *up, struct err *err)
         }
         if (ready && (is_well(up) == KPEER_EIO || !up_in_time(up)))
             code = up_unwell(up, err);
-        if (!code && strcmp(up_phase(up), "failed") == 0)
+        bool is_hopeless =
+            up->call->cfg.expect == 1 && text_after(writer_text(up->status.last, "error"), PHRASE_NO_MASTER);
+        up->failed_code = is_hopeless ? KPEER_EPREFLIGHT : up->failed_code;
+        if (!code && (is_hopeless || strcmp(up_phase(up), "failed") == 0))
             code = up_failed(up, err);
         if (!code && !up_in_time(up))
             code = up_timed_out(up, err);

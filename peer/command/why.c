@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/command/why_state.h"
+#include "peer/report/conditions.h"
 
 #define LINKS_MAX 3 /* hosts at fault that the chain tells of */
 
@@ -31,7 +32,7 @@ static const json_t *find_self(const struct why *w)
 
 static bool is_well(const struct why *w, const json_t *member)
 {
-    return member == w->self ? why_flag(w->status, "healthy")
+    return member == w->self ? report_is_working(w->status)
                              : writer_is(member, "state", "alive") && writer_is(member, "phase", "ready") &&
                                    !*writer_text(member, "note");
 }
@@ -43,6 +44,10 @@ static const json_t *find_unwell(const struct why *w)
         return w->master;
     for (size_t i = 0; i < json_array_size(w->present); i++)
         if (!is_well(w, json_array_get(w->present, i)))
+            return json_array_get(w->present, i);
+    for (size_t i = 0; why_flag(w->status, "healthy") && i < json_array_size(w->present); i++)
+        if (report_has_error(json_object_get(w->status, "conditions"),
+                             writer_text(json_array_get(w->present, i), "name")))
             return json_array_get(w->present, i);
     return NULL;
 }

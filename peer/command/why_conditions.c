@@ -117,6 +117,12 @@ void why_note_conditions(struct why *w)
                                                     : NULL;
         size_t k = 0;
 
+        if (w->ready && !json_array_size(w->causes) && writer_is(c, "severity", "error") &&
+            writer_is(c, "host", writer_text(w->subject, "name")))
+            why_add(w, writer_text(c, "name"), host,
+                    w->own ? writer_text(c, "next")
+                           : WHY_STEP_ON(writer_text(c, "host"), writer_text(c, "next")),
+                    "%s", writer_text(c, "cause"));
         while (k < json_array_size(w->causes) && !is_covered(json_array_get(w->causes, k), c, host))
             k++;
         if (k < json_array_size(w->causes))

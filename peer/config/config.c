@@ -182,9 +182,8 @@ void config_for_executor(const struct config *cfg, struct executor_config *out)
     mem_copy_text(out->key_file, sizeof out->key_file, cfg->key_file);
     images_for_executor(cfg, out);
     mirrors_for_executor(cfg, out);
-    out->has_own_addresses =
-        cfg->origin[config_find_key("virtual_ip") - config_schema] > CONFIG_FROM_CLUSTER ||
-        cfg->origin[config_find_key("load_balancer_ips") - config_schema] > CONFIG_FROM_CLUSTER;
+    out->has_own_addresses = config_origin_of(cfg, "virtual_ip") > CONFIG_FROM_CLUSTER ||
+                             config_origin_of(cfg, "load_balancer_ips") > CONFIG_FROM_CLUSTER;
     packages_for_executor(cfg, &out->packages);
     mem_copy_text(out->kubernetes_version, sizeof out->kubernetes_version, cfg->kubernetes);
     mem_copy_text(out->pod_cidr, sizeof out->pod_cidr, cfg->pod_cidr);

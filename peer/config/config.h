@@ -180,6 +180,7 @@ extern const size_t config_schema_count;
 
 /* The entry with this dotted key; NULL: none. */
 const struct config_key *config_find_key(const char *key);
+#define config_origin_of(cfg, key) ((cfg)->origin[config_find_key(key) - config_schema])
 
 /* Whether it may have several values. */
 static inline bool config_is_list(const struct config_key *key)

@@ -4,7 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/location.h"
 #include "peer/config/config_near.h"
+#include "peer/config/config_report.h"
 #include "protocol/base/address.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/check.h"
@@ -81,7 +83,7 @@ int config_check_ranges(const struct config *cfg, struct err *err)
     return at_line(cfg, "pod_cidr", "service_cidr", KPEER_EINVAL, err);
 }
 
-int config_check_pool(const struct config *cfg, struct err *err)
+static int config_check_pool(const struct config *cfg, struct err *err)
 {
     struct ipset pool = {.count = 0};
     int code = 0;
@@ -172,17 +174,45 @@ static int check_ignored(const struct config *cfg, struct err *err)
     return 0;
 }
 
-bool config_unknown_check(const struct config *cfg, size_t *at, struct err *err)
-{
-    while (*at < cfg->executor.ignore_count) {
-        const char *name = cfg->executor.ignore[(*at)++], *near = NULL;
+/* ---- single values ---- */
 
-        if (is_check(name, &near))
-            continue;
-        err_set(err, KPEER_EINVAL, "ignore_preflight: kpeer knows no check \"%s\"", name);
-        return true;
-    }
-    return false;
+int config_check_values(const struct config *cfg, struct err *err)
+{
+    struct executor_config executor;
+
+    config_for_executor(cfg, &executor);
+    if (executor_check_settings(&executor, err))
+        return err->code = KPEER_EINVAL;
+    return check_ignored(cfg, err) ? err->code : config_check_pool(cfg, err);
+}
+
+static const char *find_surprise(const struct config *cfg, const struct config_key *key)
+{
+    json_auto_t *value = config_report_value(cfg, key);
+
+    if (cfg->has_capital_m[key - config_schema])
+        return "M means minutes; for a month, write 30d";
+    if (strcmp(key->key, "backup.keep") == 0 && cfg->executor.backup_keep == 0)
+        return "0 turns automatic backups off";
+    if (cfg->origin[key - config_schema] == CONFIG_FROM_ENVIRONMENT && json_is_string(value) &&
+        (key->is_secret || location_has_login(json_string_value(value))))
+        return "all users can read the variables of a service; use kpeer config set for a secret";
+    return NULL;
+}
+
+size_t config_warn(const struct config *cfg)
+{
+    const char *text = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < config_schema_count; i++)
+        if (cfg->origin[i] > CONFIG_FROM_CLUSTER && (text = find_surprise(cfg, &config_schema[i])) != NULL)
+            count += fprintf(stderr, "kpeer: warning: %s: %s\n", config_schema[i].key, text) > 0;
+    for (size_t i = 0; i < cfg->executor.ignore_count; i++)
+        if (!is_check(cfg->executor.ignore[i], &text))
+            count += fprintf(stderr, "kpeer: warning: ignore_preflight: kpeer knows no check \"%s\"\n",
+                             cfg->executor.ignore[i]) > 0;
+    return count;
 }
 
 /* ---- all of them ---- */

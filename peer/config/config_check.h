@@ -9,14 +9,15 @@
 
 /* KPEER_EINVAL, all of them, names the settings and what to write instead. */
 int config_check_ranges(const struct config *cfg, struct err *err);
-int config_check_pool(const struct config *cfg, struct err *err);
 int config_check(const struct config *cfg, struct err *err);
 
 /* The same, unless this host has a cluster already: what that was made with can no longer be changed. */
 int config_check_start(const struct config *cfg, struct err *err);
 
-/* The first of the checks to ignore from *at on that kpeer does not know: err->text names it, *at is behind
- * it. False: there is none. */
-bool config_unknown_check(const struct config *cfg, size_t *at, struct err *err);
+/* What `config set` and `config validate` require of each value beyond its syntax. */
+int config_check_values(const struct config *cfg, struct err *err);
+
+/* Prints a warning for each valid value that may not do what its author meant. Returns their number. */
+size_t config_warn(const struct config *cfg);
 
 #endif

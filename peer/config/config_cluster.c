@@ -28,23 +28,18 @@ static bool has_data(const struct config_key *key, const struct settings_line *l
 }
 
 /* A setting of a newer kpeer may be a secret too. */
-static mode_t choose_mode(const char *text)
+bool config_cluster_has_secret(const char *text)
 {
     for (struct settings_line line = {.rest = text}; settings_next(&line);)
         if (!config_find_key(line.key) || config_find_key(line.key)->is_secret)
-            return S_IRUSR | S_IWUSR;
-    return location_has_login(text) ? S_IRUSR | S_IWUSR : FILE_MODE;
-}
-
-void config_cluster_protect(const struct config *cfg, const char *text)
-{
-    (void)chmod(PATH_OF(cfg, "cluster"), choose_mode(text));
+            return true;
+    return location_has_login(text);
 }
 
 int config_cluster_write(const struct config *cfg, const char *text, struct err *err)
 {
     int code = file_make_dirs(PATH_OF(cfg, ""), DIRECTORY_MODE, err);
-    mode_t mode = choose_mode(text);
+    mode_t mode = config_cluster_has_secret(text) ? S_IRUSR | S_IWUSR : FILE_MODE;
 
     for (struct settings_line line = {.rest = text}; !code && settings_next(&line);) {
         uint8_t data[FILE_BYTES];
@@ -69,6 +64,8 @@ void config_cluster_reset(struct config *cfg, const struct config_key *key)
         memset((char *)cfg + key->count_offset, 0, sizeof(size_t));
     if (key->type == CONFIG_REGISTRIES)
         cfg->executor.registry_count = cfg->executor.own_registry_count = 0;
+    if (config_is_ignore_list(key))
+        cfg->shared_ignores = 0;
     if (key->def)
         (void)config_set(cfg, key, key->def, false, NULL);
     cfg->origin[key - config_schema] = CONFIG_FROM_DEFAULT;
@@ -76,21 +73,47 @@ void config_cluster_reset(struct config *cfg, const struct config_key *key)
 
 static bool is_own(const struct config *cfg, const char *key)
 {
-    return cfg->origin[config_find_key(key) - config_schema] > CONFIG_FROM_CLUSTER;
+    return config_origin_of(cfg, key) > CONFIG_FROM_CLUSTER;
 }
 
-/* Keys, CAs and plain HTTP do not fit a source that this host has chosen for itself. */
-static bool is_overridden(const struct config *cfg, const char *key)
+/* Keys, CAs and plain HTTP do not fit a source that a host has chosen for itself. The named mirrors only copy
+ * the upstream repository, so a pin of its key still holds. */
+const char *config_cluster_rival(const char *key, const char *own, const char *shared)
 {
-    const char *name = TEXTF(" %s ", key);
+    const char *source = text_after(key, "images.") ? "images.mirror" : "packages.mirror";
+    struct settings_line line;
 
-    if (is_own(cfg, key))
-        return true;
-    if (strstr(" packages.mirror packages.key packages.keyring packages.layout ", name))
-        return is_own(cfg, "mirror") || is_own(cfg, "packages.mirror");
-    if (strstr(" images.mirror images.insecure images.ca ", name))
-        return is_own(cfg, "mirror") || is_own(cfg, "images.mirror");
-    return cfg->executor.bundled && strstr(" packages.folder images.archives ", name);
+    if (settings_find(own, key, &line) || !strstr(" packages.mirror packages.key packages.keyring "
+                                                  "packages.layout images.mirror images.insecure images.ca ",
+                                                  TEXTF(" %s ", key)))
+        return NULL;
+    if (settings_find(own, source, &line))
+        return source;
+    bool pins_upstream = strcmp(key, "packages.key") == 0 && !settings_find(shared, source, &line);
+    return settings_find(own, "mirror", &line) && !pins_upstream ? "mirror" : NULL;
+}
+
+static bool is_overridden(const struct config *cfg, const char *key, const char *shared)
+{
+    char own[SETTINGS_BYTES] = "";
+
+    for (size_t i = 0; i < config_schema_count; i++)
+        if (cfg->origin[i] > CONFIG_FROM_CLUSTER)
+            (void)settings_add(own, SETTINGS_FILE, config_schema[i].key, "");
+    return is_own(cfg, key) || config_cluster_rival(key, own, shared) ||
+           (cfg->executor.bundled && strstr(" packages.folder images.archives ", TEXTF(" %s ", key)));
+}
+
+static void add_ignores(struct config *cfg, const char *names)
+{
+    struct executor_config *e = &cfg->executor;
+
+    while (e->ignore_count < EXECUTOR_IGNORE_MAX &&
+           text_next_word(&names, ",", e->ignore[e->ignore_count], sizeof e->ignore[0]))
+        if (!executor_ignores(e, e->ignore[e->ignore_count])) {
+            e->ignore_count++;
+            cfg->shared_ignores++;
+        }
 }
 
 /* A host's own entries replace only those of the same registries. */
@@ -106,13 +129,16 @@ static void add_registries(struct config *cfg, const struct config_key *key, con
         cfg->origin[key - config_schema] = CONFIG_FROM_CLUSTER;
 }
 
-static void apply_line(struct config *cfg, const struct config_key *key, const struct settings_line *line)
+static void apply_line(struct config *cfg, const struct config_key *key, const struct settings_line *line,
+                       const char *text)
 {
     cleanup_free char *value = strndup(line->value, (size_t)line->value_bytes);
 
     if (value && key->type == CONFIG_REGISTRIES)
         add_registries(cfg, key, value);
-    if (!value || key->type == CONFIG_REGISTRIES || is_overridden(cfg, key->key))
+    if (value && config_is_ignore_list(key) && is_own(cfg, key->key))
+        add_ignores(cfg, value);
+    if (!value || key->type == CONFIG_REGISTRIES || is_overridden(cfg, key->key, text))
         return;
     if (key->content == CONFIG_SECRET_FILE) {
         if (text_after(value, EXECUTOR_SECRET) &&
@@ -129,12 +155,14 @@ void config_cluster_apply(struct config *cfg, const char *text)
     struct settings_line line;
 
     cfg->reading = CONFIG_FROM_CLUSTER;
+    cfg->executor.ignore_count -= cfg->shared_ignores;
+    cfg->shared_ignores = 0;
     cfg->executor.registry_count = cfg->executor.own_registry_count;
     for (const struct config_key *key = config_schema; key < config_schema + config_schema_count; key++) {
         if (cfg->origin[key - config_schema] == CONFIG_FROM_CLUSTER)
             config_cluster_reset(cfg, key);
         if (config_is_shared(key) && settings_find(text, key->key, &line))
-            apply_line(cfg, key, &line);
+            apply_line(cfg, key, &line, text);
     }
     cfg->executor.has_settings = text && *text && !text_after(text, "#0");
     cfg->executor.shares_repository = settings_find(text, "backup.repository", &line);

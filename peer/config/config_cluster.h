@@ -15,11 +15,16 @@ static inline bool config_is_shared(const struct config_key *key)
     return key->scope != CONFIG_HOST && !key->instead;
 }
 
+/* A host's own ignore_preflight adds to the cluster's, so the two never conflict. */
+#define config_is_ignore_list(key) ((key)->offset == offsetof(struct config, executor.ignore))
+
+/* The other setting among a host's `own` that makes it ignore `key` of the `shared` ones; NULL: none. */
+const char *config_cluster_rival(const char *key, const char *own, const char *shared);
+
 /* The caller frees it. NULL: there is none. */
 char *config_cluster_read(const struct config *cfg);
+bool config_cluster_has_secret(const char *text);
 int config_cluster_write(const struct config *cfg, const char *text, struct err *err);
-/* An older kpeer may have left secrets in the stored `text` readable by all users. */
-void config_cluster_protect(const struct config *cfg, const char *text);
 
 /* Replaces the layer; `text` may be NULL. Unknown keys and invalid values are skipped: they may come from a
  * newer kpeer. */

@@ -187,11 +187,6 @@ static int load_flags(struct config *cfg, const struct config_setting *flags, si
     return 0;
 }
 
-static bool is_from_kubeadm(const struct config *cfg, const char *key)
-{
-    return cfg->origin[config_find_key(key) - config_schema] == CONFIG_FROM_KUBEADM;
-}
-
 int config_load(struct config *out, const struct config_source *src, struct err *err)
 {
     cleanup_free struct config *cfg = malloc(sizeof *cfg);
@@ -217,9 +212,11 @@ int config_load(struct config *out, const struct config_source *src, struct err 
     cfg->executor.own_registry_count = cfg->executor.registry_count;
     cleanup_free char *shared = config_cluster_read(cfg);
     config_cluster_apply(cfg, shared);
-    cfg->node.version_lapses = cfg->executor.version_lapses = is_from_kubeadm(cfg, "kubernetes");
+    cfg->node.version_lapses = cfg->executor.version_lapses =
+        config_origin_of(cfg, "kubernetes") == CONFIG_FROM_KUBEADM;
     /* A fault in kubeadm.yaml must not stop every command: config_check reports it. */
-    if (!code && !is_from_kubeadm(cfg, "pod_cidr") && !is_from_kubeadm(cfg, "service_cidr"))
+    if (!code && config_origin_of(cfg, "pod_cidr") != CONFIG_FROM_KUBEADM &&
+        config_origin_of(cfg, "service_cidr") != CONFIG_FROM_KUBEADM)
         code = config_check_ranges(cfg, err);
     if (!code)
         *out = *cfg;

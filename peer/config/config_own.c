@@ -111,7 +111,8 @@ void config_own_init(struct config_own *own, struct config *cfg)
     for (const struct config_key *key = config_schema; key < config_schema + config_schema_count; key++) {
         const json_t *before = json_object_get(record, key->key);
 
-        if (config_is_shared(key) && cfg->origin[key - config_schema] > CONFIG_FROM_CLUSTER)
+        if (config_is_shared(key) && !config_is_ignore_list(key) &&
+            cfg->origin[key - config_schema] > CONFIG_FROM_CLUSTER)
             add_value(own, key, record);
         else if (key->scope == CONFIG_CLUSTER && strcmp(writer_text(before, "origin"), "file") == 0)
             (void)settings_add(own->edits, SETTINGS_WITHDRAW, key->key, writer_text(before, "value"));
@@ -121,8 +122,8 @@ void config_own_init(struct config_own *own, struct config *cfg)
         if (!settings_find(own->offer, line.key, &found))
             (void)settings_put(own->offer, &line);
     mem_copy_text(own->stored, sizeof own->stored, stored ? stored : "");
-    if (stored && !cfg->dry_run)
-        config_cluster_protect(cfg, stored);
+    if (stored && !cfg->dry_run && config_cluster_has_secret(stored))
+        (void)config_cluster_write(cfg, stored, NULL); /* an older kpeer let all users read it */
     take_lapsed(own, record);
     config_own_follow(own, own->stored);
 }
@@ -225,24 +226,27 @@ static bool contradicts(const struct config_key *key, const char *value, const c
 }
 
 static json_t *report_conflict(const struct config_own *own, const struct config_key *key,
-                               const json_t *entry)
+                               const char *ignored)
 {
+    const json_t *entry = json_object_get(own->values, key->key);
     const char *origin = writer_text(entry, "origin"), *place = origin;
     json_auto_t *value = config_report_value(own->cfg, key);
     char typed[CONFIG_PATH_BYTES];
 
-    config_value_text(value, typed, sizeof typed);
+    config_value_text(config_hide(key, value), typed, sizeof typed);
     if (strcmp(origin, "file") == 0)
         place = own->cfg->file;
     const char *remove = own->cfg->origin[key - config_schema] < CONFIG_FROM_ENVIRONMENT
                              ? TEXTF("remove it from %s, then: `sudo kpeer up`", place)
                              : "restart the agent without it: `sudo systemctl stop kpeer && sudo kpeer up`";
-    const char *share = key->scope == CONFIG_CLUSTER && key->type != CONFIG_REGISTRIES
-                            ? TEXTF("; or set it for all hosts: `sudo kpeer config set %s=%s`", key->key,
-                                    config_hide(key, typed))
-                            : "";
+    const char *share =
+        !ignored && key->scope == CONFIG_CLUSTER && key->type != CONFIG_REGISTRIES
+            ? TEXTF("; or set it for all hosts: `sudo kpeer config set %s=%s`", key->key, typed)
+            : "";
     return json_pack("{s:s,s:o,s:o}", "key", key->key, "text",
-                     json_sprintf("this host's %s (from %s) differs from the cluster's", key->key, place),
+                     json_sprintf("this host's %s (from %s) %s", key->key, place,
+                                  ignored ? TEXTF("makes it ignore the cluster's %s", ignored)
+                                          : "differs from the cluster's"),
                      "next", json_sprintf("%s%s", remove, share));
 }
 
@@ -263,7 +267,10 @@ json_t *config_own_conflicts(const struct config_own *own, const char *text)
                     "next",
                     "correct the file, then: `sudo systemctl restart kpeer`; or give each host its own"));
         else if (!has_lapsed(entry) && contradicts(config_find_key(name), writer_text(entry, "value"), text))
-            json_array_append_new(all, report_conflict(own, config_find_key(name), entry));
+            json_array_append_new(all, report_conflict(own, config_find_key(name), NULL));
     }
+    for (struct settings_line line = {.rest = text}; settings_next(&line);)
+        if ((name = config_cluster_rival(line.key, own->digests, text)) != NULL)
+            json_array_append_new(all, report_conflict(own, config_find_key(name), line.key));
     return all;
 }

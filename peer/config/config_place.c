@@ -46,16 +46,6 @@ static void plain_scheme(char *url)
         url[i] = (char)tolower((unsigned char)url[i]);
 }
 
-/* The name of a mirror that is nearly this word; NULL: none. */
-static const char *near_mirror(const char *text)
-{
-    size_t n = 0;
-
-    while (mirror_words[n])
-        n++;
-    return strpbrk(text, "./:") ? NULL : config_nearest(text, mirror_words, n);
-}
-
 /* Whether each part in braces is one that kpeer fills in. */
 static bool has_known_marks(const char *url)
 {
@@ -135,7 +125,7 @@ int place_set_repository(void *field, const struct config_key *key, const char *
 int place_set_registry(void *field, const struct config_key *key, const char *text, struct err *err)
 {
     const struct mirror *m = mirror_find(text);
-    const char *near = m ? NULL : near_mirror(text);
+    const char *near = m || strpbrk(text, "./:") ? NULL : config_nearest(text, mirror_words, mirror_count);
     char form[128];
 
     if (near)

@@ -7,6 +7,7 @@
 #include "peer/base/text.h"
 #include "peer/config/config_registries.h"
 #include "peer/config/config_value.h"
+#include "peer/report/writer.h"
 #include "protocol/base/mem.h"
 
 static json_t *report_duration(uint32_t ms)
@@ -28,32 +29,24 @@ static json_t *report_seed(const struct config_seed *s)
 /* Without a default, 0 is a number that nobody set. */
 static json_t *report_number(const struct config_key *key, uint32_t n)
 {
+    if (n == EXECUTOR_AUTO)
+        return json_string("auto");
     return n || key->def ? json_integer(n) : NULL;
 }
 
 static json_t *report_scalar(const void *field, const struct config_key *key)
 {
-    uint32_t n = 0;
-    uint16_t port;
-    int choice;
-    bool truth;
-
     switch (key->type) {
     case CONFIG_CHOICE:
-        memcpy(&choice, field, sizeof choice);
-        return json_string(key->words[choice]);
+        return json_string(key->words[*(const int *)field]);
     case CONFIG_BOOL:
-        memcpy(&truth, field, sizeof truth);
-        return json_boolean(truth);
+        return json_boolean(*(const bool *)field);
     case CONFIG_PORT:
-        memcpy(&port, field, sizeof port);
-        return report_number(key, port);
+        return report_number(key, *(const uint16_t *)field);
     case CONFIG_UINT:
-        memcpy(&n, field, sizeof n);
-        return n == EXECUTOR_AUTO ? json_string("auto") : report_number(key, n);
+        return report_number(key, *(const uint32_t *)field);
     case CONFIG_DURATION:
-        memcpy(&n, field, sizeof n);
-        return report_duration(n);
+        return report_duration(*(const uint32_t *)field);
     case CONFIG_SEED_LIST:
         return report_seed(field);
     case CONFIG_LOOPBACK:
@@ -88,21 +81,15 @@ json_t *config_report_value(const struct config *cfg, const struct config_key *k
 
 void config_value_text(const json_t *value, char *out, size_t room)
 {
+    cleanup_free char *dumped = json_dumps(value, JSON_ENCODE_ANY);
     const json_t *x;
     size_t i, used = 0;
 
     out[0] = '\0';
-    if (json_is_object(value)) {
-        cleanup_free char *map = json_dumps(value, 0);
-
-        snprintf(out, room, "%s", map ? map : "");
-    }
     if (json_is_string(value))
         snprintf(out, room, "%s", json_string_value(value));
-    else if (json_is_integer(value))
-        snprintf(out, room, "%lld", (long long)json_integer_value(value));
-    else if (json_is_boolean(value))
-        snprintf(out, room, "%s", json_is_true(value) ? "true" : "false");
+    else if (dumped && !json_is_array(value) && !json_is_null(value))
+        snprintf(out, room, "%s", dumped);
     json_array_foreach(value, i, x)
     {
         if (used < room)
@@ -126,20 +113,22 @@ static int put_value(json_t *root, const char *key, json_t *value)
     return json_object_set_new(map, dot ? dot + 1 : key, value);
 }
 
-json_t *config_report(const struct config *cfg)
+json_t *config_report(json_t *origins)
 {
     json_t *root = json_object();
 
     for (size_t i = 0; root && i < config_schema_count; i++) {
+        const json_t *row = json_object_get(origins, config_schema[i].key);
         bool is_secret =
-            config_schema[i].content == CONFIG_SECRET_FILE && cfg->origin[i] == CONFIG_FROM_CLUSTER;
-        json_t *value = is_secret ? NULL : config_report_value(cfg, &config_schema[i]);
+            config_schema[i].content == CONFIG_SECRET_FILE && writer_is(row, "origin", "cluster");
+        json_t *value = json_object_get(row, "value");
 
-        if (value && put_value(root, config_schema[i].key, value)) {
+        if (!is_secret && !json_is_null(value) && put_value(root, config_schema[i].key, json_incref(value))) {
             json_decref(root);
             root = NULL;
         }
     }
+    json_decref(origins);
     return root;
 }
 
@@ -164,18 +153,18 @@ json_t *config_report_origins(const struct config *cfg)
     return root;
 }
 
-const char *config_hide(const struct config_key *key, char *text)
+json_t *config_hide(const struct config_key *key, json_t *value)
 {
-    return key->is_secret && *text ? LOCATION_HIDDEN : location_hide(text);
+    const char *text = json_string_value(value);
+
+    if (text && (key->is_secret || location_has_login(text)))
+        json_string_set(value, key->is_secret ? LOCATION_HIDDEN : location_hide(TEXTF("%s", text)));
+    return value;
 }
 
 json_t *config_hide_all(json_t *origins)
 {
-    for (const struct config_key *key = config_schema; key < config_schema + config_schema_count; key++) {
-        json_t *value = json_object_get(json_object_get(origins, key->key), "value");
-
-        if (json_is_string(value))
-            json_string_set(value, config_hide(key, TEXTF("%s", json_string_value(value))));
-    }
+    for (const struct config_key *key = config_schema; key < config_schema + config_schema_count; key++)
+        config_hide(key, json_object_get(json_object_get(origins, key->key), "value"));
     return origins;
 }

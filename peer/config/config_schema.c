@@ -388,6 +388,8 @@ const struct config_key config_schema[] = {
      .doc = "checks, by kpeer's or kubeadm's names, that only warn and are not repaired; all: every check",
      .max = EXECUTOR_IGNORE_MAX,
      .type = CONFIG_TEXT_LIST,
+     .scope = CONFIG_CLUSTER,
+     .effect = "within a minute, except on hosts whose kpeer lists it with the scope host",
      LIST(executor.ignore, executor.ignore_count)},
     {.key = "cni",
      .flag = "cni",
@@ -492,7 +494,8 @@ const struct config_key config_schema[] = {
      .type = CONFIG_REGISTRIES,
      .scope = CONFIG_CLUSTER,
      .is_source = true,
-     .effect = "within a minute; this replaces all entries, with their CAs and credentials",
+     .effect =
+         "within a minute; this replaces all entries, but those that stay keep their CA and credentials",
      FIELD(executor.registries)},
     {.key = "failover",
      .def = "auto",

@@ -44,9 +44,11 @@ static int word_index(const struct config_key *key, const char *text, struct err
     const char *near;
     char all[160] = "";
     size_t n = 0;
+    bool is_on = false, is_truth = config_truth(text, &is_on, NULL) == 0;
 
     for (; key->words[n]; n++) {
-        if (config_same_word(key->words[n], text))
+        if (config_same_word(key->words[n], text) ||
+            (is_truth && strcmp(key->words[n], is_on ? "true" : "false") == 0))
             return (int)n;
         snprintf(all + strlen(all), sizeof all - strlen(all), "%s%s", n ? ", " : "", key->words[n]);
     }
@@ -84,40 +86,31 @@ static int set_choice(void *field, const struct config_key *key, const char *tex
 
 static int set_bool(void *field, const struct config_key *key, const char *text, struct err *err)
 {
-    bool value = false;
-    int code = config_truth(text, &value, err);
-
     (void)key;
-    if (!code)
-        memcpy(field, &value, sizeof value);
-    return code;
+    return config_truth(text, field, err);
 }
 
 static int set_uint(void *field, const struct config_key *key, const char *text, struct err *err)
 {
     uint64_t n;
-    uint32_t value;
 
     if (key->def && strcmp(key->def, "auto") == 0 && config_same_word(text, "auto"))
         n = EXECUTOR_AUTO;
     else if (!read_number(text, key->min, key->max, &n))
         return err_set(err, KPEER_EINVAL, "\"%.40s\" is not a number from %u to %u", text, key->min,
                        key->max);
-    value = (uint32_t)n;
-    memcpy(field, &value, sizeof value);
+    *(uint32_t *)field = (uint32_t)n;
     return 0;
 }
 
 static int set_port(void *field, const struct config_key *key, const char *text, struct err *err)
 {
     uint64_t n;
-    uint16_t value;
 
     (void)key;
     if (!read_number(text, 1, 65535, &n))
         return err_set(err, KPEER_EINVAL, "\"%.40s\" is not a port from 1 to 65535", text);
-    value = (uint16_t)n;
-    memcpy(field, &value, sizeof value);
+    *(uint16_t *)field = (uint16_t)n;
     return 0;
 }
 
@@ -498,6 +491,19 @@ static int add_elements(struct config *cfg, const struct config_key *key, char *
     return 0;
 }
 
+/* "[a, b]" is a list, as in a file. The brackets of "[fd00::1],[fd00::2]" belong to the elements. */
+static void strip_brackets(char *text)
+{
+    size_t last = strlen(text) - 1;
+
+    if (text[0] != '[' || text[last] != ']' ||
+        (strchr(text, ']') != text + last && *strpbrk(text + 1, "[]") == ']'))
+        return;
+    text[0] = text[last] = ' ';
+    if (!text[strspn(text, " ")])
+        text[0] = '\0';
+}
+
 static int parse_value(struct config *cfg, const struct config_key *key, const char *text, bool append,
                        struct err *err)
 {
@@ -507,9 +513,12 @@ static int parse_value(struct config *cfg, const struct config_key *key, const c
     if (code)
         return code;
     cfg->origin[key - config_schema] = cfg->reading;
+    cfg->has_capital_m[key - config_schema] =
+        key->type == CONFIG_DURATION && strcmp(plain + strspn(plain, "0123456789. "), "M") == 0;
     if (!config_is_list(key))
         return *plain ? set_as[key->type]((char *)cfg + key->offset, key, plain, err)
                       : err_set(err, KPEER_EINVAL, "it has no value");
+    strip_brackets(plain);
     if (!append)
         memset((char *)cfg + key->count_offset, 0, sizeof(size_t));
     return *plain || append ? add_elements(cfg, key, plain, err) : 0;

@@ -332,8 +332,6 @@ int config_parse_yaml(struct config *cfg, const char *file, const char *bytes, s
 
     if (n > CONFIG_FILE_BYTES)
         return err_set(r.err, KPEER_ELIMIT, "%s: larger than %d KiB", file, CONFIG_FILE_BYTES / 1024);
-    if (config_schema_count > COUNT_OF(r.seen))
-        return err_set(r.err, KPEER_ELIMIT, "the schema has outgrown its reader");
     if (!text)
         return err_set(r.err, KPEER_ENOMEM, "out of memory");
     length = typed_decode(bytes, n, text, TYPED_ROOM(n));
@@ -361,6 +359,7 @@ static int parse_setting(struct config *cfg, const struct config_key *key, const
 int config_set(struct config *cfg, const struct config_key *key, const char *text, bool append,
                struct err *err)
 {
-    return key->type == CONFIG_REGISTRIES ? parse_setting(cfg, key, text, err)
-                                          : config_set_plain(cfg, key, text, append, err);
+    bool is_map = key->type == CONFIG_REGISTRIES || (key->type == CONFIG_LABEL_LIST && *text == '{');
+
+    return is_map ? parse_setting(cfg, key, text, err) : config_set_plain(cfg, key, text, append, err);
 }

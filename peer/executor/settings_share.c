@@ -1,7 +1,10 @@
 /* What `kpeer config set` needs root or Kubernetes for. The configuration already has the new values. */
+#include <string.h>
+
 #include "peer/base/text.h"
 #include "peer/executor/alert/alert.h"
 #include "peer/executor/backup/restic/settings.h"
+#include "peer/executor/loadbalancer/link.h"
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/preflight/cluster_registries.h"
 #include "peer/executor/worker.h"
@@ -11,7 +14,14 @@ static int check_addresses(struct exec_ctx *ctx, struct step_result *result, str
 {
     struct facts facts = {.cpus = 0};
     struct check_run run = check_begin(ctx, STEP_ROLE_WORKER, &facts, result->findings);
+    const char *server = strstr(ctx->cfg->staging->kubeconfig, "://");
+    uint32_t master =
+        server ? ipset_parse_address(TEXTF("%.*s", (int)strcspn(server + 3, ":"), server + 3)) : 0;
+    struct floating_link link;
 
+    if (master && link_find(ipset_parse_address(ctx->cfg->virtual_ip), &link, NULL) == 0 &&
+        !link_contains(&link, master))
+        exec_say(ctx, "settings", -1, "warning: virtual_ip is on %s, outside the hosts' subnet", link.name);
     run.check = &check_floating;
     run.member = false;
     check_floating.look(&run);

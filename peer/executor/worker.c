@@ -27,6 +27,7 @@
 #include "peer/executor/failover/failover.h"
 #include "peer/executor/drift/files.h"
 #include "peer/executor/health/health.h"
+#include "peer/executor/preflight/check_names.h"
 #include "peer/executor/repair/repair.h"
 #include "peer/executor/images/images.h"
 #include "peer/executor/images/loaded/loaded.h"
@@ -42,6 +43,7 @@
 #include "peer/executor/storage/move/migrate.h"
 #include "peer/executor/upgrade/upgrade.h"
 #include "peer/executor/verify/verify.h"
+#include "protocol/check/check.h"
 #include "protocol/wire/field.h"
 #include "protocol/wire/settings.h"
 #include "protocol/base/mem.h"
@@ -417,6 +419,14 @@ static bool keeps_installed_version(const struct exec_ctx *ctx)
            (ctx->kind != STEP_BUNDLE_CREATE && exec_has_program(exec_tool(ctx, TOOL_KUBEADM)));
 }
 
+static void waive_minimums(const struct executor_config *cfg, struct facts *facts)
+{
+    if (facts->cpus < CHECK_MASTER_CPUS && executor_ignores(cfg, "cpu"))
+        facts->cpus |= CHECK_WAIVED;
+    if (facts->memory_mb < CHECK_MASTER_MEMORY_MB && executor_ignores(cfg, "memory"))
+        facts->memory_mb |= CHECK_WAIVED;
+}
+
 void worker_run(const struct executor_config *cfg, const struct step *step, int agent_fd,
                 void (*progress)(void *arg, const struct step_progress *p), void *progress_arg,
                 struct step_result *result)
@@ -449,6 +459,8 @@ void worker_run(const struct executor_config *cfg, const struct step *step, int 
         mem_copy_text(result->text, sizeof(result->text), err.text);
         mem_copy_text(result->hint, sizeof(result->hint), err.hint);
     }
+    if (step_family(step->kind) == STEP_FAMILY_HOST && result->host.have_facts)
+        waive_minimums(&settings, &result->host.facts);
     plain_result(result);
     result->took_ms = (uint32_t)(clock_ms() - begun);
     journal_close(ctx.journal);

@@ -4,8 +4,8 @@
 #include <time.h>
 
 #include "peer/base/backup_name.h"
+#include "peer/base/location.h"
 #include "peer/base/text.h"
-#include "peer/report/report.h"
 #include "peer/report/writer.h"
 #include "protocol/base/phrases.h"
 
@@ -30,7 +30,7 @@ json_t *report_backups(const struct repository_status *status)
         return json_null();
     json_auto_t *report = json_loadb((const char *)status->report, status->report_bytes, 0, NULL);
     json_t *claims = json_array();
-    const char *location = writer_text(report, "location");
+    const char *location = location_hide(TEXTF("%s", writer_text(report, "location")));
     const json_t *row;
 
     for (size_t i = 0; (row = json_array_get(json_object_get(report, "claims"), i)) != NULL; i++)
@@ -40,12 +40,11 @@ json_t *report_backups(const struct repository_status *status)
                                json_array_get(row, BYTES), "pause_ms", json_array_get(row, PAUSE), "warning",
                                json_array_get(row, WARNING), "error", json_array_get(row, ERROR)),
                      json_integer_value(json_array_get(row, MADE))));
-    json_t *all =
-        add_time(json_pack("{s:o?,s:O?,s:o?,s:s?,s:o}", "location", *location ? report_text(location) : NULL,
-                           "password_shown", json_object_get(report, "password_shown"), "error",
-                           status->error[0] ? report_text(status->error) : NULL, "hint",
-                           status->hint[0] ? status->hint : NULL, "claims", claims),
-                 writer_number(report, "made_s"));
+    json_t *all = add_time(json_pack("{s:s?,s:O?,s:s?,s:s?,s:o}", "location", *location ? location : NULL,
+                                     "password_shown", json_object_get(report, "password_shown"), "error",
+                                     status->error[0] ? location_hide(TEXTF("%s", status->error)) : NULL,
+                                     "hint", status->hint[0] ? status->hint : NULL, "claims", claims),
+                           writer_number(report, "made_s"));
     long long interval_s = writer_number(report, "interval_s");
     json_object_set_new(
         all, "overdue",

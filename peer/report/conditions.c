@@ -43,6 +43,22 @@ json_t *report_conditions(const struct node *node, const struct conditions *own,
     return sorted;
 }
 
+bool report_has_error(const json_t *conditions, const char *host)
+{
+    const json_t *c;
+
+    for (size_t i = 0; (c = json_array_get(conditions, i)) != NULL; i++)
+        if (writer_is(c, "severity", "error") && writer_is(c, "host", host))
+            return true;
+    return false;
+}
+
+bool report_is_working(const json_t *status)
+{
+    return json_is_true(json_object_get(status, "healthy")) ||
+           json_is_true(json_object_get(status, "working"));
+}
+
 void report_put_conditions(json_t *status, json_t *conditions)
 {
     json_t *preflight = json_array();
@@ -65,6 +81,9 @@ void report_put_conditions(json_t *status, json_t *conditions)
             warning =
                 json_pack("{s:s, s:s, s:s}", "check", name, "text", cause, "next", writer_text(c, "next"));
     }
+    json_object_set(status, "working", json_object_get(status, "healthy"));
+    if (report_has_error(conditions, writer_text(status, "name")))
+        json_object_set_new(status, "healthy", json_false());
     json_object_update_new(status,
                            json_pack("{s:O, s:o?, s:o, s:o}", "conditions", conditions, "warning", warning,
                                      "preflight_warnings", preflight, "filling_disks", disks));

@@ -1,4 +1,4 @@
-/* The conditions of the whole cluster (protocol/node/conditions.h) as JSON. Only the agent calls this. */
+/* The conditions of the whole cluster (protocol/node/conditions.h) as JSON. */
 #ifndef KPEER_REPORT_CONDITIONS_H
 #define KPEER_REPORT_CONDITIONS_H
 
@@ -12,5 +12,11 @@ json_t *report_conditions(const struct node *node, const struct conditions *own,
 
 /* Adds that array to a status, with the older fields that show a part of it. */
 void report_put_conditions(json_t *status, json_t *conditions);
+
+/* Whether that array has an error of this host; "" is the cluster. Such a host is not healthy. */
+bool report_has_error(const json_t *conditions, const char *host);
+
+/* Whether a status is that of a working Node, even if a preflight check fails there. */
+bool report_is_working(const json_t *status);
 
 #endif

@@ -1,5 +1,6 @@
 #include "peer/report/operation.h"
 
+#include "peer/base/location.h"
 #include "peer/base/text.h"
 #include "peer/report/writer.h"
 #include "protocol/base/mem.h"
@@ -40,7 +41,7 @@ json_t *report_operation(const struct node *node)
     return json_pack("{s:s, s:s, s:s?, s:s?, s:b, s:s?, s:s?, s:s?, s:s?, s:o}", "name",
                      operation_name(p->kind), "state", describe_state(p), "step", doing, "host", host,
                      "changed", p->changed, "code", p->code ? err_word(p->code) : NULL, "error",
-                     or_null(p->error), "hint", or_null(p->hint), "cleanup_error",
+                     or_null(location_hide(TEXTF("%s", p->error))), "hint", or_null(p->hint), "cleanup_error",
                      p->stuck ? p->cleanup_error : NULL, "missed", list_missed(p));
 }
 

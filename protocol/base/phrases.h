@@ -43,4 +43,6 @@
 /* In the error of a claim whose time for this backup is over. */
 #define PHRASE_UPLOADING "its upload continues with the next backup"
 
+#define PHRASE_NO_MASTER "no host here can be the master"
+
 #endif

@@ -13,6 +13,10 @@
 
 #define CHECK_MASTER_CPUS      2 /* kubeadm's floor for a control plane */
 #define CHECK_MASTER_MEMORY_MB 1700
+/* Set in facts.cpus or facts.memory_mb if the host has too little and ignores that check. A profile cannot
+ * get another field, and this way older agents take the host for large enough too. */
+#define CHECK_WAIVED       (1U << 30)
+#define CHECK_AMOUNT(fact) ((fact) & ~CHECK_WAIVED)
 #define CHECK_CLOCK_MS                                                                                       \
     30000 /* further from the median than this is too far: certificates are back-dated 5 min */
 #define CHECK_HOSTS_MAX 1024 /* looked at */

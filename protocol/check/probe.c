@@ -30,7 +30,8 @@ const struct probe probes[PROBE_COUNT] = {
          .next = "set its clock (to see how, there: `kpeer preflight`), then kpeer continues automatically"},
     [PROBE_MASTER] =
         {"master",
-         .next = "give one host 2 CPUs and 1700 MB or more, or remove role: worker from one that has them"},
+         .next = "give one host 2 CPUs and 1700 MB or more, or remove role: worker from one that has them; "
+                 "or add ignore_preflight: [NumCPU, Mem] to /etc/kpeer/kpeer.yaml, then: `sudo kpeer up`"},
     [PROBE_KUBEADM_CONFIG] = {.check = "kubeadm-config"},
     [PROBE_ANSWER] = {"answer", .next = "see `sudo kpeer members`; on each of them: `sudo kpeer status`"},
     [PROBE_PORT] = {"port", .next = "open it there (`sudo nft list ruleset`, `sudo iptables -S`, `sudo ufw "

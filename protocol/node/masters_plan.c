@@ -410,7 +410,8 @@ static void explain_unfit(const struct node *n, const struct member *m, char *ou
     else if (m->profile.role == ROLE_WORKER)
         snprintf(out, room, "%s has role: worker", m->name);
     else if (!check_fit_for_master(&m->profile))
-        snprintf(out, room, "%s has %u CPUs and %u MB", m->name, f->cpus, f->memory_mb);
+        snprintf(out, room, "%s has %u CPUs and %u MB", m->name, CHECK_AMOUNT(f->cpus),
+                 CHECK_AMOUNT(f->memory_mb));
     else if (!serve_may_be_console(n, m))
         snprintf(out, room, "%s may not have the admin kubeconfig (roles.console)", m->name);
     else

@@ -130,7 +130,8 @@ const char *node_kubernetes_version(const struct node *n)
 static uint32_t rank_of(const struct profile *p)
 {
     uint32_t not_pinned = p->role != ROLE_MASTER;
-    uint32_t unfit = p->facts.cpus < CHECK_MASTER_CPUS || p->facts.memory_mb < CHECK_MASTER_MEMORY_MB;
+    uint32_t unfit = CHECK_AMOUNT(p->facts.cpus) < CHECK_MASTER_CPUS ||
+                     CHECK_AMOUNT(p->facts.memory_mb) < CHECK_MASTER_MEMORY_MB;
     return not_pinned << 1 | unfit;
 }
 

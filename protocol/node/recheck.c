@@ -73,8 +73,12 @@ static void recheck_tick(struct node *n)
 static void recheck_result(struct node *n, const struct running *run, const struct step_result *r)
 {
     n->recheck.step = 0;
-    if (r->code == 0 && can_run(n))
+    if (r->code == 0 && can_run(n) && n->recheck.due_ms) /* else the settings have changed meanwhile */
         recheck_note(n, r);
+    if (r->code == 0 && r->host.have_facts) { /* they depend on ignore_preflight */
+        n->facts.cpus = r->host.facts.cpus;
+        n->facts.memory_mb = r->host.facts.memory_mb;
+    }
     out_reply(n, run->request, 0, "", "");
 }
 
@@ -101,5 +105,14 @@ static void list_conditions(const struct node *n, struct conditions *list)
     }
 }
 
-const struct part part_recheck = {
-    .tick = recheck_tick, .wake = recheck_wake, .result = recheck_result, .conditions = list_conditions};
+static void follow_settings(struct node *n, const char *keys)
+{
+    (void)keys;
+    n->recheck.due_ms = 0;
+}
+
+const struct part part_recheck = {.settings_changed = follow_settings,
+                                  .tick = recheck_tick,
+                                  .wake = recheck_wake,
+                                  .result = recheck_result,
+                                  .conditions = list_conditions};

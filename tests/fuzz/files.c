@@ -28,13 +28,13 @@ static void config_yaml(const uint8_t *bytes, size_t n)
     }
     for (size_t i = 0; i < cfg.seed_count; i++) /* as config_load does */
         cfg.seeds[i].port = cfg.seeds[i].port ? cfg.seeds[i].port : cfg.port;
-    json_t *report = config_report(&cfg);
+    json_t *report = config_report(config_report_origins(&cfg));
     FUZZ_MUST(report);
     cleanup_free char *text = json_dumps(report, 0);
     FUZZ_MUST(text);
     config_default(&again);
     FUZZ_MUST(config_parse_yaml(&again, "again", text, strlen(text), &err) == 0);
-    json_t *second = config_report(&again);
+    json_t *second = config_report(config_report_origins(&again));
     FUZZ_MUST(json_equal(report, second));
     json_decref(report);
     json_decref(second);

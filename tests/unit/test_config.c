@@ -67,7 +67,7 @@ static void test_a_printed_configuration_reads_back(void **state)
     assert_string_equal(config_origin_word(&cfg, expect), "file");
     assert_string_equal(config_origin_word(&cfg, port), "default");
     struct config first = cfg;
-    json_t *report = config_report(&first);
+    json_t *report = config_report(config_report_origins(&first));
     assert_non_null(report);
     assert_string_equal(json_string_value(json_object_get(report, "timeout")), "90s");
     assert_null(json_object_get(report, "name"));
@@ -390,7 +390,7 @@ static void test_given(void **state)
     config_for_node(&cfg, &n);
     assert_true(n.console_set);
     assert_int_equal(n.console_count, 0);
-    json_t *report = config_report(&cfg), *roles = json_object_get(report, "roles");
+    json_t *report = config_report(config_report_origins(&cfg)), *roles = json_object_get(report, "roles");
     assert_true(json_is_array(json_object_get(roles, "console")));
     assert_null(json_object_get(report, "seeds"));
     json_decref(report);

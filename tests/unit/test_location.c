@@ -41,8 +41,9 @@ static void test_a_whole_value_is_hidden(void **state)
 {
     const struct config_key key = {.is_secret = true};
 
-    assert_string_equal(config_hide(&key, TEXTF("https://example/topic")), "***");
-    assert_string_equal(config_hide(&key, TEXTF("%s", "")), "");
+    json_auto_t *value = config_hide(&key, json_string("https://example/topic"));
+    assert_string_equal(json_string_value(value), "***");
+    assert_null(config_hide(&key, NULL));
 }
 
 int main(void)

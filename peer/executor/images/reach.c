@@ -11,7 +11,7 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
 
-#define PROBE_MS 15000
+#define PROBE_MS 8000 /* apt's own timeout omits the name lookup; one dead name server takes 5 s */
 #define SLOW_MS  4000
 #define HUB      "registry-1.docker.io"
 
@@ -88,6 +88,7 @@ static bool is_unreachable(struct exec_ctx *ctx, const char *url)
         return false;
     const char *const argv[] = {"",
                                 "-oAcquire::Retries=0",
+                                "-oAcquire::EnableSrvRecords=false",
                                 "-oAcquire::http::Timeout=5",
                                 "-oAcquire::https::Timeout=5",
                                 "download-file",

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/location.h"
 #include "peer/base/text.h"
 #include "peer/executor/packages/lock.h"
 #include "peer/executor/packages/query.h"
@@ -29,10 +30,18 @@ bool apt_folder_is_there(const struct exec_ctx *ctx)
     return access(exec_at(ctx, APT_FOLDER), F_OK) == 0;
 }
 
+mode_t apt_folder_mode(const void *bytes, size_t n)
+{
+    const char *text = n ? TEXTF("%.*s", (int)n, (const char *)bytes) : "";
+
+    return text_after(text, "deb ") && location_has_login(text) ? 0600 : 0644;
+}
+
 int apt_folder_put(const struct apt_folder *apt, const char *name, const void *bytes, size_t n,
                    struct err *err)
 {
-    return file_put(TEXTF("%s/%s", apt->dir, name), bytes, n, 0644, (uid_t)-1, (gid_t)-1, err);
+    return file_put(TEXTF("%s/%s", apt->dir, name), bytes, n, apt_folder_mode(bytes, n), (uid_t)-1, (gid_t)-1,
+                    err);
 }
 
 static int make_dirs(const struct apt_folder *apt, struct err *err)

@@ -99,4 +99,7 @@ int apt_folder_candidate(struct apt_folder *apt, const char *name, char version[
 int apt_folder_madison(struct apt_folder *apt, enum apt_sources sources, const char *name, char **out,
                        struct err *err);
 
+/* The mode of a file for apt: only root may read a source with a login. */
+mode_t apt_folder_mode(const void *bytes, size_t n);
+
 #endif

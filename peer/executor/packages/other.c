@@ -66,7 +66,7 @@ int other_find(struct exec_ctx *ctx, const char *wanted, unsigned minor, char ou
 
 static int keep_file(const char *to, const char *name, const void *bytes, size_t n, struct err *err)
 {
-    return file_put(TEXTF("%s/%s", to, name), bytes, n, 0644, (uid_t)-1, (gid_t)-1, err);
+    return file_put(TEXTF("%s/%s", to, name), bytes, n, apt_folder_mode(bytes, n), (uid_t)-1, (gid_t)-1, err);
 }
 
 static int keep_source(const struct repository *r, const char *to, struct err *err)

@@ -47,7 +47,7 @@ static int fetch_file(struct apt_folder *apt, const char *url, const char *name,
     return apt_folder_run(apt, &run, &res, err);
 }
 
-static int read_key(const struct exec_ctx *ctx, const char *path, struct repository *r, struct err *err)
+int repository_read_key(const struct exec_ctx *ctx, const char *path, struct repository *r, struct err *err)
 {
     cleanup_free char *bytes = NULL;
     size_t n = 0;
@@ -63,7 +63,7 @@ int repository_key(struct apt_folder *apt, const char *from, struct repository *
 
     free(r->key);
     r->key = NULL;
-    return code ? code : read_key(apt->ctx, from[0] == '/' ? from : fetched, r, err);
+    return code ? code : repository_read_key(apt->ctx, from[0] == '/' ? from : fetched, r, err);
 }
 
 static bool expires_soon(const struct repository *r)
@@ -107,7 +107,7 @@ void repository_complete_key(struct apt_folder *apt, const char *pattern, const 
 {
     struct repository installed = {.key = NULL};
 
-    if (read_key(apt->ctx, host_key, &installed, NULL) == 0)
+    if (repository_read_key(apt->ctx, host_key, &installed, NULL) == 0)
         (void)key_merge(&r->key, &r->key_bytes, installed.key, installed.key_bytes);
     free(installed.key);
     merge_copies(apt, pattern, false, r);
@@ -124,7 +124,7 @@ bool repository_merge_all_copies(struct apt_folder *apt, const char *pattern, st
 bool repository_key_expires(const struct exec_ctx *ctx, const char *path)
 {
     struct repository r = {.key = NULL};
-    bool expires = read_key(ctx, path, &r, NULL) == 0 && expires_soon(&r);
+    bool expires = repository_read_key(ctx, path, &r, NULL) == 0 && expires_soon(&r);
 
     free(r.key);
     return expires;
@@ -154,7 +154,7 @@ int repository_listed(const struct exec_ctx *ctx, const char *list, char url[sta
 
 int repository_put(struct exec_ctx *ctx, const char *path, const void *bytes, size_t n, struct err *err)
 {
-    return journal_replace_file(ctx->journal, exec_at(ctx, path), bytes, n, 0644, err);
+    return journal_replace_file(ctx->journal, exec_at(ctx, path), bytes, n, apt_folder_mode(bytes, n), err);
 }
 
 int repository_stage(struct apt_folder *apt, const struct repository *r, const char *location,

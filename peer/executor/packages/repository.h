@@ -53,4 +53,7 @@ int repository_stage(struct apt_folder *apt, const struct repository *r, const c
 int repository_install(struct exec_ctx *ctx, const struct repository *r, const char *key, const char *list,
                        struct err *err);
 
+/* Reads a key file into r->key, which the caller frees. */
+int repository_read_key(const struct exec_ctx *ctx, const char *path, struct repository *r, struct err *err);
+
 #endif

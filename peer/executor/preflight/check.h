@@ -64,7 +64,7 @@ extern const struct check check_writable; /* the part of check_filesystems that 
 extern const struct check check_root, check_cpu, check_memory, check_disk, check_cgroups, check_clock;
 extern const struct check check_kmsg, check_inotify, check_limits, check_localhost, check_dns;
 extern const struct check check_hostname, check_resolves, check_machine_id;
-extern const struct check check_packages, check_extra_packages, check_custom;
+extern const struct check check_packages, check_extra_packages, check_custom, check_settings;
 extern const struct check check_kubelet_flags, check_cni, check_node_name, check_address, check_floating;
 extern const struct check check_kubeadm, check_kubelet, check_kubectl, check_programs, check_leftovers;
 extern const struct check check_runtime, check_containerd, check_docker, check_kubelet_enabled;

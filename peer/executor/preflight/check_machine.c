@@ -14,7 +14,9 @@ static void look_root(struct check_run *s)
         check_tell(s, FINDING_RED, "start kpeer as root", "the executor does not run as root");
 }
 
-#define OTHER_MASTER ", or make another host the master, here: `sudo kpeer up --role worker`"
+#define OTHER_MASTER                                                                                         \
+    ", add this check to ignore_preflight, or make another host the master, here: `sudo kpeer up --role "    \
+    "worker`"
 
 static void look_cpu(struct check_run *s)
 {

@@ -56,6 +56,7 @@ const struct check *const check_table[] = {
     &check_node_name,
     &check_address,
     &check_floating,
+    &check_settings,
     &check_extra_packages,
     &check_apparmor,
     &check_limits,

@@ -266,11 +266,16 @@ static bool is_current(const struct exec_ctx *ctx, const struct view *v)
 
 int cluster_registries_replace(struct exec_ctx *ctx, struct err *err)
 {
-    json_auto_t *entries = json_object();
-    int code = 0;
+    json_auto_t *entries = json_object(), *before = NULL;
+    int code = ctx->cfg->own_registry_count ? registries_secret_read(ctx, &before, err) : 0;
 
-    for (size_t i = 0; i < ctx->cfg->own_registry_count && code == 0; i++)
+    code = code == KPEER_EIO ? code : 0; /* a damaged Secret is replaced */
+    for (size_t i = 0; i < ctx->cfg->own_registry_count && code == 0; i++) {
+        const char *host = ctx->cfg->registries[i].host;
+
         code = export_entry(&ctx->cfg->registries[i], "", entries, err);
+        json_object_update_missing(json_object_get(entries, host), json_object_get(before, host));
+    }
     if (code == 0)
         code = check_entries(entries, err);
     return code || ctx->cfg->staging->dry_run ? code : registries_secret_write(ctx, entries, err);

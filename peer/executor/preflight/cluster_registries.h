@@ -19,7 +19,7 @@ void cluster_registries_merge(json_t *shared, const char *name, json_t *own, jso
 
 bool cluster_registries_has_copy(const struct exec_ctx *ctx);
 
-/* For `kpeer config set`: makes the setting the Secret's only content. */
+/* For `kpeer config set`: replaces the Secret's entries. One that names no CA or credentials keeps them. */
 int cluster_registries_replace(struct exec_ctx *ctx, struct err *err);
 
 /* Appends the registries of this host's copy, then of the cluster's settings, that `r` does not have.

@@ -1,0 +1,45 @@
+/* Settings that are well formed but cannot work. A file is read by the code that will use it. */
+#include <unistd.h>
+
+#include "peer/base/location.h"
+#include "peer/executor/images/get.h"
+#include "peer/executor/network/cni.h"
+#include "peer/executor/packages/repository.h"
+#include "peer/executor/preflight/check.h"
+#include "peer/executor/preflight/check_names.h"
+#include "protocol/base/mem.h"
+
+int executor_check_settings(const struct executor_config *cfg, struct err *err)
+{
+    __attribute__((cleanup(image_rows_fini))) struct image_rows digests = {0};
+    cleanup_free char *ca = NULL;
+    struct exec_ctx ctx = {.cfg = cfg};
+    struct repository keyring = {.key = NULL};
+    const char *doubt = location_doubt(cfg->backup_repository);
+
+    if (doubt)
+        return err_set(err, KPEER_EINVAL, "backup.repository: %s", doubt);
+    if (access(cfg->images.digests, R_OK) == 0 && get_digests(cfg->images.digests, &digests, err))
+        return err_wrap(err, "images.digests");
+    if (access(cfg->images.ca, R_OK) == 0 && registry_read_pem(cfg->images.ca, &ca, err))
+        return err_wrap(err, "images.ca");
+    if (access(cfg->flannel_manifest, R_OK) == 0 && cni_images(&ctx, &(struct parse_images){0}, err))
+        return err_wrap(err, "flannel.manifest");
+    if (access(cfg->packages.keyring, R_OK) == 0 &&
+        repository_read_key(&ctx, cfg->packages.keyring, &keyring, err))
+        return err_wrap(err, "packages.keyring");
+    free(keyring.key);
+    return 0;
+}
+
+/* Only a warning, because an older kpeer may have accepted the value. */
+static void look_settings(struct check_run *s)
+{
+    struct err why = {0};
+
+    if (executor_check_settings(s->ctx->cfg, &why))
+        check_tell(s, FINDING_WARN, "correct it where it is set: `sudo kpeer config print`", "%s", why.text);
+}
+
+const struct check check_settings = {
+    .name = "settings", .why = "this value cannot work", .look = look_settings};
