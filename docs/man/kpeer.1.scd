@@ -44,6 +44,9 @@ verified, also from another host. See *kpeer-protocol*(7).
 	load images onto all hosts; list, remove, pull or verify images
 *kpeer-bundle*(1)
 	download packages and images into one file, for offline hosts
+*kpeer-users*(1)
+	list, add or remove users with a kubeconfig of their own
+
 *kpeer-key*(1)
 	generate, import, show or rotate the group key
 *kpeer-evict*(1)
@@ -114,7 +117,7 @@ line, or one YAML document per item. *kpeer completion*, *kpeer metrics* and *kp
 
 Errors go to standard error, and name what failed, the host, the cause and the next step. In JSON and YAML an error is
 _{"error": {"code": …, "message": …, "hint": …}}_, where _code_ is one of the words under EXIT STATUS. Only
-*kpeer key show*, *kpeer kubeconfig*, *kpeer up --invite* and *kpeer backup* _file_ print secrets.
+*kpeer key show*, *kpeer kubeconfig*, *kpeer users add*, *kpeer up --invite* and *kpeer backup* _file_ print secrets.
 
 # EXIT STATUS
 

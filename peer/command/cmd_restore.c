@@ -230,6 +230,8 @@ static int found_anew(struct call *call, struct source *s, struct err *err)
     sodium_hex2bin(key, sizeof key, s->key, strlen(s->key), NULL, NULL, NULL);
     code = restore_anew(call, digest, key, *s->fetched, err);
     sodium_memzero(key, sizeof key);
+    if (!code)
+        cmd_users_review(call);
     if (!code && *s->fetched) {
         fputs("The original cluster's backups are all kept. If it is gone, let them expire: sudo kpeer "
               "backup --adopt\n",
@@ -284,6 +286,7 @@ static int take_over(struct call *call, struct source *s, bool lost, struct err 
         code = ask_agent(call, false, writer_text(b, "digest"), s, &answer, err);
     if (code)
         return code;
+    cmd_users_review(call);
     if (writer_is_data(&call->out)) {
         json_t *volumes = volumes_after_restore(call, false, stderr);
         json_object_set_new(answer, "volumes", volumes ? volumes : json_null());

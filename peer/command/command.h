@@ -52,7 +52,8 @@ struct command {
     int (*run)(struct call *call, struct err *err); /* 0, a code, or a positive exit status of its own */
 };
 
-extern const struct command command_table[], cmd_config[], cmd_images[], cmd_key[], cmd_volumes[];
+extern const struct command command_table[], cmd_config[], cmd_images[], cmd_key[], cmd_users[],
+    cmd_volumes[];
 extern const size_t command_count;
 
 struct call {
@@ -169,6 +170,8 @@ int cmd_upgrade(struct call *call, struct err *err);
 int cmd_restore(struct call *call, struct err *err);
 int cmd_status(struct call *call, struct err *err);
 int cmd_up(struct call *call, struct err *err);
+int cmd_users_list(struct call *call, struct err *err);
+void cmd_users_review(struct call *call); /* after a restore: lists them on standard error */
 int cmd_verify(struct call *call, struct err *err);
 int cmd_version(struct call *call, struct err *err);
 int cmd_why(struct call *call, struct err *err);

@@ -127,6 +127,11 @@ const struct command command_table[] = {
               "All members refuse its identity from then on. Exits when the group has switched to the new "
               "key. --keep-key removes a host that no longer exists, without a rotation.",
      .example = "  sudo kpeer evict node3\n  sudo kpeer evict --keep-key node3"},
+    {.name = "users",
+     .summary = "list, add or remove users with a kubeconfig of their own",
+     .run = cmd_users_list,
+     .subcommands = cmd_users,
+     .example = "  sudo kpeer users\n  sudo kpeer users add alice --role view > alice.conf"},
     {.name = "key",
      .summary = "generate, import, show or rotate the group key",
      .subcommands = cmd_key,

@@ -220,6 +220,14 @@ static int submit_edits(struct change *c, struct err *err)
     return 0;
 }
 
+int config_set_edits(struct call *call, const char *edits, struct err *err)
+{
+    __attribute__((cleanup(release_change))) struct change c = {.call = call};
+
+    mem_copy_text(c.edits, sizeof c.edits, edits);
+    return ask_cluster(&c, &c.before, err) || check_members(&c, err) ? err->code : submit_edits(&c, err);
+}
+
 /* ---- the report ---- */
 
 static json_t *report_value(const char *text, const char *key)

@@ -3,6 +3,7 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/formats/yamljson.h"
 #include "protocol/base/mem.h"
 
@@ -56,4 +57,43 @@ int kubeconfig_fetch(const struct call *call, json_t **answer, struct err *err)
     if (!code && !json_is_string(json_object_get(*answer, "kubeconfig")))
         return err_set(err, KPEER_EINVAL, "the agent's answer has no kubeconfig");
     return code ? code : kubeconfig_check(writer_text(*answer, "kubeconfig"), err);
+}
+
+/* Only members have the NAT rule that leads the cluster's endpoint to a live master. */
+static const char *find_api_address(const struct call *call, const json_t *group)
+{
+    const json_t *master =
+        yamljson_find(json_object_get(group, "members"), "id", yamljson_text(group, "cluster.founder"));
+
+    return call->cfg.executor.virtual_ip[0] ? call->cfg.executor.virtual_ip
+                                            : yamljson_text(master, "address");
+}
+
+int kubeconfig_print_for(const struct call *call, const json_t *admin, const char *user, const char *space,
+                         const char *token, struct err *err)
+{
+    const char *text = writer_text(admin, "kubeconfig");
+    json_auto_t *source = NULL, *group = NULL;
+
+    if (yamljson_load_first(text, strlen(text), &source, err) ||
+        command_ask(call, "members", NULL, FETCH_MS, &group, err))
+        return err->code;
+    const char *address = find_api_address(call, group),
+               *port = strrchr(yamljson_text(group, "cluster.endpoint"), ':');
+    const char *cluster = TEXTF("kpeer-%.8s", yamljson_text(group, "cluster.id")),
+               *name = TEXTF("%s@%s", user, cluster);
+    if (!*address || !port)
+        return err_set(err, KPEER_ESTATE, "this host does not know the master's address");
+    /* Every API server's certificate has the name "kubernetes", so the address can be edited. */
+    json_t *file =
+        json_pack("{s:s,s:s,s:[{s:s,s:{s:s,s:s,s:s}}],s:[{s:s,s:{s:s}}],s:[{s:s,s:{s:s,s:s,s:s*}}],s:s}",
+                  "apiVersion", "v1", "kind", "Config", "clusters", "name", cluster, "cluster", "server",
+                  TEXTF(strchr(address, ':') ? "https://[%s]%s" : "https://%s%s", address, port),
+                  "tls-server-name", "kubernetes", "certificate-authority-data",
+                  yamljson_text(source, "clusters.0.cluster.certificate-authority-data"), "users", "name",
+                  name, "user", "token", token, "contexts", "name", name, "context", "cluster", cluster,
+                  "user", name, "namespace", space, "current-context", name);
+    const struct writer out = {.to = call->out.to,
+                               .format = call->format == WRITE_JSON ? WRITE_JSON : WRITE_YAML};
+    return writer_value_new(&out, file, err);
 }

@@ -16,4 +16,9 @@ int kubeconfig_check(const char *text, struct err *err);
  * releases it, also after an error. */
 int kubeconfig_fetch(const struct call *call, json_t **answer, struct err *err);
 
+/* Prints a kubeconfig with `token` that works outside the cluster. `admin` is the answer of kubeconfig_fetch;
+ * `space` may be NULL. */
+int kubeconfig_print_for(const struct call *call, const json_t *admin, const char *user, const char *space,
+                         const char *token, struct err *err);
+
 #endif

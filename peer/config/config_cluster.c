@@ -6,6 +6,7 @@
 #include "peer/base/file.h"
 #include "peer/base/location.h"
 #include "peer/base/text.h"
+#include "peer/base/users.h"
 #include "peer/config/config_report.h"
 #include "peer/config/config_yaml.h"
 #include "protocol/base/mem.h"
@@ -31,7 +32,8 @@ static bool has_data(const struct config_key *key, const struct settings_line *l
 bool config_cluster_has_secret(const char *text)
 {
     for (struct settings_line line = {.rest = text}; settings_next(&line);)
-        if (!config_find_key(line.key) || config_find_key(line.key)->is_secret)
+        if (config_find_key(line.key) ? config_find_key(line.key)->is_secret
+                                      : !text_after(line.key, USERS_PREFIX))
             return true;
     return location_has_login(text);
 }

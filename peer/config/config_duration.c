@@ -66,7 +66,7 @@ static int no_duration(const char *text, struct err *err)
     return err_set(err, KPEER_EINVAL, "\"%.40s\" is not a duration (try 500ms, 10s, 5m or 1h)", text);
 }
 
-int config_duration(const char *text, uint32_t *out_ms, struct err *err)
+int config_long_duration(const char *text, uint64_t *out_ms, struct err *err)
 {
     const char *at = text;
     uint64_t sum = 0, ms;
@@ -76,6 +76,16 @@ int config_duration(const char *text, uint32_t *out_ms, struct err *err)
             return no_duration(text, err);
         sum = sum < TOO_LONG ? sum + ms : TOO_LONG;
     } while (*at);
+    *out_ms = sum;
+    return 0;
+}
+
+int config_duration(const char *text, uint32_t *out_ms, struct err *err)
+{
+    uint64_t sum = 0;
+
+    if (config_long_duration(text, &sum, err))
+        return KPEER_EINVAL;
     if (sum > UINT32_MAX)
         return err_set(err, KPEER_EINVAL, "the duration \"%.40s\" is too long", text);
     *out_ms = (uint32_t)sum;

@@ -15,6 +15,7 @@ int config_set_plain(struct config *cfg, const struct config_key *key, const cha
 /* "500ms", "10s", "5 min", "1h30m" -> milliseconds; and back, in the largest unit that has them whole. */
 #define CONFIG_DURATION_BYTES 24
 int config_duration(const char *text, uint32_t *out_ms, struct err *err);
+int config_long_duration(const char *text, uint64_t *out_ms, struct err *err); /* also beyond 49 days */
 void config_duration_text(uint32_t ms, char out[static CONFIG_DURATION_BYTES]);
 
 /* true, yes, on, 1; false, no, off, 0; in any case. */

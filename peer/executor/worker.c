@@ -42,6 +42,7 @@
 #include "peer/executor/storage/host_volumes.h"
 #include "peer/executor/storage/move/migrate.h"
 #include "peer/executor/upgrade/upgrade.h"
+#include "peer/executor/users/users.h"
 #include "peer/executor/verify/verify.h"
 #include "protocol/check/check.h"
 #include "protocol/wire/field.h"

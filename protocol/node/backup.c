@@ -464,7 +464,7 @@ static void list_conditions(const struct node *n, struct conditions *list)
 static void follow_settings(struct node *n, const char *keys)
 {
     struct backup *b = &n->backup;
-    if (!strstr(keys, "backup."))
+    if (!strstr(keys, "backup.") && !strstr(keys, "user."))
         return;
     b->unsent = false; /* the last one lacks these settings, and a new repository's password */
     b->unsent_ms = 0;

@@ -83,6 +83,10 @@ target_link_libraries(test_namespace PRIVATE fake_api)
 target_link_options(test_repair_node PRIVATE
                     -Wl,--wrap=services_runtime_accepts,--wrap=unit_command,--wrap=exec_output,--wrap=statvfs,--wrap=spawn_run)
 
+target_sources(test_users PRIVATE objects.c)
+target_link_libraries(test_users PRIVATE fake_api)
+target_link_options(test_users PRIVATE -Wl,--wrap=etcd_call)
+
 target_link_libraries(test_loaded PRIVATE fake_api)
 target_link_options(test_loaded PRIVATE -Wl,--wrap=statvfs)
 

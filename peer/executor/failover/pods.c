@@ -15,6 +15,7 @@
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
+#include "protocol/wire/field.h"
 
 #define REASON        "HostLost"
 #define MESSAGE       "kpeer: neither the agent nor the kubelet responds"
@@ -115,9 +116,12 @@ static int release_pod(struct exec_ctx *ctx, const json_t *pod, struct err *err)
                       yamljson_text(parse_find_controller(pod, "ReplicaSet"), "name"), err);
 }
 
+/* A pod's author can set these too. An invalid value must not fail the requests for its whole host. */
 static bool is_released(const json_t *pod)
 {
-    return apps_annotation(pod, RELEASED_FROM)[0] && apps_annotation(pod, RELEASED_HASH)[0];
+    const char *set = apps_annotation(pod, RELEASED_FROM), *hash = apps_annotation(pod, RELEASED_HASH);
+
+    return field_name(set) && strlen(set) <= NAME_MAX && field_name(hash) && strlen(hash) < STEP_NAME_BYTES;
 }
 
 static int delete_if_replaced(struct exec_ctx *ctx, const json_t *pod, bool *is_replaced, struct err *err)

@@ -14,6 +14,7 @@
 #include "peer/executor/power/power.h"
 #include "peer/executor/reconcile/reconcile.h"
 #include "peer/executor/storage/volumes.h"
+#include "peer/executor/users/users.h"
 #include "protocol/base/mem.h"
 
 #define PORTS_ROOM    8192 /* for orders without volumes to all hosts that Services have */
@@ -132,11 +133,17 @@ static int services_serve(struct apps_look *l, struct err *err)
     return rc || has_pool ? rc : services_give_host_addresses(l, err);
 }
 
+static int prune_users(struct apps_look *l, struct err *err)
+{
+    return users_prune(l->ctx, err);
+}
+
 static const struct part {
     int (*run)(struct apps_look *l, struct err *err);
     const char *lists[2];
     unsigned how;
 } parts[] = {
+    {prune_users, {NULL}, API_ONCE},
     {dns_keep, {"/api/v1/nodes"}, API_ONCE},
     {services_serve, {SERVICES_PATH}, API_ONCE | API_LOOPBACK},
     {serving_approve, {APPS_REQUESTS_PATH}, API_ONCE},

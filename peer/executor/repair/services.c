@@ -22,6 +22,7 @@
 #include "peer/executor/repair/cluster.h"
 #include "peer/executor/repair/parts.h"
 #include "peer/executor/storage/volumes.h"
+#include "peer/executor/users/users.h"
 #include "protocol/base/mem.h"
 
 #define SLOW_MS     240000 /* for a program that runs, but is not ready … */
@@ -279,6 +280,7 @@ int repair_services(struct repair *r, struct err *err)
                                    ? ", and copy the data from the other masters"
                                    : "");
     if (start_member(r, err) || (r->applies && !is_working(r, COMPONENT_API) && repair_etcd_space(r, err)) ||
+        (r->applies && files_exists(r->ctx, REPAIR_UNSETTLED) && users_prune_etcd(r->ctx, err)) ||
         start_pod(r, COMPONENT_API, false, err) || settle_data(r, err))
         return err->code;
     for (size_t i = 0; rc == 0 && r->applies && i < PLANE_PODS; i++)

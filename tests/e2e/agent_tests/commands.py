@@ -218,6 +218,23 @@ def test_a_shell_of_sudo_is_roots(trial):
         host.sh(as_anna.format(command)).expect(0, "written to /home/anna/.kube/config")
 
 
+def test_a_user_that_cannot_be_added(trial):
+    lab = trial.lab(1)
+    host = lab.hosts[0]
+    for words, status, message in (("Alice --role view", 2, "invalid user name"), ("a", 2, "needs --role"),
+                                   ("a --role root", 2, "needs --role"),
+                                   ("a --role view --namespace ../b", 2, "invalid namespace name"),
+                                   ("a --role edit --namespace kpeer-users", 6, "the whole cluster"),
+                                   ("a --role view --expires 9m", 2, "from 10m"),
+                                   ("a --role view --expires 90", 2, "such as 90d")):
+        host.kpeer("users", "add", *words.split()).expect(status, message)
+    lab.form("--expect", "1", "--interface", "eth1")
+    host.kpeer("users", "remove", "a").expect(1, "there is no user a")
+    host.sh("kpeer users add a --role view --namespace shop > /dev/full").expect(1, "cannot add the user a")
+    wait_until("its account is deleted", lambda: host.ask("users").expect(0).json() == {"users": []}, 60)
+    host.kpeer("events", "--no-follow").expect(0, "user._register, user.a")
+
+
 def test_wrong_usage(trial):
     host = trial.lab(1).hosts[0]
     host.kpeer("up", "--expct", "3").expect(2, "--expct", "--expect|--help")

@@ -35,6 +35,7 @@ USES = [
     ("cancel", "", "worker", False),
     ("masters", "", "worker", False),
     ("backup", "", "master", False),
+    ("users", "", "worker", False),
     ("volumes", "", "worker", False),
     ("why", "", "another", False),
     ("report", "", "another", False),

@@ -45,3 +45,14 @@ def get(master: Host, kinds: str, config: str = "") -> list[Object]:
     """The objects of all namespaces; `kinds` as for kubectl."""
     lists = [request(master, path_of(kind), config=config) for kind in kinds.split(",")]
     return [each | {"kind": found["kind"].removesuffix("List")} for found in lists for each in found["items"]]
+
+
+def login(master: Host, config: str) -> list[str]:
+    """A command that prints the HTTP status for the token of this kubeconfig: 200 if it is valid, else 401."""
+    token = re.findall(r"token: \W?([\w.-]+)", config)[0]
+    return ["curl", "--noproxy", "*", "-skm10", "-o/dev/null", "-w%{http_code} ", "--oauth2-bearer", token,
+            f"https://{master.address}:6443/api"]
+
+
+def accepts(master: Host, config: str) -> bool:
+    return {200: True, 401: False}[int(master.run(*login(master, config)).expect(0).out)]

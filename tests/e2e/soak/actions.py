@@ -5,6 +5,7 @@ import re
 import time
 from collections.abc import Callable
 
+from harness import api
 from harness.lab import KEY, Host, Lab, wait_until
 from harness.operations import install
 from harness.probe import Probe
@@ -67,6 +68,27 @@ def move(life: Life) -> None:
     if not life.is_refused(host, *words):
         life.concerned.add(application_of(name))
         life.run(host, *words, effect=lambda: f"'kpeer/host': '{target.name}'" in str(bound_volumes(life).get(name)))
+
+
+def replace_user(life: Life) -> None:
+    """A backup has the removed user, for later restores."""
+    def add() -> None:
+        life.user = life.pick().kpeer("users", "add", "alice", "--role", "view", seconds=SECONDS).expect(0).out
+
+    def is_listed() -> bool:
+        return "alice" in life.pick().kpeer("users", seconds=SECONDS).expect(0).out
+
+    fault, life.fault = life.fault, None
+    if not is_listed():
+        add()
+    back_up(life)
+    life.fault = fault
+    life.run(life.pick(), "kpeer", "users", "remove", "alice", effect=lambda: not is_listed())
+    life.await_idle()
+    if life.user:
+        wait_until("the token is refused", lambda: not api.accepts(life.masters()[0], life.user), 60)
+        life.revoked.append(life.user)
+    add()
 
 
 # --- backups ---
@@ -196,6 +218,7 @@ def recover(life: Life) -> None:
     for host in life.hosts:
         life.firmware.switch_off(host)
     life.hosts[:], life.version, life.shared, life.claims = backup.hosts, backup.version, backup.shared, {}
+    life.user, life.revoked = "", []  # no host remembers the removals
     life.wipe(*life.hosts)
     if not life.is_bare:
         life.prepare_runtime(*life.hosts)
@@ -354,6 +377,7 @@ ACTIONS = {
     "backup": Action(back_up, 8, ANY),
     "edit-settings": Action(edit_settings, 2),
     "config-set": Action(set_config, 3, ANY, lambda life: life.is_current),
+    "users": Action(replace_user, 3, BRIEF, lambda life: life.is_current),
     "mistype-password": Action(mistype_password, 2, (), lambda life: life.backups),
     "check-backups": Action(check_backups, 2, ANY, lambda life: life.backups and life.is_current),
     "restore-claim": Action(restore_claim, 4, BRIEF, lambda life: life.backups),

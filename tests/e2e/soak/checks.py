@@ -6,6 +6,7 @@ import pathlib
 import re
 import time
 
+from harness import api
 from harness.lab import Host, wait_until
 from harness.workload import DATABASES, Object, has_ended, is_ready
 from harness.workload_report import second_writers
@@ -111,6 +112,11 @@ def bound_volumes(life: Life) -> dict[str, Object]:
 
 def check_all(life: Life, began: float, containers: dict[str, set[str]]) -> None:
     check_health(life)
+    assert not any(api.accepts(life.masters()[0], each) for each in life.revoked), "a removed user has access"
+    if life.user and not api.accepts(life.masters()[0], life.user):
+        assert ALL in life.concerned, "the user has lost access"
+        life.pick().kpeer("users").expect(0, "alice +lost")  # newer than a restored backup
+        life.user = ""
     volumes = wait_until(f"{[*life.claims]} are bound",
                          lambda: set(life.claims) <= set(found := bound_volumes(life)) and found, 10)
     life.claims = {name: check_claim(life, name, volume) for name, volume in volumes.items()}

@@ -18,6 +18,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/storage/volumes.h"
+#include "peer/executor/users/users.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 #include "protocol/formation/record.h"
@@ -85,8 +86,8 @@ static int open_backup(struct restore *r, struct err *err)
 }
 
 /* What the API server needs comes first: it starts while the rest is made. */
-static const struct plane_phase first_phases[] = {
-    {"certs", "all", NULL}, {"etcd", "local", NULL}, {"control-plane", "apiserver", NULL}};
+static const struct plane_phase first_phases[] = {{"certs", "all", NULL}, {"etcd", "local", NULL}};
+static const struct plane_phase api_phase = {"control-plane", "apiserver", NULL};
 static const struct plane_phase other_phases[] = {{"kubeconfig", "admin", NULL},
                                                   {"kubeconfig", "controller-manager", NULL},
                                                   {"kubeconfig", "scheduler", NULL},
@@ -167,6 +168,8 @@ static int restore_plane(struct restore *r, struct err *err)
         rc = etcd_restore(r->ctx, r->parts.path, r->step->node_name, r->step->address, &r->bumped, err);
     if (rc == 0)
         rc = run_phases(r, first_phases, COUNT_OF(first_phases), err);
+    if (rc == 0)
+        rc = users_prune_etcd(r->ctx, err) ? err->code : run_phases(r, &api_phase, 1, err);
     if (rc == 0)
         rc = way_lead(r->ctx, r->record.endpoint, r->step->address, true, err);
     if (rc == 0)

@@ -7,6 +7,7 @@
 #include "peer/executor/storage/rebind.h"
 #include "peer/executor/storage/volume_objects.h"
 #include "peer/executor/storage/volumes.h"
+#include "peer/executor/users/users.h"
 #include "protocol/base/mem.h"
 
 #define NODES "/registry/minions/"
@@ -138,7 +139,7 @@ int rollback_merge(struct exec_ctx *ctx, const json_t *saved, char writers[stati
     for (size_t i = 0; rc == 0 && i < COUNT_OF(kept); i++)
         if (kept[i][strlen(kept[i]) - 1] == '/') /* a deleted ConfigMap returns */
             rc = etcd_call(ctx, "deleterange", etcd_range(kept[i]), NULL, err);
-    if (rc || put_keys(ctx, json_object_get(saved, "kept"), false, err) ||
+    if (rc || users_prune_etcd(ctx, err) || put_keys(ctx, json_object_get(saved, "kept"), false, err) ||
         put_keys(ctx, json_object_get(saved, "updated"), true, err))
         return err->code;
     return list_newer(ctx, json_object_get(saved, "writers"), writers, err);
