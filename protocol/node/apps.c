@@ -156,6 +156,16 @@ static enum apps_versions judge_versions(const struct node *n)
     return versions;
 }
 
+static bool can_name_readers(const struct node *n)
+{
+    for (size_t i = 0; i < n->member_count; i++) {
+        const struct member *m = n->member[i];
+        if (!m->self && !m->evicted && masters_has(n, &m->id) && member_lacks(m, CAN_NAME_READERS))
+            return false;
+    }
+    return true;
+}
+
 /* Hosts beyond what fits have no part in it; their names and addresses are short as a rule. */
 static void begin_look(struct node *n)
 {
@@ -165,7 +175,7 @@ static void begin_look(struct node *n)
     for (size_t i = 0; i < n->member_count; i++)
         count += is_served(n, n->member[i]);
     pack_writer_init(&w, STEP_BLOB_MAX);
-    pack_put_array(&w, 4);
+    pack_put_array(&w, 5);
     pack_put_bool(&w, a->waited);
     pack_put_array(&w, count);
     for (size_t i = 0; i < n->member_count; i++) {
@@ -185,6 +195,7 @@ static void begin_look(struct node *n)
     }
     put_missed(n, &w);
     pack_put_uint(&w, judge_versions(n));
+    pack_put_bool(&w, can_name_readers(n));
     /* A look without some reports asks no host anything: the next one does. */
     a->look_ms = n->now_ms + (!a->waited ? REST_MS : a->changed ? SOON_MS : AGAIN_MS);
     a->waited = a->changed = false;

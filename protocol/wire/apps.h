@@ -71,7 +71,7 @@ bool apps_add_port(struct apps_ports *ports, uint32_t port);
 bool apps_add_volume(struct apps_volumes *volumes, const char *name);
 bool apps_is_volume(const char *name);
 
-/* Which members support dynamic provisioning. The last field of STEP_APPS' blob. */
+/* Which members support dynamic provisioning. The fourth field of STEP_APPS' blob. */
 enum apps_versions { APPS_MIXED_OR_UNKNOWN, APPS_ALL_CURRENT, APPS_OLDER_MASTER };
 
 /* An order or a report, and the note about volumes that goes with it. Messages carry the two as separate

@@ -40,7 +40,7 @@ static void watch(struct world *w, size_t who, const struct action *a)
     s->looks[who]++;
     s->look_ms = w->now_ms;
     assert_int_equal(pack_open(&r, a->step->blob, a->step->blob_bytes, 3, NULL), 0);
-    pack_array(&r, 4, 4);
+    pack_array(&r, 5, 5);
     pack_bool(&r);
     s->hosts = pack_array(&r, 1, WORLD_PEERS);
     s->reports = s->due = 0;
@@ -55,6 +55,7 @@ static void watch(struct world *w, size_t who, const struct action *a)
         pack_str(&r, address, sizeof address);
     }
     assert_int_equal(pack_uint(&r, APPS_OLDER_MASTER), APPS_ALL_CURRENT);
+    assert_true(pack_bool(&r));
     assert_int_equal(pack_close(&r, NULL), 0);
 }
 

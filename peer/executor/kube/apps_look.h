@@ -32,6 +32,7 @@ struct apps_look {
     bool again;  /* something is unfinished, and no change of the API will announce its end */
     bool owes;   /* not all reservations of volumes are known to be complete */
     bool has_reports;
+    bool names_readers; /* no master lacks CAN_NAME_READERS */
     enum apps_versions versions;
     struct err volume_error; /* of the last volume_write that failed */
     bool api_is_silent;      /* that write got no response */

@@ -11,6 +11,7 @@
 #include "peer/executor/preflight/runtime.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/containerd/registries_secret.h"
 #include "protocol/base/mem.h"
@@ -18,6 +19,7 @@
 
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789.:-"
 #define UPPERCASE       "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define GRANT_S         20
 
 /* ---- this host's copy: {entries, published, pending, settings} ---- */
 
@@ -241,7 +243,11 @@ static int read_view(struct exec_ctx *ctx, const char *name, struct view *v, str
 
     if (code == 0)
         code = check_entries(v->shared, err);
-    if (code && code != KPEER_EIO)
+    if (code == KPEER_EREFUSED)
+        err_hint(
+            err,
+            "the master's agent grants that: `sudo kpeer why`; if its kpeer is older, set registries again");
+    else if (code && code != KPEER_EIO)
         err_hint(err,
                  "`sudo kpeer config unset registries`; then set it again, unless a master's file has it");
     v->copy = load_copy(ctx);
@@ -318,6 +324,11 @@ int host_update_registries(struct exec_ctx *ctx, const char *name, struct err *e
 
     if (check_ignored(ctx->cfg, &check_registries))
         return 0;
+    struct waiting wait = waiting_begin(GRANT_S);
+    json_auto_t *readable = NULL;
+    while (registries_secret_read(ctx, &readable, NULL) == KPEER_EREFUSED)
+        if (waiting_pause(ctx, &wait, NULL, "the master has not granted access to the registries yet"))
+            break;
     int code = read_view(ctx, name, &v, err);
     if (code == 0 && !json_equal(v.wanted, v.shared)) {
         exec_say(ctx, "registries", -1, "sharing the setting registries with all hosts");

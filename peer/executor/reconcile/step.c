@@ -4,6 +4,7 @@
 
 #include "peer/executor/api/api.h"
 #include "peer/executor/certificates/certificates.h"
+#include "peer/executor/containerd/registries_secret.h"
 #include "peer/executor/network/dns.h"
 #include "peer/executor/loadbalancer/services.h"
 #include "peer/executor/loadbalancer/services_pool.h"
@@ -45,7 +46,7 @@ static int read_hosts(struct apps_look *l, const struct step *step, struct err *
     int rc = pack_open(&r, step->blob, step->blob_bytes, 3, err);
     if (rc != 0)
         return rc;
-    uint32_t fields = pack_array(&r, 2, 4);
+    uint32_t fields = pack_array(&r, 2, 5);
     l->waited = pack_bool(&r);
     uint32_t count = pack_array(&r, 1, UINT16_MAX);
     l->node = calloc(count + 1, sizeof *l->node);
@@ -63,6 +64,7 @@ static int read_hosts(struct apps_look *l, const struct step *step, struct err *
         pack_str(&r, l->missed[i], sizeof l->missed[i]);
     if (fields > 3)
         l->versions = (enum apps_versions)pack_uint(&r, APPS_OLDER_MASTER);
+    l->names_readers = fields > 4 && pack_bool(&r);
     qsort(l->node, l->nodes, sizeof *l->node, compare_names);
     return pack_close(&r, err);
 }
@@ -146,6 +148,7 @@ static const struct part {
     {prune_users, {NULL}, API_ONCE},
     {dns_keep, {"/api/v1/nodes"}, API_ONCE},
     {services_serve, {SERVICES_PATH}, API_ONCE | API_LOOPBACK},
+    {registries_secret_grant, {NULL}, API_ONCE},
     {serving_approve, {APPS_REQUESTS_PATH}, API_ONCE},
     {policy_apply_setting, {NULL}, API_ONCE},
     {volumes_keep, {APPS_VOLUMES_PATH, APPS_CLASSES_PATH}, API_ONCE},

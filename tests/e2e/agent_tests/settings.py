@@ -5,7 +5,7 @@ import signal
 from harness.agree import all_ready, all_seen, master_of, one_cluster
 from harness.lab import Host, wait_until
 from harness.operations import install
-from harness.released import WITH_REPOSITORY, install_release
+from harness.released import BEFORE_REPAIR, WITH_REPOSITORY, install_release
 from harness.run import Trial, seldom
 from harness.stick import Stick
 
@@ -112,6 +112,32 @@ def test_a_master_passes_on_the_changes_of_its_file(trial: Trial) -> None:
     await_setting(lab.hosts, "failover", "auto", "default")
     assert setting(master, "failover_delay") == ("30s", "cluster") and conflicts(master) == ["images.ca"]
     assert "quay.io" in " ".join(setting(worker, "registries"))
+
+
+@seldom
+def test_only_members_may_read_the_registries(trial: Trial) -> None:
+    def await_readers(*names: str) -> None:
+        def read() -> set[str]:
+            done = master.kubectl("get", "rolebinding", "kpeer-registries", "-n", "kpeer-system", "-o", "json")
+            return set() if done.status else {each["name"].split(":")[-1] for each in done.json()["subjects"]}
+        wait_until(f"the readers are {names}", lambda: read() == set(names), 60)
+
+    lab = trial.lab(1)
+    master, = lab.hosts
+    install_release(master, BEFORE_REPAIR)
+    master.configure("registries: {registry.test: {insecure: true}}\n")
+    lab.form("--expect", "1", "--interface", "eth1")
+    await_readers("nodes")
+    install(master)
+    master.signal_agent(signal.SIGTERM)
+    wait_until("the agent has ended", lambda: not master.agents(), 20)
+    master.kpeer("up", "--interface", "eth1").expect(0)
+    await_readers(master.name)
+    worker = lab.add()
+    worker.kpeer("up", seconds=120).expect(0)
+    assert "registry.test" in worker.get("/var/lib/kpeer/executor/registries.json")
+    master.kpeer("evict", worker.name, seconds=120).expect(0)
+    await_readers(master.name)
 
 
 @seldom
