@@ -10,7 +10,7 @@ kpeer-restore - restore a lost master, or roll the cluster back
 
 *kpeer restore* *--to* _backup_ [*--dry-run*] [*--force*] [*--yes*]
 
-*kpeer restore* *--to* _backup_ *--namespace* _name_ [*--dry-run*] [*--yes*]
+*kpeer restore* *--to* _backup_ *--namespace* _name_ [*--exclude* _objects_] [*--dry-run*] [*--yes*]
 
 # DESCRIPTION
 
@@ -75,6 +75,15 @@ else its data from the repository. Without either it is empty.
 Each object is listed as _created_, _kept_, _skipped_ or _failed_. With *-o json*, these are lists of _name_ and _note_,
 beside _namespace_, _made_ and _dry_run_. A dry run does not predict what admission control rejects.
 
+An operator never sees a custom resource without its status: the API server admits the object in a dry run, and kpeer
+writes it to etcd with its status and generation. Its finished Jobs come back first, finished and suspended. The status
+may describe something that is gone, such as a volume without a backup or an object outside the namespace. To let the
+operator start over, exclude the resource and apply it again.
+
+The status follows in a second request if your EncryptionConfiguration names the resource's group, the API server has
+*--etcd-prefix*, or a webhook must convert the object. The dry run names these objects: stop their operator during the
+restore. Custom resources in the groups of _k8s.io_, such as VolumeSnapshots, get no status.
+
 The command waits up to two minutes for a namespace that is terminating, and for a webhook that does not respond. It
 exits with 1 if an object or a volume failed. Repeat it to complete the restore, also after an interruption.
 
@@ -86,6 +95,11 @@ exits with 1 if an object or a volume failed. Repeat it to complete the restore,
 
 *--namespace* _name_
 	With *--to*: restore only this namespace, without a rollback.
+
+*--exclude* _objects_
+	With *--namespace*: skip these objects, named _resource_ or _resource_/_name_ as in the dry run. Shell wildcards
+	work. Separate several with commas, or repeat the flag. A pattern that matches nothing is an error. The objects that
+	an excluded one owns are restored without that owner.
 
 *--force*
 	With *--to*: skip workers that do not respond, and accept a changed EncryptionConfiguration.

@@ -216,6 +216,7 @@ const struct command command_table[] = {
      .args = "FILE",
      .flags = FLAGS({"to", "BACKUP", "roll a running cluster back: a UTC time, latest, or a file"},
                     {"namespace", "NAME", "with --to: only recreate what this namespace has lost"},
+                    {"exclude", "OBJECTS", "with --namespace: skip these, as RESOURCE[/NAME],..."},
                     {"force", NULL, "with --to: despite workers that are off, or changed encryption keys"},
                     {"bundle", "FILE", "install offline, from a file that kpeer bundle wrote"}, FLAG_YES),
      .max_args = 1,

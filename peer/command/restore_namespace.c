@@ -1,5 +1,6 @@
 #include "peer/command/restore_namespace.h"
 
+#include <fnmatch.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -26,6 +27,8 @@ int restore_namespace_check(const struct call *call, struct err *err)
 {
     const char *space = command_flag(call, "namespace");
 
+    if (!space && command_flag(call, "exclude"))
+        return err_set(err, KPEER_EINVAL, "--exclude needs --namespace");
     if (!space || (command_flag(call, "to") && field_name(space)))
         return 0;
     err_set(err, KPEER_EINVAL, "--namespace needs the name of one namespace, and --to");
@@ -61,6 +64,26 @@ static int run_stage(struct restoration *r, enum namespace_stage stage, struct e
     json_object_set_new(r->plan, "stage", json_integer(stage));
     json_object_set_new(r->plan, "volumes_failed", json_boolean(r->volumes_error.code));
     return run_step(r, &(struct step){.kind = STEP_NAMESPACE_CREATE}, err);
+}
+
+/* A mistyped pattern must not restore what the user wants to leave out. */
+static int exclude_items(const struct restoration *r, const char *patterns, struct err *err)
+{
+    char pattern[PATH_MAX];
+    json_t *item;
+
+    while (text_next_word(&patterns, ", ", pattern, sizeof pattern)) {
+        bool found = false;
+        for (size_t i = 0; (item = json_array_get(json_object_get(r->plan, "items"), i)) != NULL; i++)
+            if (fnmatch(pattern, writer_text(item, "name"), FNM_LEADING_DIR) == 0)
+                found = !json_object_update_new(
+                    item, json_pack("{s:b,s:s,s:s}", "excluded", 1, "result", "skipped", "note", "excluded"));
+        if (!found) {
+            err_set(err, KPEER_EINVAL, "--exclude %s matches no object in the backup", pattern);
+            return err_hint(err, "use RESOURCE or RESOURCE/NAME as --dry-run lists them");
+        }
+    }
+    return 0;
 }
 
 static json_t *list_claims(const struct restoration *r)
@@ -157,7 +180,12 @@ int restore_namespace(struct call *call, struct step *read, const char *fetched,
                             .progress = {.out = &call->out}};
 
     mem_clip_text(r.made, sizeof r.made, fetched);
-    if (run_step(&r, read, err) || run_stage(&r, NAMESPACE_CHECK, err))
+    if (run_step(&r, read, err))
+        return err->code;
+    for (size_t i = 0; i < call->own_count; i++)
+        if (strcmp(call->own[i].name, "exclude") == 0 && exclude_items(&r, call->own[i].value, err))
+            return err->code;
+    if (run_stage(&r, NAMESPACE_CHECK, err))
         return err->code;
     if (call->cfg.dry_run)
         return report_result(&r, err);

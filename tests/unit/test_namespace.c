@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/backup/namespace/namespace.h"
 #include "peer/executor/base/patience.h"
 #include "peer/executor/formats/yamljson.h"
@@ -26,18 +27,25 @@ static void serve_api(const struct web_request *r, struct web_answer *out)
     char *path = TEXTF("%.*s", (int)strcspn(r->path, "?"), r->path);
     json_auto_t *body = json_loads(r->body ? r->body : "{}", 0, NULL);
 
+    if (strcmp(path, "/api/v1/services") == 0) {
+        *out = (struct web_answer){.status = 200, .body = strdup("{\"items\": []}")};
+        return;
+    }
     out->status = 422;
     if (r->body && (writes_left == 0 || strcmp(path + 1, rejected) == 0))
         return;
     writes_left -= r->body != NULL;
     if (strcmp(r->method, "POST") == 0) {
         assert_null(yamljson_at(body, "metadata.ownerReferences"));
+        json_object_del(body, "status");
         text_append(created, sizeof created, " ", "%s", path + 1);
         text_append(path, PATH_MAX, "/", "x");
         json_object_set(api, path,
                         object_of("metadata: {uid: new%s, managedFields: [manager: %s]}", path,
                                   strchr(r->path, '=') + 1));
     }
+    if (strcmp(strrchr(path, '/'), "/status") == 0)
+        *strrchr(path, '/') = '\0';
     json_object_update_recursive(json_object_get(api, path), body);
     out->body = json_dumps(json_object_get(api, path), 0);
     out->status = out->body ? 200 : 404;
@@ -149,9 +157,74 @@ static void test_a_repetition_completes_it(void **state)
     assert_int_equal(writes_left, 1);
 }
 
+static void test_finished_work_precedes_its_owner(void **state)
+{
+    json_array_clear(items);
+    add_item("shops.example.com", "");
+    add_item("tasks.example.com",
+             "metadata: {ownerReferences: [uid: shops.example.com]}, status: {phase: Done}");
+    add_item("jobs.batch", "metadata: {ownerReferences: [uid: tasks.example.com]}, spec: {}, status: "
+                           "{conditions: [{type: Complete, status: 'True'}]}");
+    json_object_set(add_item("secrets", ""), "excluded", json_true());
+    rejected = "jobs.batch/x/status";
+    assert_string_equal(run_stage(NAMESPACE_FINISH, false), "jobs.batch");
+    assert_true(yamljson_flag(live_object("jobs.batch"), "spec.suspend"));
+    rejected = "";
+    assert_string_equal(run_stage(NAMESPACE_FINISH, false), "tasks.example.com shops.example.com");
+    assert_true(yamljson_is(live_object("jobs.batch"), "status.conditions.0.type", "Complete"));
+    assert_true(yamljson_is(live_object("tasks.example.com"), "status.phase", "Done"));
+}
+
+static void test_etcd_gets_only_what_the_api_can_read(void **state)
+{
+#define ENCRYPTS "--encryption-provider-config=/keys"
+    static const char *const cases[][4] = {{"--v=1", "", "None", "v1"},
+                                           {ENCRYPTS, "secrets", "None", "v1"},
+                                           {ENCRYPTS, "'*.*'", "None", ""},
+                                           {ENCRYPTS, "shops.example.com", "None", ""},
+                                           {(ENCRYPTS "-missing"), "", "None", ""},
+                                           {"--etcd-prefix=/a", "", "None", ""},
+                                           {"--v=1", "", "Webhook", ""}};
+    static struct executor_config cfg;
+
+    snprintf(cfg.root, sizeof cfg.root, "%s", root);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        put_file("/etc/kubernetes/manifests/kube-apiserver.yaml",
+                 TEXTF("spec: {containers: [command: [kube-apiserver, '%s']]}", cases[i][0]), 0600);
+        put_file("/keys", TEXTF("resources: [resources: [%s]]", cases[i][1]), 0600);
+        const json_t *definition = object_of("spec: {group: example.com, conversion: {strategy: %s}, "
+                                             "versions: [name: v2, {name: v1, storage: true}]}",
+                                             cases[i][2]);
+        const char *version = namespace_etcd_version(&(struct exec_ctx){.cfg = &cfg}, definition,
+                                                     object_of("apiVersion: example.com/v2"));
+        assert_string_equal(version ? version : "", cases[i][3]);
+    }
+}
+
+static void test_lost_addresses_are_named(void **state)
+{
+    static const char *const cases[][2] = {
+        {"spec: {clusterIP: None, ports: [port: 80, nodePort: 30002]}", ""},
+        {"spec: {clusterIP: 10.96.0.9}", "10.96.0.9"},
+        {"spec: {ports: [nodePort: 30001]}", "30001"},
+        {"metadata: {annotations: {kpeer/address: 10.0.0.10}}", ""},
+        {"metadata: {annotations: {kpeer/address: 10.0.0.99}}", "10.0.0.99"}};
+    const json_t *services = object_of(
+        "[{metadata: {name: kpeer-addresses, annotations: {kpeer/load-balancer-ips: 10.0.0.10-13}}, spec: "
+        "{clusterIP: None}}, {spec: {clusterIP: 10.96.0.9, ports: [port: 80, nodePort: 30001]}}]");
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        assert_string_equal(YAMLJSON_SHOW(namespace_lost_address(services, object_of("%s", cases[i][0]))),
+                            cases[i][1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_finished_work_precedes_its_owner, create_backup, remove_backup),
+        cmocka_unit_test_setup_teardown(test_etcd_gets_only_what_the_api_can_read, create_backup,
+                                        remove_backup),
+        cmocka_unit_test_setup_teardown(test_lost_addresses_are_named, create_backup, remove_backup),
         cmocka_unit_test_setup_teardown(test_nothing_starts_before_the_data, create_backup, remove_backup),
         cmocka_unit_test_setup_teardown(test_a_claim_waits_for_data_that_failed, create_backup,
                                         remove_backup),

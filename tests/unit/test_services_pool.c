@@ -117,11 +117,24 @@ static void test_one_address_on_two_services(void **state)
     assert_plan(items, POOL, "one=10.0.0.10;two=10.0.0.12;");
 }
 
+static void test_restored_services_keep_their_addresses(void **state)
+{
+    json_auto_t *items = json_array();
+
+    add_service(items, "taken", NULL, DEVICE, NULL);
+    add_service(items, "admin", NULL, "10.0.0.12", NULL);
+    add_service(items, "web", NULL, "10.0.0.10", NULL);
+    assert_plan(items, POOL, "admin=10.0.0.12;web=10.0.0.10;taken=10.0.0.13;");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_holders_then_requests_then_the_rest),  cmocka_unit_test(test_refused_requests),
-        cmocka_unit_test(test_what_belongs_to_others_is_left_alone), cmocka_unit_test(test_the_pool_changes),
+        cmocka_unit_test(test_restored_services_keep_their_addresses),
+        cmocka_unit_test(test_holders_then_requests_then_the_rest),
+        cmocka_unit_test(test_refused_requests),
+        cmocka_unit_test(test_what_belongs_to_others_is_left_alone),
+        cmocka_unit_test(test_the_pool_changes),
         cmocka_unit_test(test_one_address_on_two_services),
     };
 

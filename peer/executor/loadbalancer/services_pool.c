@@ -144,12 +144,12 @@ static void choose_address(struct planner *p, json_t *item)
     add_to_plan(p, item, SERVICES_REFUSED, reason);
 }
 
-/* Services that have an address come first, then those that ask for a certain one. */
+/* Services that have an address come first, then those that ask for a certain one, then restored ones. */
 json_t *services_pool_plan(const struct apps_look *l, const struct ipset *pool, services_address_check *check,
                            void *arg)
 {
     json_auto_t *owners = json_object();
-    json_auto_t *waiting = json_array();
+    json_auto_t *waiting = json_array(), *rest = json_array();
     struct planner p = {l, pool, check, arg, owners, json_array()};
     json_t *item;
     size_t i;
@@ -171,9 +171,10 @@ json_t *services_pool_plan(const struct apps_look *l, const struct ipset *pool, 
     }
     json_array_foreach(waiting, i, item)
     {
-        if (!request_of(item)[0])
-            choose_address(&p, item);
+        if (!request_of(item)[0] && !try_address(&p, item, apps_annotation(item, SERVICES_ADDRESS)))
+            json_array_append(rest, item);
     }
+    json_array_foreach(rest, i, item) choose_address(&p, item);
     return p.plan;
 }
 

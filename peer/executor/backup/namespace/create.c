@@ -8,8 +8,9 @@
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/storage/volume_objects.h"
 
-#define RETRY_S     120
-#define PROGRESS_MS 5000
+#define RETRY_S      120
+#define PROGRESS_MS  5000
+#define PRIORITY_MAX 4
 #define ITEM_PATH(item)                                                                                      \
     TEXTF("%s/%s", yamljson_text(item, "path"), API_ESCAPE(yamljson_text(item, "object.metadata.name")))
 
@@ -18,6 +19,7 @@ struct creation {
     json_t *items;
     enum namespace_stage stage;
     bool volumes_failed;
+    const json_t *services; /* of the cluster, before this stage */
     uint64_t reported_ms;
     const json_t *missing;   /* a failed item that a controller would create again, without its data */
     const json_t *transient; /* an item whose failure may pass: its webhook is starting, for example */
@@ -26,6 +28,14 @@ struct creation {
 static void set_text(json_t *item, const char *key, const char *text)
 {
     json_object_set_new(item, key, json_string(text));
+}
+
+static void add_note(json_t *item, const char *text)
+{
+    const char *note = yamljson_text(item, "note");
+
+    if (!strstr(note, text))
+        set_text(item, "note", TEXTF("%s%s%s", note, note[0] ? "; " : "", text));
 }
 
 static void report_progress(struct creation *c, const char *verb, const json_t *item)
@@ -106,31 +116,93 @@ static int bind_retained(struct exec_ctx *ctx, const json_t *saved, const json_t
 
 /* ---- the first pass ---- */
 
+static void note_losses(const struct creation *c, json_t *item)
+{
+    const json_t *object = json_object_get(item, "object"), *ref;
+    const json_t *lost =
+        namespace_item_is(item, "services/*") ? namespace_lost_address(c->services, object) : NULL;
+
+    if (lost)
+        add_note(item, TEXTF("without %s, which is no longer available", YAMLJSON_SHOW(lost)));
+    for (size_t i = 0; (ref = json_array_get(yamljson_at(object, "metadata.ownerReferences"), i)); i++) {
+        const json_t *owner = yamljson_find(c->items, "object.metadata.uid", yamljson_text(ref, "uid"));
+        if (!owner || yamljson_flag(owner, "excluded"))
+            add_note(item, TEXTF("without its owner %s", yamljson_text(ref, "name")));
+    }
+}
+
+/* Sets *out only for a custom resource whose status the API would drop, and that is to keep it. */
+static int read_definition(const struct creation *c, json_t *item, json_t **out, struct err *err)
+{
+    const char *name = yamljson_text(item, "name"), *resource = TEXTF("%.*s", (int)strcspn(name, "/"), name);
+    const char *version = strchr(yamljson_text(item, "object.apiVersion"), '/');
+    const json_t *saved = yamljson_find(c->items, "name", TEXTF("customresourcedefinitions/%s", resource));
+    json_auto_t *live = NULL;
+
+    if (!saved || !version || !json_object_size(yamljson_at(item, "object.status")))
+        return 0;
+    if (api_get(c->ctx, API_OPTIONAL, TEXTF(NAMESPACE_DEFINITIONS "/%s", resource), &live, err))
+        return err->code;
+    json_t *definition = live ? live : json_object_get(saved, "object");
+    if (!yamljson_at(yamljson_find(yamljson_at(definition, "spec.versions"), "name", version + 1),
+                     "subresources.status"))
+        return 0;
+    if (namespace_rank_of(item) == RANK_CUSTOM)
+        *out = json_incref(definition);
+    else
+        add_note(item, "without its status"); /* a VolumeSnapshot's would refer to a deleted object */
+    return 0;
+}
+
 /* *live stays NULL if the object's turn is in a later stage. */
 static int create_object(const struct creation *c, json_t *item, json_t **live, struct err *err)
 {
-    json_auto_t *manifest = namespace_manifest_of(item);
-    const struct api_request request = {
-        "POST", TEXTF("%s?fieldManager=" NAMESPACE_MANAGER, yamljson_text(item, "path")), API_ONCE,
-        .body = manifest};
+    json_auto_t *manifest = namespace_manifest_of(item), *definition = NULL, *admitted = NULL;
+    const json_t *saved = json_object_get(item, "object");
+
+    if (read_definition(c, item, &definition, err))
+        return err->code;
+    const char *version = namespace_etcd_version(c->ctx, definition, saved);
+    const struct api_request request = {"POST",
+                                        TEXTF("%s?fieldManager=" NAMESPACE_MANAGER "%s",
+                                              yamljson_text(item, "path"), version ? "&dryRun=All" : ""),
+                                        API_ONCE, .body = manifest};
     bool is_early = namespace_rank_of(item) < RANK_CLAIM;
 
     set_text(item, "result", "created");
     if (json_object_get(item, "volume") && choose_volume(c, item, manifest, &is_early, err))
         return err->code;
+    note_losses(c, item);
+    if (definition && !version)
+        add_note(item, "at first without its status: a running operator may repeat finished work");
     if (c->stage < (is_early ? NAMESPACE_PREPARE : NAMESPACE_FINISH))
         return 0;
     if (c->missing &&
         (namespace_item_is(item, "statefulsets.apps/*") || namespace_rank_of(item) == RANK_CUSTOM))
         return err_set(err, KPEER_ESTATE, "it could replace %s with a new one",
                        yamljson_text(c->missing, "name"));
-    while (api_send(c->ctx, &request, live, err)) {
+    while (api_send(c->ctx, &request, version ? &admitted : live, err)) {
         if (c->ctx->api_status == WEB_CONFLICT)
             return api_get(c->ctx, API_RETRY, ITEM_PATH(item), live, err);
         if (!namespace_item_is(item, "services/*") || !namespace_drop_rejected(manifest, err->text))
             return err->code;
-        set_text(item, "note", "with a new cluster IP or node port: the old one is taken");
+        add_note(item, "with a new cluster IP or node port: the old one is taken");
     }
+    json_object_set_new(item, "lacks_status", json_boolean(definition && !version));
+    if (version && namespace_store_object(c->ctx, definition, version, saved, admitted, err))
+        return err->code;
+    return version ? api_get(c->ctx, API_RETRY, ITEM_PATH(item), live, err) : 0;
+}
+
+static int complete_status(struct exec_ctx *ctx, const json_t *item, const json_t *live, struct err *err)
+{
+    json_t *saved = json_object_get(item, "object");
+    json_auto_t *patch = json_pack("{s:O}", "status", json_object_get(saved, "status"));
+    bool is_missing = yamljson_flag(item, "lacks_status") || !json_object_get(live, "status");
+
+    if ((patch && is_missing) ||
+        (namespace_is_finished_job(item, saved) && !namespace_is_finished_job(item, live)))
+        return api_patch(ctx, API_BRIEF | API_OPTIONAL, TEXTF("%s/status", ITEM_PATH(item)), patch, err);
     return 0;
 }
 
@@ -177,6 +249,8 @@ static int restore_item(const struct creation *c, json_t *item, struct err *err)
     if (incomplete && json_object_get(item, "volume") &&
         bind_retained(c->ctx, json_object_get(item, "volume"), live, err))
         return err->code;
+    if ((incomplete || yamljson_flag(item, "lacks_status")) && complete_status(c->ctx, item, live, err))
+        return err->code;
     set_text(item, "uid", uid);
     /* An object without any field has no field manager. */
     json_object_set_new(item, "incomplete",
@@ -186,20 +260,36 @@ static int restore_item(const struct creation *c, json_t *item, struct err *err)
     return 0;
 }
 
-static void restore_rank(struct creation *c, enum namespace_rank rank)
+/* Within a rank, the highest comes first. An operator would replace a missing resource that its own one owns,
+ * and a Service that needs a new address could take that of a later one. */
+static int priority_of(const struct creation *c, const json_t *item)
+{
+    int owners = 0;
+
+    if (namespace_item_is(item, "services/*"))
+        return yamljson_at(item, "object.status.loadBalancer.ingress") &&
+               !namespace_lost_address(c->services, json_object_get(item, "object"));
+    while (owners < PRIORITY_MAX && namespace_rank_of(item) == RANK_CUSTOM &&
+           (item = namespace_owner_of(c->items, item)))
+        owners++;
+    return owners;
+}
+
+static void restore_rank(struct creation *c, enum namespace_rank rank, int priority)
 {
     struct err why = {0};
     json_t *item;
 
     for (size_t i = 0; !spawn_canceled() && (item = json_array_get(c->items, i)) != NULL; i++) {
-        if (json_object_get(item, "uid") || namespace_rank_of(item) != rank)
+        if (json_object_get(item, "uid") || yamljson_flag(item, "excluded") ||
+            namespace_rank_of(item) != rank || priority_of(c, item) != priority)
             continue;
         report_progress(c, c->stage == NAMESPACE_CHECK ? "checking" : "restoring", item);
         if (json_object_get(item, "object") && restore_item(c, item, &why))
             record_failure(c, item, &why);
-        bool is_owned_secret =
-            namespace_item_is(item, "secrets/*") && yamljson_at(item, "object.metadata.ownerReferences");
-        if ((rank == RANK_CLAIM || is_owned_secret) && yamljson_is(item, "result", "failed"))
+        bool is_owned = namespace_item_is(item, "@(secrets|jobs.batch)/*") &&
+                        yamljson_at(item, "object.metadata.ownerReferences");
+        if ((rank == RANK_CLAIM || is_owned) && yamljson_is(item, "result", "failed"))
             c->missing = item;
     }
 }
@@ -223,7 +313,8 @@ static int complete_item(const struct creation *c, json_t *item, struct err *err
     }
     json_auto_t *first = json_pack("{s:{s:O}}", "metadata", "ownerReferences", owners);
     json_auto_t *last = json_pack("{s:{s:O}}", "metadata", "managedFields", managers ? managers : none);
-    if ((json_array_size(owners) && api_patch(c->ctx, API_BRIEF, ITEM_PATH(item), first, err)) ||
+    if ((json_array_size(owners) &&
+         api_patch(c->ctx, API_BRIEF | API_OPTIONAL, ITEM_PATH(item), first, err)) ||
         api_patch(c->ctx, API_BRIEF | API_OPTIONAL, ITEM_PATH(item), last, err))
         return err_wrap(err, "it exists, but lacks its owners or field managers");
     return 0;
@@ -260,21 +351,24 @@ static int await_deletion(struct exec_ctx *ctx, const char *space, struct err *e
 int namespace_create(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                      struct err *err)
 {
-    json_auto_t *plan = NULL;
+    json_auto_t *plan = NULL, *services = json_array();
 
     (void)step;
     (void)result;
-    if (namespace_load_plan(ctx, &plan, err) || await_deletion(ctx, yamljson_text(plan, "namespace"), err))
+    if (namespace_load_plan(ctx, &plan, err) || await_deletion(ctx, yamljson_text(plan, "namespace"), err) ||
+        api_list(ctx, API_RETRY, "/api/v1/services", services, err))
         return err->code;
     struct creation c = {ctx, json_object_get(plan, "items"),
                          (enum namespace_stage)json_integer_value(json_object_get(plan, "stage")),
-                         .volumes_failed = json_is_true(json_object_get(plan, "volumes_failed"))};
+                         .volumes_failed = json_is_true(json_object_get(plan, "volumes_failed")),
+                         .services = services};
     struct waiting wait = waiting_begin(RETRY_S);
     do {
         c.reported_ms = clock_ms();
         c.transient = c.missing = NULL;
         for (enum namespace_rank rank = 0; rank < RANK_COUNT; rank++)
-            restore_rank(&c, rank);
+            for (int priority = PRIORITY_MAX; priority >= 0; priority--)
+                restore_rank(&c, rank, priority);
     } while (c.stage == NAMESPACE_FINISH && c.transient &&
              waiting_pause(ctx, &wait, NULL, "%s: %s", yamljson_text(c.transient, "name"),
                            yamljson_text(c.transient, "note")) == 0);

@@ -5,6 +5,7 @@
  *   read.c     lists the namespace's objects there
  *   rules.c    which objects are restored, in which order, and without which fields
  *   create.c   creates them in the cluster
+ *   status.c   creates a custom resource together with its status
  *
  * The command and its steps share a plan. It holds Secrets, so it is JSON in a memory file (staging->file):
  *
@@ -12,7 +13,7 @@
  *   stage           enum namespace_stage
  *   volumes_failed  the repository may have data that is not back yet
  *   items           [{name: "deployments.apps/web", path: of the collection, object, volume: a claim's
- *                     PersistentVolume, retained: that has its data,
+ *                     PersistentVolume, retained: that has its data, excluded: by --exclude,
  *                     result: "created", "kept", "skipped" or "failed", note}]
  */
 #ifndef KPEER_NAMESPACE_H
@@ -23,7 +24,8 @@
 #include "peer/executor/backup/archive/parts.h"
 
 /* The field manager of an object that still lacks its owners and its original field managers. */
-#define NAMESPACE_MANAGER "kpeer-restore"
+#define NAMESPACE_MANAGER     "kpeer-restore"
+#define NAMESPACE_DEFINITIONS "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
 step_function namespace_read, namespace_create;
 
@@ -61,6 +63,12 @@ enum namespace_rank namespace_rank_of(const json_t *item);
 /* Whether the item's name matches a pattern of fnmatch. */
 bool namespace_item_is(const json_t *item, const char *pattern);
 
+bool namespace_is_finished_job(const json_t *item, const json_t *object);
+const json_t *namespace_owner_of(const json_t *items, const json_t *item); /* the first, or NULL */
+
+/* The cluster IP, node port or floating address of a Service that it cannot get among `services`, or NULL. */
+const json_t *namespace_lost_address(const json_t *services, const json_t *service);
+
 /* Why the item is not restored, or NULL. */
 const char *namespace_skip_reason(const json_t *items, const json_t *item);
 
@@ -69,5 +77,15 @@ json_t *namespace_manifest_of(const json_t *item);
 
 /* Removes the cluster IPs or node ports that the API's `error` rejects. False: the Service is unchanged. */
 bool namespace_drop_rejected(json_t *service, const char *error);
+
+/* ---- status.c ---- */
+
+/* The version in which kpeer can write the object to etcd. NULL: only the API server can write it. */
+const char *namespace_etcd_version(const struct exec_ctx *ctx, const json_t *definition,
+                                   const json_t *object);
+
+/* Writes `admitted` with the status and generation of `saved`, unless such an object exists. */
+int namespace_store_object(struct exec_ctx *ctx, const json_t *definition, const char *version,
+                           const json_t *saved, json_t *admitted, struct err *err);
 
 #endif

@@ -9,7 +9,6 @@
 #include "peer/executor/kube/objects.h"
 
 #define FROM_BACKUP (API_ONCE | API_OWN | API_WHOLE)
-#define DEFINITIONS "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
 struct reading {
     struct exec_ctx *ctx;
@@ -63,7 +62,7 @@ static int read_resource(const struct reading *r, const char *name, const char *
         return 0;
     bool listed = api_list(r->ctx, FROM_BACKUP, path, objects, &why) == 0;
     json_object_set_new(r->resources, name, listed ? json_true() : json_string(why.text));
-    int code = json_array_size(objects) ? add_named(r, DEFINITIONS, name, err) : 0;
+    int code = json_array_size(objects) ? add_named(r, NAMESPACE_DEFINITIONS, name, err) : 0;
     for (size_t i = 0; !code && i < json_array_size(objects); i++)
         code = add_item(r, name, path, json_array_get(objects, i), err);
     return code;

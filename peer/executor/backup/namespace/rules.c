@@ -5,6 +5,8 @@
 #include "peer/executor/backup/namespace/namespace.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/parse.h"
+#include "peer/executor/loadbalancer/floating.h"
+#include "peer/executor/loadbalancer/services_pool.h"
 #include "protocol/base/mem.h"
 
 #define JOB_UID "?(batch.kubernetes.io/)controller-uid"
@@ -67,17 +69,31 @@ static bool is_generated(const json_t *items, const json_t *item)
            namespace_item_is(item, "configmaps/kube-root-ca.crt");
 }
 
+bool namespace_is_finished_job(const json_t *item, const json_t *object)
+{
+    return namespace_item_is(item, "jobs.batch/*") &&
+           (parse_has_condition(object, "Complete", "True") || parse_has_condition(object, "Failed", "True"));
+}
+
+const json_t *namespace_owner_of(const json_t *items, const json_t *item)
+{
+    const char *uid = yamljson_text(item, "object.metadata.ownerReferences.0.uid");
+
+    return uid[0] ? yamljson_find(items, "object.metadata.uid", uid) : NULL;
+}
+
+/* An operator would run a missing Job again, so its finished Jobs are restored. */
 const char *namespace_skip_reason(const json_t *items, const json_t *item)
 {
-    const json_t *object = json_object_get(item, "object");
+    const json_t *object = json_object_get(item, "object"), *owner = namespace_owner_of(items, item);
 
     if (is_generated(items, item))
         return "left to its controller";
     if (namespace_item_is(item, "pods/*") &&
         (yamljson_is(object, "status.phase", "Succeeded") || yamljson_is(object, "status.phase", "Failed")))
         return "it had finished";
-    if (namespace_item_is(item, "jobs.batch/*") &&
-        (parse_has_condition(object, "Complete", "True") || parse_has_condition(object, "Failed", "True")))
+    if (namespace_is_finished_job(item, object) &&
+        (!owner || yamljson_flag(owner, "excluded") || namespace_rank_of(owner) != RANK_CUSTOM))
         return "it had finished";
     return yamljson_at(object, "metadata.deletionTimestamp") ? "it was being deleted" : NULL;
 }
@@ -117,10 +133,35 @@ json_t *namespace_manifest_of(const json_t *item)
     if (namespace_item_is(item, "secrets/*") &&
         yamljson_is(object, "type", "kubernetes.io/service-account-token"))
         yamljson_remove(object, "data.token");
+    if (namespace_is_finished_job(item, object)) /* Kubernetes before 1.22 ignores `suspend` */
+        json_object_update_new(json_object_get(object, "spec"),
+                               json_pack("{s:b,s:i}", "suspend", 1, "parallelism", 0));
     for (size_t i = 0; i < COUNT_OF(assigned); i++)
         if (namespace_item_is(item, assigned[i].items))
             remove_keys(yamljson_at(object, assigned[i].parent), assigned[i].keys);
     return object;
+}
+
+const json_t *namespace_lost_address(const json_t *services, const json_t *service)
+{
+    const json_t *table = yamljson_find(services, "metadata.name", FLOATING_NAME), *other, *port, *taken;
+    const char *floating = apps_annotation(service, SERVICES_ADDRESS),
+               *ip = yamljson_text(service, "spec.clusterIP");
+    uint32_t address = ipset_parse_address(floating);
+    struct ipset pool;
+
+    if (address &&
+        (ipset_parse(apps_annotation(table, FLOATING_POOL), &pool, NULL) || !ipset_contains(&pool, address) ||
+         yamljson_find(services, "status.loadBalancer.ingress.0.ip", floating)))
+        return yamljson_at(service, "metadata.annotations." SERVICES_ADDRESS);
+    for (size_t i = 0; (port = json_array_get(yamljson_at(service, "spec.ports"), i)) != NULL; i++)
+        for (size_t k = 0; (other = json_array_get(services, k)) != NULL; k++)
+            for (size_t n = 0; (taken = json_array_get(yamljson_at(other, "spec.ports"), n)) != NULL; n++)
+                if (json_equal(json_object_get(taken, "nodePort"), json_object_get(port, "nodePort")))
+                    return json_object_get(port, "nodePort");
+    return strpbrk(ip, ".:") && yamljson_find(services, "spec.clusterIP", ip)
+               ? yamljson_at(service, "spec.clusterIP")
+               : NULL;
 }
 
 bool namespace_drop_rejected(json_t *service, const char *error)
