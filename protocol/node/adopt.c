@@ -3,7 +3,7 @@
 
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/masters_state.h"
 
 /* Stored before anybody is told, and before anything is done with it. */
 static void tell_commit(struct node *n, const struct committed *c)
@@ -62,7 +62,6 @@ static int keep_record(struct node *n, const struct committed *c, const uint8_t 
     masters_begin(n);
     succeed_apply(n);
     /* What kept the group from founding, and what failed when this host tried to, are over with it. */
-    n->work.blocked[0] = n->work.blocked_hint[0] = '\0';
     work_founding_over(n);
     if (n->started)
         tell_commit(n, c);

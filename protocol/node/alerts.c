@@ -1,9 +1,7 @@
-#include "protocol/node/alerts.h"
-
 #include <stdio.h>
 
 #include "protocol/check/incident.h"
-#include "protocol/node/state.h"
+#include "protocol/node/main_state.h"
 
 enum { ROUND_MS = 4000, MINUTE_MS = 60000, MS_PER_S = 1000 };
 enum { DOUBLINGS_MAX = 4, SENDERS_MAX = 3, FIELDS_MAX = 16 };

@@ -1,5 +1,5 @@
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 
 /* When something is due about a peer that is silent: in hundredths of the time after which it was to be heard
  * again, and in milliseconds since another found it silent, which finds out the same in a moment. Whoever
@@ -43,12 +43,12 @@ void alive_late(struct node *n, uint64_t wake_ms)
     }
     if (late > LATE_MAX_MS)
         late = LATE_MAX_MS;
-    if (late < n->late_ms && n->now_ms < n->late_until_ms)
+    if (late < n->alive->late_ms && n->now_ms < n->alive->late_until_ms)
         return;
-    if (late != n->late_ms)
-        n->alive_ms = 0;
-    n->late_ms = late;
-    n->late_until_ms = n->now_ms + LATE_BEATS * alive_beat_ms(n);
+    if (late != n->alive->late_ms)
+        n->alive->alive_ms = 0;
+    n->alive->late_ms = late;
+    n->alive->late_until_ms = n->now_ms + LATE_BEATS * alive_beat_ms(n);
 }
 
 /* Kubernetes may be starting there, for the first time or once more. */
@@ -72,8 +72,8 @@ static uint64_t promised_ms(const struct node *n, const struct member *m)
 static uint64_t due_at_ms(const struct node *n, const struct member *m, struct due due)
 {
     uint64_t times = m->stopping ? STOP_TIMES : is_starting_kubernetes(n, m) ? BUSY_TIMES : 1;
-    uint64_t silent = m->since_ms + n->late_ms + times * (promised_ms(n, m) * due.silent / 100);
-    uint64_t late = due.doubted ? n->late_ms : 0; /* the first question at once: its host may say no */
+    uint64_t silent = m->since_ms + n->alive->late_ms + times * (promised_ms(n, m) * due.silent / 100);
+    uint64_t late = due.doubted ? n->alive->late_ms : 0; /* the first question at once: its host may say no */
     uint64_t doubted = m->doubted_ms + late + times * due.doubted;
     return m->doubted_ms && doubted < silent ? doubted : silent;
 }
@@ -99,22 +99,23 @@ static uint64_t look_ms(const struct node *n, const struct member *m)
 static void look_soon(struct node *n, const struct member *m)
 {
     uint64_t at = look_ms(n, m);
-    if (at < n->alive_ms)
-        n->alive_ms = at;
+    if (at < n->alive->alive_ms)
+        n->alive->alive_ms = at;
 }
 
 void alive_heard(struct node *n, struct member *m)
 {
     enum member_state was = m->state;
-    if (look_ms(n, m) <= n->alive_ms)
-        n->alive_ms = 0; /* it was the next to be missed: to wake for that would be most of what rest costs */
+    if (look_ms(n, m) <= n->alive->alive_ms)
+        n->alive->alive_ms =
+            0; /* it was the next to be missed: to wake for that would be most of what rest costs */
     m->heard_ms = m->since_ms = n->now_ms;
     m->asked = 0;
     m->knocked = false;
     m->doubted_ms = 0;
     m->allowed_ms = 0;
-    if (was == STATE_SUSPECT && peer_id_equal(&n->hello.failed, &m->id))
-        n->missed_ms = 0; /* no more is to be told of it */
+    if (was == STATE_SUSPECT && peer_id_equal(&n->alive->hello.failed, &m->id))
+        n->alive->missed_ms = 0; /* no more is to be told of it */
     if (m->has_profile && m->profile.phase == PHASE_LEFT)
         return; /* its goodbye stands until it says something newer */
     node_set_state(n, m, STATE_ALIVE);
@@ -137,7 +138,7 @@ void alive_stopping(struct node *n, struct member *m, bool stopping)
     if (stopping)
         m->every_ms = 0;
     if (m->stopping != stopping) { /* it is due at another time, and another one is next on the ring */
-        n->alive_ms = 0;
+        n->alive->alive_ms = 0;
         pulse_soon(n);
     }
     m->stopping = stopping;
@@ -180,12 +181,13 @@ static void probe_member(struct node *n, struct member *m)
 /* So that the others look at once, each for itself. */
 static void tell_missed(struct node *n, const struct member *m)
 {
-    uint64_t at = n->missed_ms + MISSED_GAP_MS > n->now_ms ? n->missed_ms + MISSED_GAP_MS : n->now_ms;
-    if (n->missed_ms == n->now_ms)
+    uint64_t at =
+        n->alive->missed_ms + MISSED_GAP_MS > n->now_ms ? n->alive->missed_ms + MISSED_GAP_MS : n->now_ms;
+    if (n->alive->missed_ms == n->now_ms)
         return; /* another one is: this one when it has failed */
-    n->hello.failed = m->id;
-    n->hello.failed_instance = m->instance;
-    n->missed_ms = n->now_ms;
+    n->alive->hello.failed = m->id;
+    n->alive->hello.failed_instance = m->instance;
+    n->alive->missed_ms = n->now_ms;
     if (at < n->beacon_ms)
         n->beacon_ms = at;
 }
@@ -235,7 +237,7 @@ static void fail_member(struct node *n, struct member *m)
     m->heard = false; /* its next beacon is answered at once, like a newcomer's */
     m->every_ms = 0;
     m->doubted_ms = 0;
-    n->lost_ms = n->now_ms;
+    n->alive->lost_ms = n->now_ms;
     tell_user(n, m, EVENT_MEMBER_FAILED);
     unlink_member(n, m);
     miss_all(n);
@@ -265,10 +267,10 @@ void alive_refused(struct node *n, struct member *m)
 /* Before all whom that was told have asked us each for itself. */
 static void clear_ourselves(struct node *n)
 {
-    if (n->cleared_ms && n->now_ms < n->cleared_ms + CLEAR_GAP_MS)
+    if (n->alive->cleared_ms && n->now_ms < n->alive->cleared_ms + CLEAR_GAP_MS)
         return;
-    n->cleared_ms = n->now_ms;
-    n->beacons_sent = 0; /* as at a start, several in a row: one may be lost */
+    n->alive->cleared_ms = n->now_ms;
+    n->alive->beacons_sent = 0; /* as at a start, several in a row: one may be lost */
     if (n->beacon_ms > n->now_ms + 1)
         n->beacon_ms = n->now_ms + 1;
 }
@@ -335,7 +337,7 @@ static void look_at(struct node *n, struct member *m)
 
 static void alive_tick(struct node *n)
 {
-    if (n->now_ms < n->alive_ms)
+    if (n->now_ms < n->alive->alive_ms)
         return;
     uint32_t alive;
     do { /* the fewer there are, the faster is the beat by which the others are looked at */
@@ -350,15 +352,23 @@ static void alive_tick(struct node *n)
  * has come. */
 static uint64_t alive_wake(struct node *n)
 {
-    if (n->now_ms < n->alive_ms)
-        return n->alive_ms;
-    n->alive_ms = UINT64_MAX;
+    if (n->now_ms < n->alive->alive_ms)
+        return n->alive->alive_ms;
+    n->alive->alive_ms = UINT64_MAX;
     for (size_t i = 0; i < n->member_count; i++) {
         uint64_t at = look_ms(n, n->member[i]);
-        if (at < n->alive_ms)
-            n->alive_ms = at;
+        if (at < n->alive->alive_ms)
+            n->alive->alive_ms = at;
     }
-    return n->alive_ms;
+    return n->alive->alive_ms;
 }
 
-const struct part part_alive = {.tick = alive_tick, .wake = alive_wake, .evicted = true};
+static void follow_member(struct node *n, const struct member *m, enum member_state was)
+{
+    (void)was;
+    if (m->state != STATE_ALIVE)
+        n->alive->alive_ms = 0;
+}
+
+const struct part part_alive = {
+    .tick = alive_tick, .wake = alive_wake, .evicted = true, .member_changed = follow_member};

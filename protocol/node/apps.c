@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/apps_state.h"
 #include "protocol/wire/apps.h"
 
 #define REST_MS    600000 /* a look takes some 0.15 s of processor time: more often would show */
@@ -23,14 +23,13 @@
 
 static bool is_able(const struct node *n)
 {
-    return n->cfg.apps && !n->stopped && !n->keys.evicted && n->committed && n->work.joined[0] &&
-           n->work.leaving == LEAVE_NONE;
+    return n->cfg.apps && !n->stopped && !n->evicted && n->committed && work_is_member(n);
 }
 
 static bool is_acting(const struct node *n)
 {
-    return is_able(n) && node_is_acting(n) && n->self->profile.address[0] && n->work.ready_told &&
-           !n->master.step && !operation_suspends(n);
+    return is_able(n) && node_is_acting(n) && n->self->profile.address[0] && work_is_ready(n) &&
+           !succeed_is_busy(n) && !operation_suspends(n);
 }
 
 static void look_in(struct apps *a, uint64_t at_ms)
@@ -50,7 +49,7 @@ static bool is_served(const struct node *n, const struct member *m)
 /* Its Node is at the address from which it speaks, and its pod has answered from here. */
 static bool is_proven(const struct member *m)
 {
-    return m->self || (m->profile.pod_address[0] && strcmp(m->profile.pod_address, m->job.reached) == 0 &&
+    return m->self || (m->profile.pod_address[0] && strcmp(m->profile.pod_address, m->reached) == 0 &&
                        strcmp(m->profile.address, m->address) == 0);
 }
 
@@ -75,26 +74,26 @@ static uint64_t sum_hosts(const struct node *n)
 
 void apps_hosts_changed(struct node *n)
 {
-    n->apps.stale = true;
+    n->apps->stale = true;
 }
 
 static void follow_member(struct node *n, const struct member *m, enum member_state was)
 {
-    n->apps.stale |= state_lives(was) != node_lives(m);
-    if (state_lives(was) && !node_lives(m) && !n->apps.lost_ms)
-        n->apps.lost_ms = n->now_ms;
+    n->apps->stale |= state_lives(was) != node_lives(m);
+    if (state_lives(was) && !node_lives(m) && !n->apps->lost_ms)
+        n->apps->lost_ms = n->now_ms;
 }
 
 void apps_recheck(struct node *n, struct member *m)
 {
-    m->apps.checked = m->apps.checking = false;
-    n->apps.changed = true;
-    look_in(&n->apps, n->now_ms);
+    m->apps->checked = m->apps->checking = false;
+    n->apps->changed = true;
+    look_in(n->apps, n->now_ms);
 }
 
 static void follow_hosts(struct node *n)
 {
-    struct apps *a = &n->apps;
+    struct apps *a = n->apps;
     uint64_t calm_ms = a->lost_ms + LOST_MS;
     if (!a->stale || (a->lost_ms && n->now_ms < calm_ms))
         return;
@@ -115,10 +114,10 @@ static void follow_hosts(struct node *n)
 
 static void free_report(struct member *m)
 {
-    free(m->apps.report);
-    m->apps.report = NULL;
-    m->apps.report_bytes = 0;
-    m->apps.used = false;
+    free(m->apps->report);
+    m->apps->report = NULL;
+    m->apps->report_bytes = 0;
+    m->apps->used = false;
 }
 
 static bool is_missed(const struct node *n, const struct member *m)
@@ -169,7 +168,7 @@ static bool can_name_readers(const struct node *n)
 /* Hosts beyond what fits have no part in it; their names and addresses are short as a rule. */
 static void begin_look(struct node *n)
 {
-    struct apps *a = &n->apps;
+    struct apps *a = n->apps;
     struct pack_writer w;
     size_t count = 0;
     for (size_t i = 0; i < n->member_count; i++)
@@ -180,17 +179,17 @@ static void begin_look(struct node *n)
     pack_put_array(&w, count);
     for (size_t i = 0; i < n->member_count; i++) {
         struct member *m = n->member[i];
-        m->apps.checked &= is_served(n, m) && m->apps.boot == m->profile_boot;
-        m->apps.boot = m->profile_boot;
-        struct apps_host h = {.proven = is_proven(m), .due = !m->apps.checked};
+        m->apps->checked &= is_served(n, m) && m->apps->boot == m->profile_boot;
+        m->apps->boot = m->profile_boot;
+        struct apps_host h = {.proven = is_proven(m), .due = !m->apps->checked};
         if (!is_served(n, m))
             continue;
         memcpy(h.name, m->profile.name, sizeof h.name);
         memcpy(h.address, m->profile.address, sizeof h.address);
-        m->apps.used =
-            m->apps.report && w.used + m->apps.report_bytes + (count + APPS_MISSED_MAX) * 96 < STEP_BLOB_MAX;
-        h.note = m->apps.used ? m->apps.report : NULL;
-        h.note_bytes = m->apps.used ? m->apps.report_bytes : 0;
+        m->apps->used = m->apps->report &&
+                        w.used + m->apps->report_bytes + (count + APPS_MISSED_MAX) * 96 < STEP_BLOB_MAX;
+        h.note = m->apps->used ? m->apps->report : NULL;
+        h.note_bytes = m->apps->used ? m->apps->report_bytes : 0;
         apps_put_host(&w, &h);
     }
     put_missed(n, &w);
@@ -209,7 +208,7 @@ static void begin_look(struct node *n)
 static void run_order(struct node *n, const struct peer_id *asker, uint64_t number, const uint8_t *order,
                       size_t bytes)
 {
-    struct apps *a = &n->apps;
+    struct apps *a = n->apps;
     struct step s = {.kind = STEP_APPS_HOST, .blob = order, .blob_bytes = bytes};
     if (a->host_step) /* whoever asked asks again */
         return;
@@ -222,11 +221,11 @@ static void note_claims(struct member *m, const struct apps_host *h)
     size_t used = 0;
     if (apps_order_decode(h->note, h->note_bytes, &o, NULL) != 0 || (!h->due && !o.known.count))
         return;
-    m->apps.claims[0] = '\0';
+    m->apps->claims[0] = '\0';
     for (size_t i = 0; i < o.known.count; i++)
         if (o.claim[i][0] && !apps_has_volume(&o.over, o.known.name[i]) &&
-            used + strlen(o.claim[i]) + 3 < sizeof m->apps.claims)
-            used += (size_t)snprintf(m->apps.claims + used, sizeof m->apps.claims - used, "%s%s",
+            used + strlen(o.claim[i]) + 3 < sizeof m->apps->claims)
+            used += (size_t)snprintf(m->apps->claims + used, sizeof m->apps->claims - used, "%s%s",
                                      used ? ", " : "", o.claim[i]);
 }
 
@@ -242,12 +241,12 @@ static void give_order(struct node *n, struct member *m, const struct apps_host 
 {
     free_report(m);
     note_claims(m, h);
-    m->apps.awaited = n->apps.number;
-    m->apps.checking = h->due;
+    m->apps->awaited = n->apps->number;
+    m->apps->checking = h->due;
     if (m->self)
-        run_order(n, &m->id, n->apps.number, h->note, h->note_bytes);
+        run_order(n, &m->id, n->apps->number, h->note, h->note_bytes);
     else
-        send_note(n, m, MSG_APPS_ORDER, n->apps.number, h->note, h->note_bytes);
+        send_note(n, m, MSG_APPS_ORDER, n->apps->number, h->note, h->note_bytes);
 }
 
 static struct member *find_host(const struct node *n, const struct apps_host *h)
@@ -264,7 +263,7 @@ static struct member *find_host(const struct node *n, const struct apps_host *h)
 /* What the look wants to know before it can go on. */
 static void give_orders(struct node *n, const struct step_result *r)
 {
-    struct apps *a = &n->apps;
+    struct apps *a = n->apps;
     struct pack_reader in;
     if (!r->blob_bytes || a->rounds >= ROUNDS_MAX || pack_open(&in, r->blob, r->blob_bytes, 3, NULL)) {
         a->rounds = 0;
@@ -281,13 +280,13 @@ static void give_orders(struct node *n, const struct step_result *r)
         if (m && (m->self || net_reachable(m)))
             give_order(n, m, &h);
         else if (m)
-            m->apps.awaited = a->number; /* it counts as a host that does not answer */
+            m->apps->awaited = a->number; /* it counts as a host that does not answer */
     }
 }
 
 static void take_look(struct node *n, const struct step_result *r)
 {
-    struct apps *a = &n->apps;
+    struct apps *a = n->apps;
     a->step = 0;
     if (r->code == KPEER_ECANCELED) {
         look_in(a, n->now_ms);
@@ -295,9 +294,9 @@ static void take_look(struct node *n, const struct step_result *r)
     }
     for (size_t i = 0; i < n->member_count; i++) {
         struct member *m = n->member[i];
-        m->apps.checked |=
-            m->apps.used && m->apps.checking && r->code == 0 && r->repeat.apps_left != APPS_LEFT_RESERVATIONS;
-        if (m->apps.used)
+        m->apps->checked |= m->apps->used && m->apps->checking && r->code == 0 &&
+                            r->repeat.apps_left != APPS_LEFT_RESERVATIONS;
+        if (m->apps->used)
             free_report(m);
     }
     if (r->code) {
@@ -318,15 +317,15 @@ static void take_look(struct node *n, const struct step_result *r)
 static void take_report(struct node *n, struct member *m, uint64_t number, const uint8_t *bytes,
                         size_t bytes_n)
 {
-    if (m->apps.awaited != number || number == 0)
+    if (m->apps->awaited != number || number == 0)
         return;
-    m->apps.awaited = 0;
+    m->apps->awaited = 0;
     free_report(m);
-    m->apps.report = bytes_n ? node_copy(n, bytes, bytes_n) : NULL;
-    m->apps.report_bytes = m->apps.report ? bytes_n : 0;
-    if (!n->apps.until_ms) { /* late: the others' reports have been used */
-        n->apps.waited = true;
-        look_in(&n->apps, n->now_ms);
+    m->apps->report = bytes_n ? node_copy(n, bytes, bytes_n) : NULL;
+    m->apps->report_bytes = m->apps->report ? bytes_n : 0;
+    if (!n->apps->until_ms) { /* late: the others' reports have been used */
+        n->apps->waited = true;
+        look_in(n->apps, n->now_ms);
     }
 }
 
@@ -361,10 +360,10 @@ void apps_message(struct node *n, struct member *m, enum message type, struct pa
 /* All have answered, or it is time to go on without them. */
 static void await_reports(struct node *n)
 {
-    struct apps *a = &n->apps;
+    struct apps *a = n->apps;
     bool awaited = false;
     for (size_t i = 0; i < n->member_count; i++)
-        awaited |= n->member[i]->apps.awaited == a->number && is_served(n, n->member[i]);
+        awaited |= n->member[i]->apps->awaited == a->number && is_served(n, n->member[i]);
     if (awaited && n->now_ms < a->until_ms)
         return;
     a->waited = awaited;
@@ -379,14 +378,14 @@ static void apps_progress(struct node *n, uint32_t step, const char *text)
 {
     (void)step;
     (void)text;
-    n->apps.rounds = 0;
-    n->apps.changed = true;
-    look_in(&n->apps, n->now_ms + SOON_MS);
+    n->apps->rounds = 0;
+    n->apps->changed = true;
+    look_in(n->apps, n->now_ms + SOON_MS);
 }
 
 static void apps_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct apps *a = &n->apps;
+    struct apps *a = n->apps;
     if (run->kind == STEP_APPS) {
         take_look(n, r);
     } else if (run->kind == STEP_APPS_HOST) {
@@ -402,7 +401,7 @@ static void apps_result(struct node *n, const struct running *run, const struct 
 
 static void apps_tick(struct node *n)
 {
-    struct apps *a = &n->apps;
+    struct apps *a = n->apps;
     struct step s = {.kind = STEP_APPS_WATCH};
     if (!is_acting(n)) {
         if (a->watch && !a->ends) /* another master acts, or this host leaves */
@@ -419,7 +418,7 @@ static void apps_tick(struct node *n)
         await_reports(n);
     if (!a->watch && n->now_ms >= a->watch_ms) {
         for (size_t i = 0; i < n->member_count; i++)
-            n->member[i]->apps.checked = false; /* the API may have been rolled back meanwhile */
+            n->member[i]->apps->checked = false; /* the API may have been rolled back meanwhile */
         a->watch = out_run(n, &part_apps, &s, &n->me->id, 0);
     }
     if (!a->step && !a->until_ms && n->now_ms >= a->look_ms)
@@ -428,7 +427,7 @@ static void apps_tick(struct node *n)
 
 static uint64_t apps_wake(struct node *n)
 {
-    const struct apps *a = &n->apps;
+    const struct apps *a = n->apps;
     uint64_t at = UINT64_MAX;
     if (!is_acting(n))
         return at;
@@ -453,8 +452,8 @@ static void follow_settings(struct node *n, const char *keys)
     (void)keys;
     for (size_t i = 0; i < n->member_count; i++)
         apps_recheck(n, n->member[i]);
-    if (n->apps.watch)
-        out_cancel(n, n->apps.watch);
+    if (n->apps->watch)
+        out_cancel(n, n->apps->watch);
 }
 
 const struct part part_apps = {.tick = apps_tick,

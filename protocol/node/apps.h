@@ -4,38 +4,7 @@
 
 #include "protocol/node/net.h"
 #include "protocol/node/part.h"
-
-/* A host's part in what apps.c does. */
-struct apps_part {
-    uint64_t awaited; /* number of the order that it has not answered yet; 0: none */
-    uint8_t *report;  /* its last answer, until a look has used it; NULL: none */
-    size_t report_bytes;
-    bool used;        /* by the look under way */
-    bool checking;    /* its last order was about its volumes too */
-    bool checked;     /* a look has used the report on such an order since the watch began */
-    uint64_t boot;    /* of its agent at the last look: a restart may change its settings */
-    char claims[160]; /* whose data is on it, as the master knows: "default/data-0, default/data-1" */
-};
-
-/* Services, volumes and kubelets' certificates. */
-struct apps {
-    uint32_t step;      /* that looks; 0: none */
-    uint32_t watch;     /* … and the one that tells when to look */
-    bool ends;          /* it was told to end */
-    bool again;         /* hosts have changed: after the next look another one */
-    uint64_t look_ms;   /* look then */
-    uint64_t watch_ms;  /* begin to watch no earlier */
-    uint64_t hosts;     /* sum of those that were there when we looked last */
-    bool stale;         /* they may be others by now … */
-    uint64_t lost_ms;   /* … since one was lost then; 0: none was */
-    uint64_t number;    /* of the last orders */
-    uint64_t until_ms;  /* wait for reports until then; 0: none is awaited */
-    bool waited;        /* … and some did not come */
-    bool changed;       /* the cluster has, since the last look began */
-    uint32_t rounds;    /* looks that followed from reports */
-    uint32_t failures;  /* in a row */
-    uint32_t host_step; /* that carries out an order here; 0: none */
-};
+#include "protocol/node/rpc.h"
 
 extern const struct part part_apps;
 
@@ -43,5 +12,27 @@ void apps_hosts_changed(struct node *n);
 /* If this host acts as the master: compares that member's volumes with the API soon. */
 void apps_recheck(struct node *n, struct member *m);
 void apps_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+
+/* ---- failover.c. When the acting master checks the hosts that have failed (peer/executor/failover). */
+
+extern const struct part part_failover;
+
+/* ---- floating.c. Keeps STEP_FLOATING running in a cluster that has a virtual IP or addresses for Services.
+ */
+
+extern const struct part part_floating;
+void floating_show(const struct node *n, struct node_status *out);
+
+void floating_note(struct node *n, const struct step_result *r); /* of any step */
+
+/* ---- volumes.c. `kpeer volumes`: this host asks every member of the cluster for its volumes. No master is
+ * needed. */
+
+#define VOLUMES_WAITING_MAX 8
+
+extern const struct part part_volumes;
+void volumes_request(struct node *n, uint64_t request, bool recheck);
+void volumes_serve(struct node *n, struct member *asker, const struct rpc *rpc);
+void volumes_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply);
 
 #endif

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/backup_state.h"
 
 #define START_MS    60000  /* after the agent's start: one that ends again and again takes none */
 #define SETTLE_MS   5000   /* after the last host has joined … */
@@ -29,11 +29,11 @@ static bool has_own_pod(const struct node *n, const struct member *m)
 {
     for (size_t i = 0; i < n->member_count; i++) {
         const struct member *o = n->member[i];
-        if (o != m && strcmp(o->profile.pod_address, m->job.reached) == 0 && o->state != STATE_LEFT &&
+        if (o != m && strcmp(o->profile.pod_address, m->reached) == 0 && o->state != STATE_LEFT &&
             view_shows(n, o))
             return false;
     }
-    return m->job.reached[0] != '\0';
+    return m->reached[0] != '\0';
 }
 
 /* A host of this cluster whose Node runs pods: this master itself has reached the one that it made there. */
@@ -81,7 +81,7 @@ static bool has_left(const struct node *n, const struct peer_id *id)
 /* Whether other members than those of the last backup could open the next one. */
 static bool is_outdated(const struct node *n)
 {
-    const struct backup *b = &n->backup;
+    const struct backup *b = n->backup;
     struct shares_list now = {0};
     list_holders(n, &now);
     if (now.count == 1 && peer_id_equal(&now.holder[0].id, &n->me->id))
@@ -117,20 +117,20 @@ static bool somebody_joins(const struct node *n)
 /* The steps of a move would wait for a backup, and the backup for the etcd that they bring back. */
 static bool is_moving(const struct node *n)
 {
-    return n->work.main_step && step_has(n->work.main_kind, STEP_RESTORES_API);
+    return work_running(n) && step_has(work_running(n), STEP_RESTORES_API);
 }
 
 void backup_yield(struct node *n)
 {
-    if (!n->backup.step || !is_moving(n))
+    if (!n->backup->step || !is_moving(n))
         return;
-    n->backup.canceled = true;
-    out_cancel(n, n->backup.step);
+    n->backup->canceled = true;
+    out_cancel(n, n->backup->step);
 }
 
 static uint32_t take_one(struct node *n, uint64_t request)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     struct step s = work_step(n, STEP_BACKUP);
     struct shares_list list = {0};
     uint8_t *blob = NULL;
@@ -157,7 +157,7 @@ static uint32_t take_one(struct node *n, uint64_t request)
 
 static void copy_one(struct node *n)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     struct step s = {.kind = STEP_BACKUP_COPY, .backup = b->offered};
     b->copying = b->offered;
     memset(&b->offered, 0, sizeof b->offered);
@@ -166,9 +166,9 @@ static void copy_one(struct node *n)
 
 static void answer_user(struct node *n, const struct step_result *r)
 {
-    uint64_t request = n->backup.request;
+    uint64_t request = n->backup->request;
     char text[256];
-    n->backup.request = 0;
+    n->backup->request = 0;
     if (out_requester(n, request) && r->code == 0) { /* a user of another member gets only a text */
         snprintf(text, sizeof text, "backed up on %s: %.1f MB%s%.140s", n->cfg.name,
                  (double)r->backup.bytes / 1e6, r->text[0] ? "; warning: " : "", r->text);
@@ -176,7 +176,7 @@ static void answer_user(struct node *n, const struct step_result *r)
         return;
     }
     const struct step_backup *kept = r->code || !request ? NULL : out_copy(n, &r->backup, sizeof r->backup);
-    const uint8_t *key = kept && n->backup.with_key ? out_copy(n, n->backup.key, SHARES_KEY_BYTES) : NULL;
+    const uint8_t *key = kept && n->backup->with_key ? out_copy(n, n->backup->key, SHARES_KEY_BYTES) : NULL;
     struct action *a = out_reply(n, request, r->code, r->text, r->hint);
     a->backup = kept;
     a->bytes = key;
@@ -185,13 +185,13 @@ static void answer_user(struct node *n, const struct step_result *r)
 
 static bool is_busy(const struct node *n)
 {
-    return n->backup.step || n->master.step || unseal_is_busy(n);
+    return n->backup->step || succeed_is_busy(n) || unseal_is_busy(n);
 }
 
 void backup_request(struct node *n, uint64_t request, bool with_key)
 {
     char hint[ERR_HINT_BYTES];
-    if (!n->committed || !n->work.joined[0] || n->work.leaving) {
+    if (!n->committed || !work_is_member(n)) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
                   "to see what it is waiting for: `sudo kpeer status`");
     } else if (!node_is_acting(n) && with_key) {
@@ -201,14 +201,14 @@ void backup_request(struct node *n, uint64_t request, bool with_key)
         forward_change(n, request, &(struct rpc){.kind = RPC_BACKUP});
     } else if (is_moving(n)) {
         out_reply(n, request, KPEER_ESTATE, MOVING_TEXT, MOVING_HINT);
-    } else if (n->backup.step && !n->backup.queued) {
-        n->backup.queued = request; /* the running one may lack the user's latest changes */
-        n->backup.queued_with_key = with_key;
+    } else if (n->backup->step && !n->backup->queued) {
+        n->backup->queued = request; /* the running one may lack the user's latest changes */
+        n->backup->queued_with_key = with_key;
     } else if (is_busy(n)) {
         out_reply(n, request, KPEER_ESTATE, "a backup is being taken or read",
                   "run the command again in a moment");
     } else {
-        n->backup.with_key = with_key;
+        n->backup->with_key = with_key;
         if (!take_one(n, request))
             out_reply(n, request, KPEER_ELIMIT, "too many operations are in progress; try again", "");
     }
@@ -222,22 +222,37 @@ void backup_now(struct node *n)
 
 const uint8_t *backup_fresh_key(const struct node *n)
 {
-    const struct backup *b = &n->backup;
+    const struct backup *b = n->backup;
     return b->last.made_s + FRESH_S > (uint64_t)n->wall_ms / 1000 ? b->key : NULL;
+}
+
+const struct step_backup *backup_latest(const struct node *n)
+{
+    return &n->backup->last;
+}
+
+const char *backup_outcome(const struct node *n)
+{
+    return n->backup->step ? NULL : n->backup->error;
 }
 
 /* ---- copies ---- */
 
+void backup_copy(struct node *n, const struct step_backup *which)
+{
+    n->backup->offered = *which;
+}
+
 static void tell_others(struct node *n)
 {
-    const struct step_backup *last = &n->backup.last;
+    const struct step_backup *last = &n->backup->last;
     size_t count = 0;
     for (size_t i = 0; i < n->member_count && count < COPIES_MAX; i++) {
         const struct member *m = n->member[i];
-        if (!may_hold(n, m) || !is_holder(&n->backup, m))
+        if (!may_hold(n, m) || !is_holder(n->backup, m))
             continue;
         count++;
-        if (m->job.backup_s != last->made_s && net_reachable(m))
+        if (m->backup_s != last->made_s && net_reachable(m))
             net_send(n, m, MSG_BACKUP_TELL, SEND_UINT(last->made_s), SEND_UINT(last->bytes),
                      SEND_BIN(last->digest, sizeof last->digest));
     }
@@ -245,11 +260,11 @@ static void tell_others(struct node *n)
 
 static void on_tell(struct node *n, const struct member *m, struct pack_reader *r)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     struct step_backup told = {.made_s = pack_uint(r, UINT32_MAX)};
     told.bytes = pack_uint(r, (uint64_t)1 << 40);
     pack_bin_copy(r, told.digest, sizeof told.digest);
-    if (pack_bad(r) || !peer_id_equal(&m->id, &n->acting.id) || !n->work.joined[0] || !n->cfg.upkeep)
+    if (pack_bad(r) || !peer_id_equal(&m->id, &n->acting.id) || !work_has_joined(n) || !n->cfg.upkeep)
         return;
     if (memcmp(&b->last, &told, sizeof told) == 0)
         net_send(n, m, MSG_BACKUP_KEPT, SEND_UINT(b->last.made_s));
@@ -265,19 +280,19 @@ void backup_message(struct node *n, struct member *m, enum message type, struct 
     }
     uint64_t made_s = pack_uint(r, UINT32_MAX);
     if (!pack_bad(r))
-        m->job.backup_s = made_s;
+        m->backup_s = made_s;
 }
 
 bool backup_is_kept_by(const struct node *n, const struct member *m)
 {
-    return !m->self && node_lives(m) && m->job.backup_s && node_has_joined(n, m);
+    return !m->self && node_lives(m) && m->backup_s && node_has_joined(n, m);
 }
 
 /* ---- results ---- */
 
 static void note_try(struct node *n, int code)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     b->pause_ms = code && b->pause_ms ? 2 * b->pause_ms : PAUSE_MS;
     if (b->pause_ms > RETRY_MS)
         b->pause_ms = RETRY_MS;
@@ -286,7 +301,7 @@ static void note_try(struct node *n, int code)
 
 static void end_backup(struct node *n, const struct step_result *r)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     note_try(n, r->code);
     b->due_ms = n->now_ms + (r->code ? b->pause_ms : n->cfg.backup_ms);
     mem_clip_text(b->error, sizeof b->error, r->code ? r->text : "");
@@ -308,7 +323,7 @@ static void end_backup(struct node *n, const struct step_result *r)
 
 static void end_copy(struct node *n, const struct step_result *r)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     note_try(n, r->code);
     if (r->code) {
         b->copy_ms = n->now_ms + b->pause_ms;
@@ -323,35 +338,35 @@ static void end_copy(struct node *n, const struct step_result *r)
 static void backup_result(struct node *n, const struct running *run, const struct step_result *r)
 {
     const struct step_result moved = {.code = KPEER_ESTATE, .text = MOVING_TEXT, .hint = MOVING_HINT};
-    if (run->id != n->backup.step)
+    if (run->id != n->backup->step)
         return;
-    if (n->backup.canceled && r->code)
+    if (n->backup->canceled && r->code)
         r = &moved;
-    n->backup.canceled = false;
-    n->backup.step = 0;
+    n->backup->canceled = false;
+    n->backup->step = 0;
     if (run->kind == STEP_BACKUP)
         end_backup(n, r);
     else if (run->kind == STEP_BACKUP_COPY)
         end_copy(n, r);
     answer_user(n, r);
-    uint64_t queued = n->backup.queued;
-    n->backup.queued = 0;
+    uint64_t queued = n->backup->queued;
+    n->backup->queued = 0;
     if (queued)
-        backup_request(n, queued, n->backup.queued_with_key);
+        backup_request(n, queued, n->backup->queued_with_key);
 }
 
 /* ---- the tick ---- */
 
 static bool is_able(const struct node *n)
 {
-    return n->cfg.upkeep && !n->stopped && n->committed && n->work.ready_told && !n->keys.evicted &&
-           !n->master.step && !operation_suspends(n) && !is_moving(n);
+    return n->cfg.upkeep && !n->stopped && n->committed && work_is_ready(n) && !n->evicted &&
+           !succeed_is_busy(n) && !operation_suspends(n) && !is_moving(n);
 }
 
 /* The members have changed: the next one is taken once they are at rest. */
 static void bring_forward(struct node *n)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     uint64_t soon = n->now_ms + SETTLE_MS;
     if (!is_outdated(n)) {
         b->outdated_ms = 0;
@@ -375,26 +390,26 @@ static size_t count_copies(const struct node *n, size_t *could)
     size_t copies = 0;
     *could = 0;
     for (size_t i = 0; i < n->member_count; i++) {
-        copies += n->backup.last.made_s && n->member[i]->job.backup_s == n->backup.last.made_s;
-        *could += may_hold(n, n->member[i]) && is_holder(&n->backup, n->member[i]);
+        copies += n->backup->last.made_s && n->member[i]->backup_s == n->backup->last.made_s;
+        *could += may_hold(n, n->member[i]) && is_holder(n->backup, n->member[i]);
     }
     return copies;
 }
 
-bool backup_is_alone(const struct node *n)
+static bool backup_is_alone(const struct node *n)
 {
-    return node_is_acting(n) && n->backup.copied_ms && n->now_ms >= n->backup.copied_ms + BACKUP_ALONE_MS;
+    return node_is_acting(n) && n->backup->copied_ms && n->now_ms >= n->backup->copied_ms + BACKUP_ALONE_MS;
 }
 
 /* There is one to tell of, or there are to be some. */
 static bool has_to_look(const struct node *n)
 {
-    return n->backup.last.made_s || n->cfg.backup_ms;
+    return n->backup->last.made_s || n->cfg.backup_ms;
 }
 
 static void tick_master(struct node *n)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     size_t could;
     if (count_copies(n, &could) || !could)
         b->copied_ms = n->now_ms;
@@ -412,13 +427,13 @@ static void tick_master(struct node *n)
 
 static void backup_free(struct node *n)
 {
-    secret_release(n->backup.taking_key);
-    secret_release(n->backup.key);
+    secret_release(n->backup->taking_key);
+    secret_release(n->backup->key);
 }
 
 static void backup_tick(struct node *n)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     if (b->key && !(node_is_acting(n) && masters_want_more(n))) {
         secret_release(b->key);
         b->key = NULL;
@@ -434,7 +449,7 @@ static void backup_tick(struct node *n)
 
 static uint64_t backup_wake(struct node *n)
 {
-    const struct backup *b = &n->backup;
+    const struct backup *b = n->backup;
     uint64_t at = UINT64_MAX;
     if (!is_able(n))
         return at;
@@ -447,8 +462,8 @@ static uint64_t backup_wake(struct node *n)
 
 void backup_show(const struct node *n, struct node_status *out)
 {
-    out->backup = n->backup.last;
-    memcpy(out->backup_error, n->backup.error, sizeof out->backup_error);
+    out->backup = n->backup->last;
+    memcpy(out->backup_error, n->backup->error, sizeof out->backup_error);
     size_t could;
     if (node_is_acting(n))
         out->backup_copies = count_copies(n, &could);
@@ -456,20 +471,30 @@ void backup_show(const struct node *n, struct node_status *out)
 
 static void list_conditions(const struct node *n, struct conditions *list)
 {
-    if (n->backup.error[0] && node_is_acting(n))
+    if (n->backup->error[0] && node_is_acting(n))
         conditions_add(list, HOST_CONDITION("etcd-backup-failed", CONDITION_BACKUP, SEVERITY_WARNING),
-                       "`sudo kpeer backup`", "the last backup of the cluster failed: %s", n->backup.error);
+                       "`sudo kpeer backup`", "the last backup of the cluster failed: %s", n->backup->error);
 }
 
 static void follow_settings(struct node *n, const char *keys)
 {
-    struct backup *b = &n->backup;
+    struct backup *b = n->backup;
     if (!strstr(keys, "backup.") && !strstr(keys, "user."))
         return;
     b->unsent = false; /* the last one lacks these settings, and a new repository's password */
     b->unsent_ms = 0;
     if (b->due_ms > n->now_ms + SETTINGS_MS)
         b->due_ms = n->now_ms + SETTINGS_MS;
+}
+
+void backup_show_error(const struct node *n, struct node_status *out)
+{
+    if (backup_is_alone(n))
+        status_error(
+            out, MATTER_BACKUP,
+            "see why on another member: `sudo kpeer events --since 1h`; until then: `sudo kpeer backup "
+            "FILE`, and copy FILE off this host",
+            "no other member has had a copy of the cluster's backup for %d hours", BACKUP_ALONE_MS / 3600000);
 }
 
 const struct part part_backup = {.settings_changed = follow_settings,

@@ -5,11 +5,11 @@
 #include <sodium.h>
 #include <string.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 void certify_ask(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     uint32_t start = work_acting_start(n);
     if (node_is_master(n) || !start || w->have_ticket ||
         (w->ticket_nonce && start == w->ticket_start && n->now_ms < w->ticket_asked_ms + WORK_TICKET_WAIT_MS))
@@ -21,25 +21,14 @@ void certify_ask(struct node *n)
 
 void certify_use_ticket(struct node *n, struct step *s)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     memcpy(s->token, w->ticket.token, sizeof s->token);
     w->have_ticket = false;
     w->ticket_used_nonce = w->ticket.nonce;
     sodium_memzero(&w->ticket, sizeof w->ticket);
 }
 
-/* The request stands until the step has ended: the master takes the token back when it does not. */
-uint32_t certify_run(struct node *n)
-{
-    struct work *w = &n->work;
-    if (!w->have_ticket || !w->joined[0])
-        return 0;
-    struct step s = work_step(n, STEP_CERTIFY);
-    certify_use_ticket(n, &s);
-    return out_run(n, &part_health, &s, &n->me->id, 0);
-}
-
 void certify_end(struct node *n)
 {
-    n->work.ticket_nonce = 0;
+    n->work->ticket_nonce = 0;
 }

@@ -1,8 +1,6 @@
-#include "protocol/node/conditions.h"
-
 #include <string.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/main_state.h"
 
 enum { MS_PER_S = 1000, LASTED_S = 30, RETRY_MS = 60000, RENEW_MS = 1800000 /* Events last an hour */ };
 
@@ -91,14 +89,14 @@ void conditions_publish(struct node *n, const struct conditions *list)
 
 static void end_recording(struct node *n, const struct running *run, const struct step_result *r)
 {
-    n->recorder.step = 0;
-    n->recorder.again_ms = run->started_ms + (r->code || r->text[0] ? RETRY_MS : RENEW_MS);
+    n->recorder->step = 0;
+    n->recorder->again_ms = run->started_ms + (r->code || r->text[0] ? RETRY_MS : RENEW_MS);
 }
 
 void conditions_record(struct node *n, const struct conditions *list)
 {
     static const struct part part_recorder = {.result = end_recording};
-    struct recorder *r = &n->recorder;
+    struct recorder *r = n->recorder;
     struct conditions lasting = {.count = 0};
     uint8_t blob[2 * sizeof lasting];
     struct step step = {.kind = STEP_NODE_EVENTS, .blob = blob};

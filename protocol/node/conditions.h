@@ -29,9 +29,4 @@ void conditions_publish(struct node *n, const struct conditions *list);
 /* EV_CONDITIONS: records them as Events of this host's Node. The acting master adds those of the cluster. */
 void conditions_record(struct node *n, const struct conditions *list);
 
-struct recorder {
-    uint64_t digest, again_ms; /* of the last list, and when its Events are renewed */
-    uint32_t step;
-};
-
 #endif

@@ -1,8 +1,6 @@
-#include "protocol/node/disk.h"
-
 #include <string.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/health_state.h"
 
 enum { FIELDS_MAX = 16 };
 
@@ -12,9 +10,9 @@ static const struct schema warning_schema =
 
 void disk_note(struct node *n, const struct disk_usage *usage)
 {
-    if (strcmp(n->disk.warning, usage->warning) != 0)
+    if (strcmp(n->disk->usage.warning, usage->warning) != 0)
         further_publish(n, STATEMENT_DISK, &warning_schema, usage);
-    n->disk = *usage;
+    n->disk->usage = *usage;
 }
 
 void disk_warning_of(const struct node *n, const struct member *m, char out[static DISK_WARNING_BYTES])

@@ -5,7 +5,7 @@
  */
 #include <string.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/apps_state.h"
 #include "protocol/wire/apps.h"
 
 #define RETRY_MS    500 /* doubled after each failure; the API may be failing over */
@@ -13,8 +13,8 @@
 
 static bool is_acting(const struct node *n)
 {
-    return n->cfg.apps && !n->stopped && n->committed && node_is_acting(n) && n->work.ready_told &&
-           n->work.leaving == LEAVE_NONE && !n->master.step;
+    return n->cfg.apps && !n->stopped && n->committed && node_is_acting(n) && work_is_ready(n) &&
+           work_leaving(n) == LEAVE_NONE && !succeed_is_busy(n);
 }
 
 static bool is_node(const struct node *n, const struct member *m)
@@ -44,7 +44,7 @@ static size_t put_hosts(const struct node *n, struct pack_writer *w, bool failed
 
 static void begin_check(struct node *n)
 {
-    struct failover *f = &n->failover;
+    struct failover *f = n->failover;
     struct pack_writer w;
 
     f->check_ms = UINT64_MAX;
@@ -68,13 +68,13 @@ static void begin_check(struct node *n)
 
 static void failover_recheck(struct node *n)
 {
-    n->failover.check_ms = 0;
-    n->failover.failures = 0;
+    n->failover->check_ms = 0;
+    n->failover->failures = 0;
 }
 
 static void failover_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct failover *f = &n->failover;
+    struct failover *f = n->failover;
     uint64_t pause_ms = r->code ? (uint64_t)RETRY_MS << f->failures : (uint64_t)r->repeat.again_s * 1000;
 
     (void)run;
@@ -88,15 +88,15 @@ static void failover_tick(struct node *n)
 {
     if (!is_acting(n)) {
         failover_recheck(n); /* once this host acts */
-        n->failover.has_majority = false;
-    } else if (!n->failover.step && n->now_ms >= n->failover.check_ms) {
+        n->failover->has_majority = false;
+    } else if (!n->failover->step && n->now_ms >= n->failover->check_ms) {
         begin_check(n);
     }
 }
 
 static uint64_t failover_wake(struct node *n)
 {
-    return is_acting(n) && !n->failover.step ? n->failover.check_ms : UINT64_MAX;
+    return is_acting(n) && !n->failover->step ? n->failover->check_ms : UINT64_MAX;
 }
 
 static void follow_member(struct node *n, const struct member *m, enum member_state was)

@@ -1,24 +1,24 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/apps_state.h"
 
 #define RETRY_MS 5000
 
 static bool is_member(const struct node *n)
 {
-    return n->cfg.apps && !n->cfg.dry_run && !n->stopped && !n->keys.evicted && n->committed &&
-           n->work.joined[0] && n->work.leaving == LEAVE_NONE && n->address[0];
+    return n->cfg.apps && !n->cfg.dry_run && !n->stopped && !n->evicted && n->committed &&
+           work_is_member(n) && n->address[0];
 }
 
 static bool is_wanted(const struct node *n)
 {
-    return is_member(n) && (n->floating.published || (n->cfg.floating && node_is_master(n)));
+    return is_member(n) && (n->floating->published || (n->cfg.floating && node_is_master(n)));
 }
 
 static void begin_step(struct node *n)
 {
-    struct floating *f = &n->floating;
+    struct floating *f = n->floating;
     struct step s = work_step(n, STEP_FLOATING);
 
     memcpy(f->address, n->address, sizeof f->address);
@@ -29,7 +29,7 @@ static void begin_step(struct node *n)
 
 static void floating_tick(struct node *n)
 {
-    struct floating *f = &n->floating;
+    struct floating *f = n->floating;
 
     if (!f->step) {
         if (is_wanted(n) && n->now_ms >= f->retry_ms)
@@ -42,7 +42,7 @@ static void floating_tick(struct node *n)
 
 static uint64_t floating_wake(struct node *n)
 {
-    return !n->floating.step && is_wanted(n) ? n->floating.retry_ms : UINT64_MAX;
+    return !n->floating->step && is_wanted(n) ? n->floating->retry_ms : UINT64_MAX;
 }
 
 /* The text is "PHASE: value", or the phase alone. */
@@ -56,7 +56,7 @@ static void take_field(const char *text, const char *phase, char *field, size_t 
 
 static void floating_progress(struct node *n, uint32_t step, const char *text)
 {
-    struct floating_status *s = &n->floating.status;
+    struct floating_status *s = &n->floating->status;
 
     (void)step;
     take_field(text, FLOATING_PHASE_VIRTUAL_IP, s->virtual_ip, sizeof s->virtual_ip);
@@ -66,7 +66,7 @@ static void floating_progress(struct node *n, uint32_t step, const char *text)
 
 static void floating_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct floating *f = &n->floating;
+    struct floating *f = n->floating;
 
     (void)run;
     f->step = 0;
@@ -78,26 +78,31 @@ static void floating_result(struct node *n, const struct running *run, const str
 
 void floating_show(const struct node *n, struct node_status *out)
 {
-    out->floating = n->floating.status;
+    out->floating = n->floating->status;
 }
 
 static void list_conditions(const struct node *n, struct conditions *list)
 {
-    if (n->floating.status.problem[0])
+    if (n->floating->status.problem[0])
         conditions_add(list, HOST_CONDITION("floating-addresses", CONDITION_AGENT, SEVERITY_WARNING),
-                       "for details: `sudo journalctl -u kpeer -n 50`", "%s", n->floating.status.problem);
+                       "for details: `sudo journalctl -u kpeer -n 50`", "%s", n->floating->status.problem);
 }
 
 /* A master publishes the addresses when its step starts. */
 static void follow_settings(struct node *n, const char *keys)
 {
-    struct floating *f = &n->floating;
+    struct floating *f = n->floating;
 
     if (!f->step || !node_is_master(n) || (!strstr(keys, "virtual_ip") && !strstr(keys, "load_balancer_ips")))
         return;
     f->canceled = f->published = true;
     f->retry_ms = 0;
     out_cancel(n, f->step);
+}
+
+void floating_note(struct node *n, const struct step_result *r)
+{
+    n->floating->published |= r->floating;
 }
 
 const struct part part_floating = {.settings_changed = follow_settings,

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "protocol/base/fault.h"
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 #define RETURN_MS 30000 /* nobody may have spoken for so long under an identity that is taken back */
 #define TELL_MS   10000 /* its holder is heard by then, if it is there */
@@ -35,27 +35,27 @@ static bool is_copy(const struct node *n)
 
 static bool is_known_copy(const struct node *n)
 {
-    return peer_id_equal(&n->home.copy_of, &n->cfg.former.id);
+    return peer_id_equal(&n->clones->home.copy_of, &n->cfg.former.id);
 }
 
 /* What Kubernetes is here belongs to the other host: two kubelets must not play one Node. */
 static void take_away(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (!is_known_copy(n)) {
         if (!is_copy(n))
             return;
-        n->home.copy_of = n->cfg.former.id;
+        n->clones->home.copy_of = n->cfg.former.id;
         home_keep(n);
     }
-    w->need_reset |= !n->copy_cleaned;
-    n->copy_cleaned = true;
+    w->need_reset |= !n->clones->copy_cleaned;
+    n->clones->copy_cleaned = true;
 }
 
 bool former_is_undecided(const struct node *n)
 {
     const struct former *f = &n->cfg.former;
-    return !peer_id_is_zero(&f->id) && f->home.master && !is_known_copy(n) && !is_settled(&n->work);
+    return !peer_id_is_zero(&f->id) && f->home.master && !is_known_copy(n) && !is_settled(n->work);
 }
 
 bool former_is_missed(const struct node *n)
@@ -78,7 +78,7 @@ static bool may_return(const struct node *n)
 
 static void former_tick(struct node *n)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     bool joins = w->main_step && w->main_kind == STEP_JOIN;
     if (n->stopped || peer_id_is_zero(&n->cfg.former.id) || is_settled(w) || joins || w->leaving)
         return;

@@ -3,7 +3,7 @@
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/check.h"
-#include "protocol/node/state.h"
+#include "protocol/node/masters_state.h"
 
 /* The set that will found, or those who would be in it. */
 static void node_check_group(struct node *n)
@@ -28,14 +28,9 @@ static void node_check_group(struct node *n)
         id[count] = &m->id;
         host[count++] = (struct check_host){&m->profile, m->clock_offset_ms, m->self || m->heard, false};
     }
-    n->work.group_digest = check_config_digest(host, count);
     bool green = check_group(host, count, n->formation.constituted, &fault) && network_check(n, &fault);
-    if (!work_block(n, &fault, green || settings_may_resolve(n, &fault)))
-        return;
-    n->formation_stale = true;
-    n->work.blocked_count = 0;
-    for (size_t i = 0; i < fault.host_count && i < CHECK_NAMED_MAX && i < STATUS_HOSTS_MAX; i++)
-        n->work.blocked_host[n->work.blocked_count++] = *id[fault.host[i]];
+    work_take_group_check(n, &fault, green || settings_may_resolve(n, &fault), id,
+                          check_config_digest(host, count));
 }
 
 static void tell_formation(struct node *n, uint32_t done)
@@ -79,7 +74,8 @@ static void commit_if_decided(struct node *n, const struct formation_input *in)
 static bool formation_waits(const struct node *n)
 {
     return n->alive_count > SMALL_GROUP && n->hears &&
-           n->now_ms < n->formed_ms + node_pause_ms(n, FORMATION_GAP_MS) && n->now_ms < n->formation_ms;
+           n->now_ms < n->forming->formed_ms + node_pause_ms(n, FORMATION_GAP_MS) &&
+           n->now_ms < n->forming->formation_ms;
 }
 
 /* Formation depends on what changed since it ran, and on time only as far as it said so. */
@@ -88,27 +84,28 @@ static bool formation_due(struct node *n)
     if (formation_waits(n))
         return false;
     node_check_group(n);
-    return n->formation_stale || n->now_ms >= n->formation_ms || work_able(n) != n->was_able;
+    return n->formation_stale || n->now_ms >= n->forming->formation_ms ||
+           work_able(n) != n->forming->was_able;
 }
 
 /* Formation runs until nothing changes: a vote may elect at once in a group of one. */
 static void run_formation(struct node *n)
 {
-    if ((n->committed && !FAULT(ELECTS_AFTER_COMMIT)) || n->work.leaving)
+    if ((n->committed && !FAULT(ELECTS_AFTER_COMMIT)) || work_leaving(n))
         return;
     if (!formation_due(n))
         return;
     n->formation_stale = false;
-    n->formation_ms = 0;
-    n->formed_ms = n->now_ms;
-    n->was_able = work_able(n);
+    n->forming->formation_ms = 0;
+    n->forming->formed_ms = n->now_ms;
+    n->forming->was_able = work_able(n);
     for (int i = 0; i < 4; i++) {
         struct formation_input in = node_formation_input(n);
         uint32_t done = formation_tick(&n->formation, &in);
         if (done & (FORMATION_BOUND | FORMATION_CONSTITUTED | FORMATION_RELEASED))
             n->group_checked = false;
         if (done & FORMATION_RELEASED)
-            n->work.proposed = false; /* nobody can carry it forward any more */
+            work_released(n);
         if (done & FORMATION_PROMISED) {
             if (FAULT(TOLD_BEFORE_STORED))
                 net_publish_ballot(n);
@@ -134,34 +131,27 @@ static void run_formation(struct node *n)
 static void forming_tick(struct node *n)
 {
     run_formation(n);
-    n->formed_count = n->statement_count;
-}
-
-/* Our own new profile or ballot may be what was missing, and once there is a cluster there is other work. */
-static void forming_end(struct node *n)
-{
-    net_publish_profile(n);
-    if (n->statement_count != n->formed_count)
-        run_formation(n);
-    if (n->committed && !n->was_committed)
-        work_tick(n);
-    net_publish_profile(n);
+    n->forming->formed_count = n->statement_count;
 }
 
 static uint64_t forming_wake(struct node *n)
 {
     uint64_t at = UINT64_MAX;
-    if (n->committed || n->work.leaving)
+    if (n->committed || work_leaving(n))
         return at;
     if (formation_waits(n)) {
-        at = n->formed_ms + node_pause_ms(n, FORMATION_GAP_MS);
-    } else if (n->formation_ms <= n->now_ms || n->formation_stale) {
+        at = n->forming->formed_ms + node_pause_ms(n, FORMATION_GAP_MS);
+    } else if (n->forming->formation_ms <= n->now_ms || n->formation_stale) {
         struct formation_input in = node_formation_input(n);
-        n->formation_ms = formation_wake(&n->formation, &in);
+        n->forming->formation_ms = formation_wake(&n->formation, &in);
     }
-    return at < n->formation_ms ? at : n->formation_ms;
+    return at < n->forming->formation_ms ? at : n->forming->formation_ms;
+}
+
+void forming_repeat(struct node *n)
+{
+    if (n->statement_count != n->forming->formed_count)
+        run_formation(n);
 }
 
 const struct part part_forming = {.tick = forming_tick, .wake = forming_wake, .evicted = true};
-
-const struct part part_forming_end = {.tick = forming_end};

@@ -1,5 +1,5 @@
 /* The members as formation sees them. */
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 /* Who is alive and not known yet may be in a cluster already: a moment is given to learn that. */
 #define UNKNOWN_MS 15000
@@ -19,7 +19,7 @@ struct formation_input node_formation_input(struct node *n)
         const struct member *m = n->member[i];
         const struct outline *o = &m->outline;
         bool profile = m->has_profile;
-        n->peers[i] = (struct formation_peer){
+        n->work->peers[i] = (struct formation_peer){
             .id = m->id,
             .alive = node_lives(m),
             .left = m->state == STATE_LEFT,
@@ -38,12 +38,12 @@ struct formation_input node_formation_input(struct node *n)
     return (struct formation_input){.now_ms = n->now_ms,
                                     .me = n->me,
                                     .group_id = n->group_id,
-                                    .peer = n->peers,
+                                    .peer = n->work->peers,
                                     .peer_count = n->member_count,
                                     .expect = n->expected,
                                     .lone = n->cfg.pinned || n->cfg.expect == 1,
-                                    .checks_green = n->work.blocked[0] == '\0',
-                                    .abstains = n->network.unanswered,
+                                    .checks_green = n->work->blocked[0] == '\0',
+                                    .abstains = n->network->unanswered,
                                     .unknown_until_ms = unknown_until_ms,
                                     .settle_ms = n->cfg.settle_ms,
                                     .lease_ms = n->cfg.lease_ms};

@@ -1,8 +1,6 @@
-#include "protocol/node/forward.h"
-
 #include <stdio.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 
 #define CHANGE_MS     20000 /* from the last reply */
 #define KUBECONFIG_MS 15000
@@ -10,8 +8,8 @@
 static void begin_call(struct node *n, uint64_t request, const struct rpc *rpc, uint64_t timeout_ms)
 {
     for (size_t i = 0; i < PENDING_MAX; i++)
-        if (!n->pending[i].rpc.number) {
-            rpc_begin(n, &n->pending[i], rpc, request, timeout_ms);
+        if (!n->forward->pending[i].rpc.number) {
+            rpc_begin(n, &n->forward->pending[i], rpc, request, timeout_ms);
             return;
         }
     out_reply(n, request, KPEER_ELIMIT, "too many requests are waiting", "run the command again in a minute");
@@ -19,15 +17,15 @@ static void begin_call(struct node *n, uint64_t request, const struct rpc *rpc, 
 
 void forward_change(struct node *n, uint64_t request, const struct rpc *rpc)
 {
-    if (!n->committed || !n->work.joined[0] || n->work.leaving || n->cfg.dry_run) {
+    if (!n->committed || !work_is_member(n) || n->cfg.dry_run) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
                   "to see what it is waiting for: `sudo kpeer status`");
         return;
     }
     for (size_t i = 0; i < PENDING_MAX; i++)
-        if (n->pending[i].rpc.kind != RPC_KUBECONFIG)
-            out_reply(n, rpc_end(&n->pending[i]), KPEER_ECANCELED, "another user has since made a request",
-                      "");
+        if (n->forward->pending[i].rpc.kind != RPC_KUBECONFIG)
+            out_reply(n, rpc_end(&n->forward->pending[i]), KPEER_ECANCELED,
+                      "another user has since made a request", "");
     begin_call(n, request, rpc, CHANGE_MS);
 }
 
@@ -44,11 +42,11 @@ uint64_t forward_take(struct node *n, const struct member *from, uint64_t number
                       const struct rpc_reply *reply)
 {
     for (size_t i = 0; i < PENDING_MAX; i++) {
-        if (!rpc_awaits(&n->pending[i], number) || !peer_id_equal(&from->id, &n->acting.id))
+        if (!rpc_awaits(&n->forward->pending[i], number) || !peer_id_equal(&from->id, &n->acting.id))
             continue;
         if (reply->done)
-            return rpc_end(&n->pending[i]);
-        n->pending[i].until_ms = n->now_ms + CHANGE_MS;
+            return rpc_end(&n->forward->pending[i]);
+        n->forward->pending[i].until_ms = n->now_ms + CHANGE_MS;
     }
     return 0;
 }
@@ -62,10 +60,11 @@ static void forward_tick(struct node *n)
 {
     char text[128];
     for (size_t i = 0; i < PENDING_MAX && !n->stopped; i++) {
-        if (!n->pending[i].rpc.number || rpc_repeat(n, &n->pending[i], node_member(n, &n->acting.id)))
+        if (!n->forward->pending[i].rpc.number ||
+            rpc_repeat(n, &n->forward->pending[i], node_member(n, &n->acting.id)))
             continue;
         (void)snprintf(text, sizeof text, "the master %s does not answer", n->acting.name);
-        out_reply(n, rpc_end(&n->pending[i]), KPEER_ETIMEOUT, text,
+        out_reply(n, rpc_end(&n->forward->pending[i]), KPEER_ETIMEOUT, text,
                   "check whether it is alive: `sudo kpeer members`; if it has an older kpeer, run the same "
                   "command there");
     }
@@ -75,8 +74,8 @@ static uint64_t forward_wake(struct node *n)
 {
     uint64_t at = UINT64_MAX;
     for (size_t i = 0; i < PENDING_MAX; i++)
-        if (rpc_wake(&n->pending[i]) < at)
-            at = rpc_wake(&n->pending[i]);
+        if (rpc_wake(&n->forward->pending[i]) < at)
+            at = rpc_wake(&n->forward->pending[i]);
     return at;
 }
 

@@ -15,8 +15,6 @@ struct further {
     bool early;          /* a message came before the cluster's record: ask again for what was skipped */
 };
 
-extern const struct part part_further;
-
 /* Signs a statement of a kind from STATEMENT_FURTHER on, keeps it and tells it; `subject` may be NULL. */
 void further_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
                    const uint8_t *payload, size_t bytes);
@@ -28,8 +26,18 @@ const struct gossip_item *further_current(const struct node *n, const struct mem
                                           enum statement_kind kind);
 /* Tells all that something is new, the list of masters perhaps. */
 void further_push(struct node *n);
-void further_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
 /* A connection with it is kept from now on. */
 void further_introduce(struct node *n, struct member *m);
+
+/* ---- for further_sync.c ---- */
+
+#define FURTHER_FIELDS 5
+
+bool further_exist(const struct node *n);
+bool further_may_send(const struct node *n, const struct member *m);
+void further_send(struct node *n, struct member *to, const struct gossip_item *const *item, size_t count,
+                  bool summary);
+void further_spread(struct node *n, const struct gossip_item *item, const struct member *except, size_t most);
+void further_note_change(struct node *n);
 
 #endif

@@ -8,8 +8,7 @@
 #include "protocol/base/mem.h"
 #include "protocol/check/check.h"
 #include "protocol/check/probe.h"
-#include "protocol/node/disk.h"
-#include "protocol/node/state.h"
+#include "protocol/node/health_state.h"
 
 #define SURE_LOOKS     2
 #define ASKED_LOOKS    6
@@ -32,8 +31,8 @@ bool health_is_disturbed(const struct node *n)
 
 static bool is_watched(const struct node *n)
 {
-    return n->cfg.health_ms && !n->stopped && n->committed && n->work.joined[0] && n->address[0] &&
-           n->work.leaving == LEAVE_NONE && !n->keys.evicted;
+    return n->cfg.health_ms && !n->stopped && n->committed && work_has_joined(n) && n->address[0] &&
+           work_leaving(n) == LEAVE_NONE && !n->evicted;
 }
 
 static uint64_t soon_ms(const struct node *n)
@@ -51,7 +50,7 @@ bool health_is_lost(const struct health *h)
 
 bool health_is_pending(const struct node *n)
 {
-    return is_watched(n) && !n->health.passed;
+    return is_watched(n) && !n->health->passed;
 }
 
 static bool is_of_apps(const char *check)
@@ -59,9 +58,9 @@ static bool is_of_apps(const char *check)
     return (probe_find(check)->flags & PROBE_APPS) != 0;
 }
 
-bool health_spares_node(const struct health *h)
+bool health_spares_node(const struct node *n)
 {
-    return !h->check[0] || is_of_apps(h->check);
+    return !n->health->check[0] || is_of_apps(n->health->check);
 }
 
 /* A restart of pods does not help one that fails for a reason of its own. */
@@ -76,13 +75,13 @@ static bool is_cause_known(const struct node *n)
     for (size_t i = 0; i < n->member_count; i++)
         if (node_lives(n->member[i]) && health_report_of(n, n->member[i], &report) && report.cause[0])
             return true;
-    return n->health.cause[0];
+    return n->health->cause[0];
 }
 
 /* How long the present fault may last before this host has failed. */
 static uint64_t tolerance_ms(const struct node *n)
 {
-    const struct health *h = &n->health;
+    const struct health *h = n->health;
     uint64_t usual_ms = n->cfg.health_ms;
     if (!h->passed && is_of_apps(h->check))
         return usual_ms * (is_cause_known(n) ? FAILING_TIMES : STARTING_TIMES);
@@ -96,7 +95,7 @@ static uint64_t tolerance_ms(const struct node *n)
 
 static void forget_fault(struct node *n)
 {
-    struct health *h = &n->health;
+    struct health *h = n->health;
     if (health_is_lost(h))
         out_text(out_event(n, EVENT_HEALTH_BACK, &n->me->id), "%s", h->told);
     h->check[0] = h->error[0] = h->hint[0] = h->cause[0] = '\0';
@@ -108,7 +107,7 @@ static void forget_fault(struct node *n)
 /* `cause` and `next` may be empty. */
 static void note_fault(struct node *n, const struct finding *f, const char *cause, const char *next)
 {
-    struct health *h = &n->health;
+    struct health *h = n->health;
     bool same = strcmp(h->check, f->check) == 0, told = health_is_lost(h);
     if (!h->check[0] || is_of_apps(h->check) != is_of_apps(f->check) ||
         (!same && !cause[0] && probe_is(h->check, PROBE_ETCD)))
@@ -136,7 +135,7 @@ static void note_fault(struct node *n, const struct finding *f, const char *caus
 /* Before a fault fails the host it is reported as what the host waits for, unless it is just a slow start. */
 static void publish_fault(struct node *n)
 {
-    const struct health *h = &n->health;
+    const struct health *h = n->health;
     struct health_report report;
     uint64_t quiet_ms = (uint64_t)n->cfg.health_ms * (h->cause[0] ? 1 : STARTING_TIMES) / 2;
     bool lasts = health_is_lost(h) || h->asked || (!h->passed && n->now_ms >= h->since_ms + quiet_ms);
@@ -146,21 +145,22 @@ static void publish_fault(struct node *n)
         mem_copy_text(report.text, sizeof report.text, h->error);
         mem_copy_text(report.cause, sizeof report.cause, h->cause);
         mem_clip_text(report.next, sizeof report.next, h->hint);
-        report.node_works = is_of_apps(h->check) && n->work.ready_told && !work_failed(&n->work);
+        report.node_works = is_of_apps(h->check) && work_is_ready(n) && !work_failed(n);
     }
-    health_publish(n, &report);
+    if (mem_put(&n->health->report, &report, sizeof report))
+        health_publish(n, &report);
 }
 
 /* A fault of the whole cluster should show as one, and end as one. */
 static void health_heard(struct node *n, const struct statement *s)
 {
-    if (s->kind == STATEMENT_HEALTH && n->health.look_ms > soon_ms(n))
-        n->health.look_ms = soon_ms(n);
+    if (s->kind == STATEMENT_HEALTH && n->health->look_ms > soon_ms(n))
+        n->health->look_ms = soon_ms(n);
 }
 
 void health_clock(struct node *n, int64_t wall_ms)
 {
-    struct health *h = &n->health;
+    struct health *h = n->health;
     int64_t offset_ms = wall_ms - (int64_t)n->now_ms, moved_ms = offset_ms - h->wall_offset_ms;
     bool jumped = h->wall_offset_ms && (moved_ms > CLOCK_SET_MS || moved_ms < -CLOCK_SET_MS);
     h->wall_offset_ms = offset_ms;
@@ -201,7 +201,7 @@ static bool counts_here(const struct node *n, const struct finding *f)
     if (probe_is(f->check, PROBE_ETCD))
         return node_is_master(n);
     if (probe_is(f->check, PROBE_NAME_SERVER))
-        return n->health.named;
+        return n->health->named;
     if (!probe_is(f->check, PROBE_API) || node_is_master(n))
         return true;
     const struct member *master = node_member(n, &n->acting.id);
@@ -229,7 +229,7 @@ static bool note_findings(const struct node *n, const struct step_result *r, str
     bool is_new = false;
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
         struct health_warning each = {r->findings[i], false, n->now_ms};
-        if (!is_wanted(&n->health, &each.finding) || found.count == HEALTH_WARNINGS_MAX)
+        if (!is_wanted(n->health, &each.finding) || found.count == HEALTH_WARNINGS_MAX)
             continue;
         for (const struct health_warning *old = list->item; old < list->item + list->count; old++)
             if (strcmp(old->finding.check, each.finding.check) == 0) {
@@ -247,7 +247,7 @@ static bool note_findings(const struct node *n, const struct step_result *r, str
  * may be slow, or a user may be replacing a component. True: a new finding awaits confirmation. */
 static bool note_warnings(struct node *n, const struct step_result *r)
 {
-    struct health *h = &n->health;
+    struct health *h = n->health;
     if (h->damage.count && h->check[0] && h->seen < SURE_LOOKS)
         return false; /* the new fault may hide the damage, and is not reported yet */
     bool is_new = note_findings(n, r, &h->damage, is_damage, health_is_lost(h) ? 0 : n->cfg.health_ms / 2);
@@ -263,27 +263,27 @@ static bool note_warnings(struct node *n, const struct step_result *r)
 static void judge_findings(struct node *n, const struct step_result *r)
 {
     struct finding clock;
-    bool probed = n->health.of_proven;
+    bool probed = n->health->of_proven;
     if (find_clock(n, &clock)) {
         note_fault(n, &clock, "", "");
         return;
     }
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++)
         if (r->findings[i].level == FINDING_RED && probe_is(r->findings[i].check, PROBE_API)) {
-            masters_way_avoid(n);
+            masters_way_avoid(n, NULL);
             probed = false;
         }
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
         const struct finding *f = &r->findings[i];
         bool is_dns = probe_is(f->check, PROBE_NAME_SERVER);
-        n->health.named |= f->level == FINDING_GREEN && is_dns;
+        n->health->named |= f->level == FINDING_GREEN && is_dns;
         if (counts_here(n, f)) {
             note_fault(n, f, is_dns ? "" : r->text, is_dns ? "" : r->hint);
             return;
         }
     }
     forget_fault(n);
-    n->health.passed |= probed;
+    n->health->passed |= probed;
 }
 
 /* ---- looking and mending ---- */
@@ -298,13 +298,13 @@ static uint64_t pause_ms(uint32_t repairs)
 /* By the probe pod's address, or this host's own until the Node was proven. */
 static void run_step(struct node *n, enum step_kind kind)
 {
-    struct health *h = &n->health;
+    struct health *h = n->health;
     struct step s = {.kind = kind};
-    const char *pod = h->pod_address[0] ? h->pod_address : n->work.pod_address;
+    const char *pod = h->pod_address[0] ? h->pod_address : work_pod_address(n);
     memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
     memcpy(s.address, n->address, sizeof s.address);
-    memcpy(s.pod_address, n->work.ready_told && pod[0] ? pod : n->address, sizeof s.pod_address);
-    h->of_proven = n->work.ready_told;
+    memcpy(s.pod_address, work_is_ready(n) && pod[0] ? pod : n->address, sizeof s.pod_address);
+    h->of_proven = work_is_ready(n);
     h->began_ms = n->now_ms;
     h->step = out_run(n, &part_health, &s, &n->me->id, 0);
 }
@@ -319,12 +319,12 @@ static bool is_other_fault(const struct health *h)
  * check each time, so automatic repairs wait for the second attempt. */
 static bool is_import_repeated(const struct node *n)
 {
-    return n->images.step && n->images.attempts;
+    return n->images->step && n->images->attempts;
 }
 
 static void ask_repair(struct node *n)
 {
-    struct health *h = &n->health;
+    struct health *h = n->health;
     mem_clip_text(h->repaired, sizeof h->repaired, h->error);
     h->recovered = false;
     h->repair_asked = false;
@@ -336,7 +336,7 @@ static void ask_repair(struct node *n)
  * them when it is ready. True: the step has begun. */
 static bool update_registries(struct node *n, const struct step_result *r)
 {
-    struct health *h = &n->health;
+    struct health *h = n->health;
     struct step s = {.kind = STEP_CONFIGURE,
                      .record = n->cluster_blob,
                      .record_bytes = n->cluster_bytes,
@@ -355,10 +355,20 @@ static bool update_registries(struct node *n, const struct step_result *r)
     return h->step != 0;
 }
 
+/* The request stands until the step has ended: the master takes the token back when it does not. */
+static uint32_t certify_run(struct node *n)
+{
+    if (!work_has_ticket(n) || !work_has_joined(n))
+        return 0;
+    struct step s = work_step(n, STEP_CERTIFY);
+    certify_use_ticket(n, &s);
+    return out_run(n, &part_health, &s, &n->me->id, 0);
+}
+
 static void health_tick(struct node *n)
 {
-    struct health *h = &n->health;
-    if (!n->work.ready_told) {
+    struct health *h = n->health;
+    if (!work_is_ready(n)) {
         h->passed = h->of_proven = false;
         h->pod_address[0] = '\0';
     }
@@ -377,7 +387,7 @@ static void health_tick(struct node *n)
         publish_fault(n);
         return;
     }
-    if (n->work.ready_told && !h->of_proven && !health_is_disturbed(n))
+    if (work_is_ready(n) && !h->of_proven && !health_is_disturbed(n))
         h->look_ms = n->now_ms; /* `kpeer up` waits for this check */
     if (!h->look_ms)
         h->look_ms = soon_ms(n);
@@ -396,7 +406,7 @@ static void health_tick(struct node *n)
 
 static void health_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct health *h = &n->health;
+    struct health *h = n->health;
     if (run->id != h->step)
         return;
     h->step = 0;
@@ -414,12 +424,12 @@ static void health_result(struct node *n, const struct running *run, const struc
         return;
     if (r->health.pod_address[0])
         memcpy(h->pod_address, r->health.pod_address, sizeof h->pod_address);
-    snprintf(n->upkeep.edited, sizeof n->upkeep.edited, "%.*s", (int)r->blob_bytes,
+    snprintf(n->upkeep->edited, sizeof n->upkeep->edited, "%.*s", (int)r->blob_bytes,
              r->blob ? (const char *)r->blob : "");
     if (h->of_proven)
         network_note(n, r);
     if (network_is_awaited(n) && (r->network == STEP_NETWORK_OTHER || r->network == STEP_NETWORK_FLANNEL))
-        n->work.proved = false; /* a pod network has been installed: verify it */
+        work_verify_again(n); /* a pod network has been installed: verify it */
     judge_findings(n, r);
     h->judged_ms = h->began_ms;
     bool has_new_warning = note_warnings(n, r);
@@ -446,7 +456,9 @@ static void health_result(struct node *n, const struct running *run, const struc
 
 void health_retry(struct node *n)
 {
-    struct health *h = &n->health;
+    struct health *h = n->health;
+    work_retry(n);
+    upkeep_retry(n);
     if (health_is_lost(h)) {
         h->asked = true;
         h->repair_asked = n->cfg.fix && can_mend(h);
@@ -462,7 +474,7 @@ void health_retry(struct node *n)
 
 static uint64_t health_wake(struct node *n)
 {
-    return is_watched(n) && !n->health.step && n->health.look_ms ? n->health.look_ms : UINT64_MAX;
+    return is_watched(n) && !n->health->step && n->health->look_ms ? n->health->look_ms : UINT64_MAX;
 }
 
 /* ---- what is shown ---- */
@@ -472,21 +484,21 @@ static void list_conditions(const struct node *n, struct conditions *list)
     if (network_is_awaited(n))
         conditions_add(list, HOST_CONDITION("pod-network", CONDITION_HEALTH, SEVERITY_WARNING),
                        PROBE_INSTALL_NETWORK, PROBE_NO_NETWORK);
-    for (size_t i = 0; i < n->health.warnings.count; i++) {
-        const struct finding *f = &n->health.warnings.item[i].finding;
-        if (n->health.warnings.item[i].confirmed)
+    for (size_t i = 0; i < n->health->warnings.count; i++) {
+        const struct finding *f = &n->health->warnings.item[i].finding;
+        if (n->health->warnings.item[i].confirmed)
             conditions_add(list, HOST_CONDITION(f->check, CONDITION_HEALTH, SEVERITY_WARNING), f->next, "%s",
                            f->detail);
     }
-    disk_list_warning(list, n->disk.warning);
+    disk_list_warning(list, n->disk->usage.warning);
 }
 
 static void follow_settings(struct node *n, const char *keys)
 {
     (void)keys;
-    n->health.update_ms = 0;
-    if (n->health.look_ms)
-        n->health.look_ms = n->now_ms;
+    n->health->update_ms = 0;
+    if (n->health->look_ms)
+        n->health->look_ms = n->now_ms;
 }
 
 const struct part part_health = {.settings_changed = follow_settings,

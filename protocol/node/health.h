@@ -1,56 +1,12 @@
-/* Whether this host's Node is still well, and another certificate for a kubelet whose own has ended. */
+/* Checks of this host and its Node, and the upkeep of its certificates and images. */
 #ifndef KPEER_NODE_HEALTH_H
 #define KPEER_NODE_HEALTH_H
 
-#include "protocol/node/node.h"
+#include "protocol/check/survey.h"
+#include "protocol/node/members.h"
+#include "protocol/node/net.h"
 #include "protocol/node/part.h"
-
-#define HEALTH_WARNINGS_MAX 8
-
-struct health_warning {
-    struct finding finding;
-    bool confirmed; /* by the checks before it */
-    uint64_t since_ms;
-};
-
-struct health_warnings {
-    struct health_warning item[HEALTH_WARNINGS_MAX];
-    size_t count;
-};
-
-/* How this host's Node, and what it stands on, were when last looked at. */
-struct health {
-    uint32_t step;    /* that looks or repairs; 0: none runs */
-    uint64_t look_ms; /* look again then; 0: not settled */
-    char check[32];   /* what is wrong; empty: nothing … */
-    char error[160];  /* … in words … */
-    char hint[ERR_HINT_BYTES];
-    char cause[400];   /* the system pod behind it; may be empty */
-    char told[160];    /* the words of its event: those of `error` may change with its course */
-    uint32_t seen;     /* … and in how many looks in a row */
-    uint64_t since_ms; /* … of which the first ended then */
-    bool tolerated;    /* … and that is not long enough yet for this kind of fault */
-    bool of_proven;    /* the check that runs includes the probes in the pod */
-    bool passed;       /* such a check has passed since the Node was verified */
-    uint64_t began_ms; /* the last check */
-    struct health_warnings warnings;
-    uint64_t judged_ms;            /* the start of the last check that counted */
-    struct health_warnings damage; /* errors of probes with PROBE_DAMAGE */
-    struct health_report report;   /* as last published */
-    bool asked;                    /* the user wants what was told to be mended, and to know how it is then */
-    bool repair_asked;             /* … which has not begun */
-    uint32_t repairs;              /* in a row, of one fault: … */
-    char repaired[64];             /* … the beginning of its words, */
-    bool recovered;                /* … and whether all was well since */
-    uint64_t repair_ms;            /* none before */
-    uint32_t certified;            /* how often the kubelet was to get another certificate … */
-    uint64_t certify_ms;           /* … and not before then once more */
-    uint32_t updates;              /* of the registries, in a row … */
-    uint64_t update_ms;            /* … and when the next one is allowed */
-    bool named;                    /* a name server has answered in this run */
-    int64_t wall_offset_ms;        /* our wall clock, less the other one */
-    char pod_address[STEP_ADDRESS_BYTES]; /* of the probe pod, if it was started anew since the proof */
-};
+#include "protocol/node/rpc.h"
 
 extern const struct part part_health;
 
@@ -59,8 +15,6 @@ extern const struct part part_health;
 void health_retry(struct node *n); /* the user wants it mended, and to know how it is then */
 /* Our wall clock is at `wall_ms`. Where it was set, those of the others are as much further from it. */
 void health_clock(struct node *n, int64_t wall_ms);
-/* Something is wrong, and told; or was, and a repair that the user asked for is under way. */
-bool health_is_lost(const struct health *h);
 
 /* Pods, Services and DNS have not been seen to work yet: this host is not ready. */
 bool health_is_pending(const struct node *n);
@@ -68,26 +22,87 @@ bool health_is_pending(const struct node *n);
 /* Whether a step or an operation is changing Kubernetes on this host. */
 bool health_is_disturbed(const struct node *n);
 /* The fault, if there is one, leaves the Node working. */
-bool health_spares_node(const struct health *h);
+bool health_spares_node(const struct node *n);
 
-/* ---- health_report.c ---- */
+/* ---- health_status.c ---- */
 
-/* Sends it to the others, if it has changed. All unused bytes must be zero. */
-void health_publish(struct node *n, const struct health_report *report);
-/* A statement's payload. False: it is malformed. */
-bool health_report_decode(const uint8_t *payload, size_t bytes, struct health_report *out);
-/* False, and *out empty: it has none. */
-bool health_report_of(const struct node *n, const struct member *m, struct health_report *out);
-/* It is ready, or would be without a fault of Services or DNS. */
-bool health_node_works(const struct node *n, const struct member *m);
+/* The errors of this host itself, causes first. `upgrade` is that of a stopped upgrade, or has code 0. */
+void status_own_error(const struct node *n, const struct rpc_reply *upgrade, struct node_status *out);
+void health_show(const struct node *n, struct node_status *out);
+void health_update_phase(struct node *n);
+void health_check_now(struct node *n);
+/* The result of a check that began at `since_ms` or later. Not done: the host is neither ready nor failed. */
+struct rpc_reply health_verdict(struct node *n, uint64_t since_ms);
+/* Damage with which this host would not come back from a reboot; NULL: none. */
+const char *health_boot_obstacle(const struct node *n);
 
-/* ---- certify.c ---- */
+/* ---- recheck.c. The conditions from preflight checks. A member repeats the checks, so each lasts until its
+ * check passes. */
 
-void certify_ask(struct node *n); /* a ticket, which is told in certify_run's time */
-/* Uses it; the id of the step, or 0 while there is none. */
-uint32_t certify_run(struct node *n);
-/* The same for a step of another part. */
-void certify_use_ticket(struct node *n, struct step *s);
-void certify_end(struct node *n); /* no ticket is needed any more */
+enum { RECHECK_FINDINGS_MAX = 16 };
+
+extern const struct part part_recheck;
+/* Takes the result of any step that ran the preflight checks. */
+void recheck_note(struct node *n, const struct step_result *r);
+
+/* EV_RECHECK. Answered after a new run, or at once if the checks cannot run now. */
+void recheck_request(struct node *n, uint64_t request);
+
+/* ---- disk.c. Filling disks: each member publishes its warning, so that `kpeer status` shows it on every
+ * host. */
+
+/* Takes the result of this host's health check. */
+void disk_note(struct node *n, const struct disk_usage *usage);
+
+/* Empty if the member has no warning, or does not run. */
+void disk_warning_of(const struct node *n, const struct member *m, char out[static DISK_WARNING_BYTES]);
+
+/* ---- upkeep.c. Certificates that last. */
+
+extern const struct part part_upkeep;
+void upkeep_retry(struct node *n);     /* the user wants what failed to be tried again */
+void upkeep_look_soon(struct node *n); /* a kubeconfig may be installed in a moment */
+/* The master's kubeconfig has come, or an error instead. */
+void upkeep_kubeconfig(struct node *n, int code, const uint8_t *bytes, size_t bytes_n);
+void upkeep_show(const struct node *n, struct node_status *out);
+void upkeep_show_error(const struct node *n, struct node_status *out);
+
+/* ---- images.c. When this host synchronizes its loaded images: when its health check finds work, and when a
+ * member says that the list has changed. The list itself is in Kubernetes, and only the executor reads it. */
+
+extern const struct part part_images;
+/* A user has changed the list. */
+void images_announce(struct node *n, uint64_t request);
+void images_serve(struct node *n, struct member *from, const struct rpc *rpc);
+
+/* Takes the result of a health check. */
+void images_note(struct node *n, const struct step_result *r);
+
+/* The master's reply to a request for the admin kubeconfig; `size` 0: refused. */
+void images_kubeconfig(struct node *n, const uint8_t *bytes, size_t size);
+
+/* The member whose images this host is loading; NULL: none. */
+const struct peer_id *images_source(const struct node *n);
+
+/* ---- verify.c. A test pod for whoever asks for one. */
+
+extern const struct part part_verify;
+void verify_request(struct node *n, uint64_t request, uint32_t timeout_ms);
+void verify_gone(struct node *n, uint64_t request);
+void verify_serve(struct node *n, struct member *m, const struct rpc *rpc);
+void verify_serve_host(struct node *n, struct member *m, const struct rpc *rpc);
+void verify_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply);
+
+/* ---- survey.c. How the hosts of the group see each other, asked for by a user. */
+
+extern const struct part part_survey;
+void survey_request(struct node *n, uint64_t request);
+void survey_gone(struct node *n, uint64_t request);
+void survey_reach(struct node *n, const struct reach_report *r);
+void survey_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+/* A step is about to begin that may need the ports: they are let go of at once. */
+void survey_yield(struct node *n);
+
+bool survey_is_running(const struct node *n); /* with this host taking part */
 
 #endif

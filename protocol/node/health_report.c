@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 #include "protocol/wire/schema.h"
 
 static const struct schema_field report_fields[] = {
@@ -18,8 +18,7 @@ static const struct schema report_schema =
 
 void health_publish(struct node *n, const struct health_report *report)
 {
-    if (mem_put(&n->health.report, report, sizeof *report))
-        further_publish(n, STATEMENT_HEALTH, &report_schema, report);
+    further_publish(n, STATEMENT_HEALTH, &report_schema, report);
 }
 
 bool health_report_decode(const uint8_t *payload, size_t bytes, struct health_report *out)
@@ -29,7 +28,7 @@ bool health_report_decode(const uint8_t *payload, size_t bytes, struct health_re
 
 bool health_report_of(const struct node *n, const struct member *m, struct health_report *out)
 {
-    enum phase phase = m->self ? n->work.phase : m->profile.phase;
+    enum phase phase = m->self ? work_phase(n) : m->profile.phase;
 
     memset(out, 0, sizeof *out);
     if (phase != PHASE_INITIALISING && phase != PHASE_JOINING && phase != PHASE_FAILED)
@@ -44,6 +43,6 @@ bool health_node_works(const struct node *n, const struct member *m)
 {
     struct health_report report;
 
-    return (m->self ? n->work.phase : m->profile.phase) == PHASE_READY ||
+    return (m->self ? work_phase(n) : m->profile.phase) == PHASE_READY ||
            (health_report_of(n, m, &report) && report.node_works);
 }

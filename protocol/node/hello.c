@@ -2,7 +2,7 @@
 
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 
 #define CLOCK_MOVED_MS  250
 #define MISSED_TOLD_MS  2000
@@ -59,9 +59,9 @@ void net_hello(struct node *n, const struct node_event *ev, struct member *m)
     }
     bool first = !m->heard, starts = first || h->boot > m->boot;
     if (!net_of_this_start(m, h->boot, h->instance)) {
-        n->hello.outbid = m->id; /* if it lives, it should know */
-        n->hello.outbid_boot = m->boot;
-        n->hello.outbid_instance = m->instance;
+        n->alive->hello.outbid = m->id; /* if it lives, it should know */
+        n->alive->hello.outbid_boot = m->boot;
+        n->alive->hello.outbid_instance = m->instance;
         n->dropped[DROP_STALE]++;
         return;
     }
@@ -109,7 +109,7 @@ static uint64_t interval_ms(const struct node *n)
     uint64_t beat = n->cfg.beat_ms, alive = n->alive_count, busy = alive_beat_ms(n);
     if (alive <= CLOSE_GROUP || is_moving(n))
         return busy;
-    bool searching = n->lost_ms && n->now_ms < n->lost_ms + SEARCH_BEATS * beat;
+    bool searching = n->alive->lost_ms && n->now_ms < n->alive->lost_ms + SEARCH_BEATS * beat;
     uint64_t rest = searching ? alive * beat / SEARCH_RATE : alive * beat * REST_GAP;
     rest = rest < NODE_REST_MS ? rest : NODE_REST_MS;
     return rest < busy ? busy : rest;
@@ -118,9 +118,9 @@ static uint64_t interval_ms(const struct node *n)
 static void send_beacon(struct node *n)
 {
     static const uint32_t early_ms[] = {50, 150, 300, 500}; /* after the first, second, … of a start */
-    struct hello *h = &n->hello;
+    struct hello *h = &n->alive->hello;
     static const struct peer_id nobody;
-    bool told = n->missed_ms && n->now_ms < n->missed_ms + MISSED_TOLD_MS;
+    bool told = n->alive->missed_ms && n->now_ms < n->alive->missed_ms + MISSED_TOLD_MS;
     uint64_t steady = interval_ms(n);
     *h = (struct hello){.id = n->me->id,
                         .boot = n->boot,
@@ -143,14 +143,14 @@ static void send_beacon(struct node *n)
     if (is_moving(n)) /* somebody may have come who knows nobody yet */
         memcpy(h->name, n->cfg.name, sizeof h->name);
     out_action(n, ACT_BEACON)->hello = h;
-    uint64_t wait = n->beacons_sent < COUNT_OF(early_ms)
-                        ? early_ms[n->beacons_sent] * (1 + n->alive_count / CROWD)
+    uint64_t wait = n->alive->beacons_sent < COUNT_OF(early_ms)
+                        ? early_ms[n->alive->beacons_sent] * (1 + n->alive_count / CROWD)
                         : steady;
-    if (told && n->now_ms < n->missed_ms + MISSED_AGAIN_MS && wait > MISSED_AGAIN_MS)
+    if (told && n->now_ms < n->alive->missed_ms + MISSED_AGAIN_MS && wait > MISSED_AGAIN_MS)
         wait = MISSED_AGAIN_MS; /* the first one that tells of it may be lost */
     if (wait >= steady)
         wait = steady - steady / 10 + node_random(n) % (steady / 5 + 1);
-    n->beacons_sent++;
+    n->alive->beacons_sent++;
     n->answering = false;
     n->beacon_ms = n->now_ms + wait;
 }
@@ -158,11 +158,11 @@ static void send_beacon(struct node *n)
 /* Once, in the last beacon of this start: with it lost, this host has failed until it is back. */
 void net_say_stopping(struct node *n)
 {
-    if (n->keys.evicted || n->work.leaving != LEAVE_NONE)
+    if (n->evicted || work_leaving(n) != LEAVE_NONE)
         return;
-    n->hello.failed = n->me->id;
-    n->hello.failed_instance = n->instance;
-    n->missed_ms = n->moved_ms = n->now_ms;
+    n->alive->hello.failed = n->me->id;
+    n->alive->hello.failed_instance = n->instance;
+    n->alive->missed_ms = n->moved_ms = n->now_ms;
     send_beacon(n);
 }
 
@@ -173,10 +173,10 @@ static bool pull_news(struct node *n, struct member *m, uint64_t mine)
         return false;
     if (!net_reachable(m) || !m->kept)
         return true;
-    if (n->now_ms < n->pull_ms || (m->pulled_ms && n->now_ms < m->pulled_ms + NET_PULL_AGAIN_MS))
+    if (n->now_ms < n->alive->pull_ms || (m->pulled_ms && n->now_ms < m->pulled_ms + NET_PULL_AGAIN_MS))
         return true;
     net_pull(n, m);
-    n->pull_ms = n->now_ms + PULL_GAP_MS * n->alive_count;
+    n->alive->pull_ms = n->now_ms + PULL_GAP_MS * n->alive_count;
     m->digest = 0; /* until its next beacon */
     return true;
 }
@@ -185,16 +185,16 @@ static void pull_all(struct node *n)
 {
     uint64_t mine = net_digest(n);
     bool differ = false;
-    if (n->now_ms < n->pull_ms || mine == n->agreed)
+    if (n->now_ms < n->alive->pull_ms || mine == n->agreed)
         return;
-    for (size_t i = 0; i < n->member_count && n->now_ms >= n->pull_ms; i++)
+    for (size_t i = 0; i < n->member_count && n->now_ms >= n->alive->pull_ms; i++)
         differ |= pull_news(n, n->member[i], mine);
     n->agreed = differ ? 0 : mine;
 }
 
 void net_beat(struct node *n)
 {
-    if (n->stopped || n->keys.evicted)
+    if (n->stopped || n->evicted)
         return;
     if (n->now_ms >= n->beacon_ms)
         send_beacon(n);
@@ -203,7 +203,7 @@ void net_beat(struct node *n)
 
 static void net_tick(struct node *n)
 {
-    if (n->stopped || n->keys.evicted)
+    if (n->stopped || n->evicted)
         return;
     net_beat(n);
     pull_all(n);

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "protocol/base/fault.h"
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 /* A claim is a rank and an age in one number: a kpeer that compares ages alone decides alike. */
 #define RANK_UNIT  (UINT64_C(1) << 40)
@@ -30,9 +30,9 @@ int home_read(const struct stored *s, struct home *out, struct err *err)
 
 int home_load(struct node *n, const struct stored *s, struct err *err)
 {
-    int rc = home_read(s, &n->home, err);
-    if (!rc && !n->home.address[0] && n->work.joined[0] && node_is_master(n))
-        address_of_endpoint(n->record.endpoint, n->home.address); /* an older kpeer stored no home */
+    int rc = home_read(s, &n->clones->home, err);
+    if (!rc && !n->clones->home.address[0] && n->work->joined[0] && node_is_master(n))
+        address_of_endpoint(n->record.endpoint, n->clones->home.address); /* an older kpeer stored no home */
     return rc;
 }
 
@@ -40,7 +40,7 @@ void home_keep(struct node *n)
 {
     struct pack_writer w;
     pack_writer_init(&w, 4096);
-    schema_put(&w, &schema, &n->home);
+    schema_put(&w, &schema, &n->clones->home);
     node_persist(n, STORE_HOME, &w);
 }
 
@@ -69,19 +69,9 @@ unsigned home_rank(const struct node *n, const struct home *home, bool address_h
     return (has_all_macs(n, home) ? HOME_HARDWARE : 0) + (at_address ? HOME_ADDRESS : 0);
 }
 
-/* A copy may have the same hardware addresses, so home stays where it is: this host moves once in each run.
- */
-bool home_has_moved(const struct node *n)
-{
-    const char *last = n->masters.plane_at; /* it may have returned to its home address from there */
-    return n->work.joined[0] && !node_is_master(n) && n->home.address[0] && n->address[0] &&
-           (strcmp(n->address, n->home.address) != 0 || (last[0] && strcmp(n->address, last) != 0)) &&
-           strcmp(n->address, n->work.moved_to) != 0 && home_is_same_host(n) && !n->cfg.dry_run;
-}
-
 bool home_is_same_host(const struct node *n)
 {
-    return has_all_macs(n, &n->home) && !home_has_twin(n);
+    return has_all_macs(n, &n->clones->home) && !home_has_twin(n);
 }
 
 unsigned home_rank_of(uint64_t claim)
@@ -92,9 +82,9 @@ unsigned home_rank_of(uint64_t claim)
 uint64_t home_claim(const struct node *n)
 {
     uint64_t age = n->now_ms - n->start_ms;
-    if (!n->home.address[0] || FAULT(HOME_IGNORED))
+    if (!n->clones->home.address[0] || FAULT(HOME_IGNORED))
         return age; /* it is no member yet: whoever started first */
-    uint64_t rank = home_rank(n, &n->home, n->cfg.home_here);
+    uint64_t rank = home_rank(n, &n->clones->home, n->cfg.home_here);
     return rank ? rank * RANK_UNIT + age : 0;
 }
 
@@ -115,8 +105,8 @@ void home_end_life(struct node *n, enum action_kind how)
 static bool gives_identity_up(struct node *n, const struct hello *twin)
 {
     uint64_t mine = home_claim(n), theirs = twin->age_ms;
-    uint64_t slack = mine / RANK_UNIT == theirs / RANK_UNIT ? SLACK_MS * (uint64_t)n->met : 0;
-    n->met += n->met < SLACK_MOST;
+    uint64_t slack = mine / RANK_UNIT == theirs / RANK_UNIT ? SLACK_MS * (uint64_t)n->clones->met : 0;
+    n->clones->met += n->clones->met < SLACK_MOST;
     bool alike = mine + slack >= theirs && theirs + slack >= mine;
     return alike ? n->instance > twin->instance : mine < theirs;
 }
@@ -143,10 +133,11 @@ void home_meet(struct node *n, const struct hello *twin)
 void home_outbid(struct node *n, uint64_t boot)
 {
     if (boot >= n->boot) {
-        n->twin_signs = n->now_ms < n->twin_ms + TWIN_MS ? n->twin_signs + 1 : 1;
-        n->twin_ms = n->now_ms;
+        n->clones->twin_signs = n->now_ms < n->clones->twin_ms + TWIN_MS ? n->clones->twin_signs + 1 : 1;
+        n->clones->twin_ms = n->now_ms;
     }
-    if (boot >= n->boot && ++n->outbids > 1 && n->home.mac_count && !has_all_macs(n, &n->home))
+    if (boot >= n->boot && ++n->clones->outbids > 1 && n->clones->home.mac_count &&
+        !has_all_macs(n, &n->clones->home))
         home_end_life(n, ACT_RENEW);
     else
         net_outbid(n, boot);
@@ -154,7 +145,7 @@ void home_outbid(struct node *n, uint64_t boot)
 
 bool home_has_twin(const struct node *n)
 {
-    return n->twin_signs >= TWIN_SIGNS && n->now_ms < n->twin_ms + TWIN_MS;
+    return n->clones->twin_signs >= TWIN_SIGNS && n->now_ms < n->clones->twin_ms + TWIN_MS;
 }
 
 /* ---- the tick ---- */
@@ -164,14 +155,14 @@ static void store_home(struct node *n)
 {
     char endpoint[STEP_ADDRESS_BYTES + 8];
     work_endpoint(n, endpoint);
-    if (!n->work.ready_told || !n->address[0] || n->nets.mac_count == 0 ||
-        (peer_id_equal(&n->decided.founder, &n->me->id) && n->master.number == 0 &&
+    if (!n->work->ready_told || !n->address[0] || n->nets.mac_count == 0 ||
+        (peer_id_equal(&n->decided.founder, &n->me->id) && n->masters.base.succession == 0 &&
          strcmp(endpoint, n->record.endpoint) != 0))
         return;
-    memcpy(n->home.address, n->address, sizeof n->home.address);
-    n->home.mac_count = n->nets.mac_count;
-    memcpy(n->home.mac, n->nets.mac, sizeof n->home.mac);
-    n->home.master = node_is_master(n);
+    memcpy(n->clones->home.address, n->address, sizeof n->clones->home.address);
+    n->clones->home.mac_count = n->nets.mac_count;
+    memcpy(n->clones->home.mac, n->nets.mac, sizeof n->clones->home.mac);
+    n->clones->home.master = node_is_master(n);
     home_keep(n);
 }
 
@@ -179,12 +170,28 @@ static void home_tick(struct node *n)
 {
     if (n->stopped)
         return;
-    if (n->work.joined[0] && n->home.mac_count == 0) {
+    if (n->work->joined[0] && n->clones->home.mac_count == 0) {
         store_home(n);
-    } else if (!n->work.joined[0] && n->home.address[0]) {
-        n->home = (struct home){.copy_of = n->home.copy_of, .clone = n->home.clone};
+    } else if (!n->work->joined[0] && n->clones->home.address[0]) {
+        n->clones->home = (struct home){.copy_of = n->clones->home.copy_of, .clone = n->clones->home.clone};
         home_keep(n);
     }
+}
+
+void home_show_twin(const struct node *n, struct node_status *out)
+{
+    if (home_has_twin(n))
+        status_error(
+            out, MATTER_TWIN,
+            "switch the copy off, and give it new hardware addresses in its hypervisor before it starts "
+            "again",
+            "another machine runs with this host's disk, hardware addresses and address: one is a copy of "
+            "the other");
+}
+
+const char *home_address(const struct node *n)
+{
+    return n->clones->home.address;
 }
 
 const struct part part_home = {.tick = home_tick};

@@ -1,12 +1,11 @@
-#include "protocol/node/state.h"
+#include "protocol/node/health_state.h"
 
 #define RETRY_MS      10000
 #define DOUBLINGS_MAX 5
 
 static bool is_able(const struct node *n)
 {
-    return !n->cfg.dry_run && !n->stopped && !n->keys.evicted && n->work.joined[0] &&
-           n->work.leaving == LEAVE_NONE;
+    return !n->cfg.dry_run && !n->stopped && !n->evicted && work_is_member(n);
 }
 
 static void run_sync(struct node *n, const uint8_t *kubeconfig, size_t size)
@@ -15,8 +14,8 @@ static void run_sync(struct node *n, const uint8_t *kubeconfig, size_t size)
 
     s.blob = size ? kubeconfig : (const uint8_t *)"-";
     s.blob_bytes = size ? size : 1;
-    n->images.due = n->images.canceled = false;
-    n->images.step = out_run(n, &part_images, &s, &n->me->id, 0);
+    n->images->due = n->images->canceled = false;
+    n->images->step = out_run(n, &part_images, &s, &n->me->id, 0);
 }
 
 /* A host that misses this finds the change in its next health check. */
@@ -33,14 +32,14 @@ void images_serve(struct node *n, struct member *from, const struct rpc *rpc)
     (void)rpc;
     if (!from->self && !node_in_cluster(n, from))
         return;
-    n->images.due = true;
-    n->images.attempts = 0;
-    n->images.source = from->id;
+    n->images->due = true;
+    n->images->attempts = 0;
+    n->images->source = from->id;
 }
 
 void images_note(struct node *n, const struct step_result *r)
 {
-    struct images *im = &n->images;
+    struct images *im = n->images;
 
     if (im->step)
         return;
@@ -52,19 +51,19 @@ void images_note(struct node *n, const struct step_result *r)
 
 void images_kubeconfig(struct node *n, const uint8_t *bytes, size_t size)
 {
-    if (size && !n->images.step && is_able(n))
+    if (size && !n->images->step && is_able(n))
         run_sync(n, bytes, size);
 }
 
 /* A long download must not delay a repair or a reset, which would wait for it. */
 static void images_tick(struct node *n)
 {
-    struct images *im = &n->images;
+    struct images *im = n->images;
 
     if (!im->step && !im->due)
         return;
     bool may_run = is_able(n) && !health_is_disturbed(n);
-    if (!im->step && may_run && n->work.ready_told) {
+    if (!im->step && may_run && work_is_ready(n)) {
         run_sync(n, NULL, 0);
     } else if (im->step && !may_run && !im->canceled) {
         im->canceled = im->due = true;
@@ -74,7 +73,7 @@ static void images_tick(struct node *n)
 
 static void images_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct images *im = &n->images;
+    struct images *im = n->images;
 
     (void)run;
     im->step = 0;
@@ -84,6 +83,11 @@ static void images_result(struct node *n, const struct running *run, const struc
         forward_kubeconfig(n, out_request(n, &part_images));
     else if (r->health.images == STEP_IMAGES_ADDED)
         images_announce(n, 0);
+}
+
+const struct peer_id *images_source(const struct node *n)
+{
+    return n->images->step && !peer_id_is_zero(&n->images->source) ? &n->images->source : NULL;
 }
 
 const struct part part_images = {.tick = images_tick, .result = images_result};

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "protocol/check/check.h"
 #include "protocol/base/fault.h"
-#include "protocol/node/state.h"
+#include "protocol/check/check.h"
+#include "protocol/node/joining_state.h"
 
 static bool may_found(const struct ballot *b)
 {
@@ -19,18 +19,32 @@ static bool comes_before(const struct node *n, const struct member *m)
     return theirs != mine ? theirs : peer_id_compare(&m->id, &n->me->id) < 0;
 }
 
-bool work_block(struct node *n, const struct check_fault *fault, bool green)
+/* False: it is no news. */
+static bool work_block(struct node *n, const struct check_fault *fault, bool green)
 {
-    if (strcmp(fault->text, n->work.blocked) == 0)
+    if (strcmp(fault->text, n->work->blocked) == 0)
         return false;
-    memcpy(n->work.blocked, fault->text, sizeof n->work.blocked);
-    memcpy(n->work.blocked_hint, fault->hint, sizeof n->work.blocked_hint);
+    memcpy(n->work->blocked, fault->text, sizeof n->work->blocked);
+    memcpy(n->work->blocked_hint, fault->hint, sizeof n->work->blocked_hint);
     if (!green) {
         struct action *a = out_event(n, EVENT_BLOCKED, NULL);
         out_text(a, "%s", fault->text);
         memcpy(a->hint, fault->hint, sizeof a->hint);
     }
     return true;
+}
+
+void work_take_group_check(struct node *n, const struct check_fault *fault, bool green,
+                           const struct peer_id *const *hosts, uint32_t config_digest)
+{
+    struct work *w = n->work;
+    w->group_digest = config_digest;
+    if (!work_block(n, fault, green))
+        return;
+    n->formation_stale = true;
+    w->blocked_count = 0;
+    for (size_t i = 0; i < fault->host_count && i < CHECK_NAMED_MAX && i < STATUS_HOSTS_MAX; i++)
+        w->blocked_host[w->blocked_count++] = *hosts[fault->host[i]];
 }
 
 /* Checks ourselves against the cluster that is there, before we ask to be let in. */
@@ -52,10 +66,10 @@ static bool may_join(struct node *n)
     }
     bool green = check_newcomer(host, count, &n->record, &fault) && network_check(n, &fault);
     if (work_block(n, &fault, green)) {
-        n->work.blocked_host[0] = n->me->id;
-        n->work.blocked_count = 1;
+        n->work->blocked_host[0] = n->me->id;
+        n->work->blocked_count = 1;
     }
-    return green && !n->network.unanswered;
+    return green && !n->network->unanswered;
 }
 
 /* Which of its starts the acting master speaks in, as far as it was heard; 0: not at all. A request is made
@@ -68,7 +82,7 @@ uint32_t work_acting_start(const struct node *n)
 
 void work_ask_ticket(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (!n->committed || node_is_acting(n) || w->joined[0] || !w->prepared || w->have_ticket ||
         w->main_step || w->need_reset || n->now_ms < w->retry_ms || w->leaving ||
         rename_next(n) != STEP_NONE) /* a token is made for the name that joins */
@@ -87,7 +101,7 @@ void work_ask_ticket(struct node *n)
 /* It goes on by itself; who wonders meanwhile is to know. */
 static void ticket_expired(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     snprintf(w->error, sizeof w->error, "the join token from the master %s had expired when it arrived",
              n->acting.name);
     snprintf(w->hint, sizeof w->hint, "wait: kpeer requests a new one within a minute");
@@ -97,7 +111,7 @@ static void ticket_expired(struct node *n)
 
 static void open_ticket(struct node *n, const struct grant *g)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     struct ticket t;
     if (g->ticket_bytes == 0 || g->ticket_nonce == 0 || g->ticket_nonce != w->ticket_nonce ||
         w->have_ticket || g->ticket_nonce == w->ticket_used_nonce)
@@ -123,7 +137,7 @@ static void open_ticket(struct node *n, const struct grant *g)
 
 void work_grant(struct node *n, const struct grant *g)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     open_ticket(n, g);
     memcpy(w->reached, g->reached, sizeof w->reached);
     if (g->refused[0] && w->ticket_nonce && g->ticket_nonce == w->ticket_nonce) {
@@ -138,7 +152,7 @@ void work_grant(struct node *n, const struct grant *g)
 /* The ticket is used once, whatever comes of it. */
 void work_use_ticket(struct node *n, struct step *s)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     memcpy(s->token, w->ticket.token, sizeof s->token);
     if (FAULT(TICKET_KEPT))
         return;

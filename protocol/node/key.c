@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "protocol/node/membership_state.h"
 #include "protocol/trust/keytext.h"
-#include "protocol/node/state.h"
 
 #define KEYS_VERSION  1
 #define KEYS_MAX      (4 * 1024 * 1024)
@@ -20,13 +20,13 @@
 static void persist_keys(struct node *n)
 {
     struct pack_writer w;
-    n->keys.dirty_ms = 0;
+    n->keys->dirty_ms = 0;
     pack_writer_init(&w, KEYS_MAX);
     pack_put_array(&w, 4);
     pack_put_uint(&w, KEYS_VERSION);
-    pack_put_bool(&w, n->keys.evicted);
+    pack_put_bool(&w, n->evicted);
     node_put_statements(n, &w, STATEMENT_KEY);
-    keyring_pack(&w, &n->keys.ring);
+    keyring_pack(&w, &n->ring);
     node_persist(n, STORE_KEYS, &w);
 }
 
@@ -65,8 +65,8 @@ int key_load(struct node *n, const struct stored *s, struct err *err)
         if (!pack_bad(&r))
             load_wire(n, wire, bytes);
     }
-    int rc = pack_bad(&r) ? 0 : keyring_unpack(&r, &n->keys.ring, err);
-    n->keys.evicted = evicted;
+    int rc = pack_bad(&r) ? 0 : keyring_unpack(&r, &n->ring, err);
+    n->evicted = evicted;
     if (rc == 0)
         rc = pack_close(&r, err);
     if (rc)
@@ -76,21 +76,21 @@ int key_load(struct node *n, const struct stored *s, struct err *err)
 
 int key_init(struct node *n, const struct secret *group_key, struct err *err)
 {
-    n->keys.filed = secret_epoch(group_key);
-    return keyring_init(&n->keys.ring, group_key, err);
+    n->keys->filed = secret_epoch(group_key);
+    return keyring_init(&n->ring, group_key, err);
 }
 
 static void key_fini(struct node *n)
 {
-    keyring_fini(&n->keys.ring);
+    keyring_fini(&n->ring);
 }
 
 /* An older key that is open now has an end, and is for those who are members now. */
 void key_start(struct node *n)
 {
-    keyring_end(&n->keys.ring, n->wall_ms + n->cfg.key_overlap_ms);
-    n->keys.taken_ms = keyring_settled(&n->keys.ring) ? 0 : n->now_ms;
-    n->keys.settled_ms = 0;
+    keyring_end(&n->ring, n->wall_ms + n->cfg.key_overlap_ms);
+    n->keys->taken_ms = keyring_settled(&n->ring) ? 0 : n->now_ms;
+    n->keys->settled_ms = 0;
     for (size_t i = 0; i < n->member_count; i++)
         n->member[i]->entitled |= n->member[i]->has_profile;
 }
@@ -105,15 +105,15 @@ void key_heard(struct member *m, uint32_t epoch)
 
 bool key_accepts(const struct node *n, uint32_t epoch, const struct member *m)
 {
-    const struct ring_key *k = keyring_epoch(&n->keys.ring, epoch);
+    const struct ring_key *k = keyring_epoch(&n->ring, epoch);
     if (!k || (m && m->evicted))
         return false;
-    return epoch == keyring_newest(&n->keys.ring) || (!k->closed && m && m->entitled);
+    return epoch == keyring_newest(&n->ring) || (!k->closed && m && m->entitled);
 }
 
 bool key_lives(const struct node *n, uint32_t epoch)
 {
-    const struct ring_key *k = keyring_epoch(&n->keys.ring, epoch);
+    const struct ring_key *k = keyring_epoch(&n->ring, epoch);
     return k && !k->closed;
 }
 
@@ -126,21 +126,21 @@ static bool keeps_key_open(const struct member *m)
 /* The newest that all who are alive have. */
 uint32_t key_beacon(const struct node *n)
 {
-    uint32_t epoch = keyring_newest(&n->keys.ring);
+    uint32_t epoch = keyring_newest(&n->ring);
     /* Every other one is for newcomers, who have the newest alone and must not take themselves to be alone.
      */
-    if (keyring_settled(&n->keys.ring) || n->beacons_sent & 1)
+    if (keyring_settled(&n->ring) || n->alive->beacons_sent & 1)
         return epoch;
     for (size_t i = 0; i < n->member_count; i++)
         if (keeps_key_open(n->member[i]) && n->member[i]->key_epoch < epoch)
             epoch = n->member[i]->key_epoch;
-    return keyring_for(&n->keys.ring, epoch)->epoch;
+    return keyring_for(&n->ring, epoch)->epoch;
 }
 
 static int open_kind(const struct node *n, enum seal_kind kind, const uint8_t *bytes, size_t bytes_n,
                      uint8_t *out, size_t *out_n, uint32_t *epoch)
 {
-    const struct keyring *ring = &n->keys.ring;
+    const struct keyring *ring = &n->ring;
     for (size_t i = 0; i < ring->count; i++) {
         int rc = seal_open(ring->key[i].seal, kind, bytes, bytes_n, out, out_n);
         *epoch = ring->key[i].epoch;
@@ -161,7 +161,7 @@ int key_open(const struct node *n, const uint8_t *bytes, size_t bytes_n, uint8_t
 /* Stored before anybody is told that it is here. */
 static bool add_key(struct node *n, const uint8_t raw[static GROUP_KEY_BYTES], uint32_t epoch)
 {
-    if (keyring_add(&n->keys.ring, secret_later(raw, n->group_id, epoch), NULL) != 0) {
+    if (keyring_add(&n->ring, secret_later(raw, n->group_id, epoch), NULL) != 0) {
         n->no_memory = true;
         return false;
     }
@@ -173,16 +173,12 @@ static bool add_key(struct node *n, const uint8_t raw[static GROUP_KEY_BYTES], u
 
 static void be_evicted(struct node *n)
 {
-    if (n->keys.evicted)
+    if (n->evicted)
         return;
-    n->keys.evicted = true;
-    n->work.ticket_nonce = 0;
+    n->evicted = true;
     if (!n->started)
         return;
-    if (n->work.main_step)
-        out_cancel(n, n->work.main_step);
-    if (n->work.leaving == LEAVE_REMOVAL) /* the master answers it no more, and deletes its Node unasked */
-        work_leave_reset(n);
+    work_evicted(n);
     persist_keys(n);
     out_text(out_event(n, EVENT_EVICTED, &n->me->id), "this host was evicted by %s", n->acting.name);
 }
@@ -191,11 +187,11 @@ static void take_rekey(struct node *n, const struct rekey *k)
 {
     uint8_t raw[GROUP_KEY_BYTES];
     if (k->evicted) {
-        n->keys.forgotten = k->epoch == FORGOTTEN;
+        n->keys->forgotten = k->epoch == FORGOTTEN;
         be_evicted(n);
         return;
     }
-    if (k->epoch <= keyring_newest(&n->keys.ring))
+    if (k->epoch <= keyring_newest(&n->ring))
         return;
     if (seal_box_open(n->me, k->box, sizeof k->box, raw) != 0)
         n->dropped[DROP_FORGED]++;
@@ -209,8 +205,8 @@ static void take_rekey(struct node *n, const struct rekey *k)
 
 void key_told(struct node *n, const struct peer_id *subject, const struct rekey *k)
 {
-    if (!n->keys.dirty_ms)
-        n->keys.dirty_ms = n->now_ms ? n->now_ms : 1;
+    if (!n->keys->dirty_ms)
+        n->keys->dirty_ms = n->now_ms ? n->now_ms : 1;
     if (peer_id_equal(subject, &n->me->id)) {
         take_rekey(n, k);
         return;
@@ -257,7 +253,7 @@ static bool may_lead(struct node *n, uint64_t request)
                  older_agent(n)->name, node_name_of(n, &n->masters.base.master));
         out_reply(n, request, KPEER_ESTATE,
                   "a member has an older kpeer, which accepts a new key only from the first master", hint);
-    } else if (n->work.leaving != LEAVE_NONE)
+    } else if (work_leaving(n) != LEAVE_NONE)
         out_reply(n, request, KPEER_ESTATE, "this host is leaving", "");
     else
         return true;
@@ -271,7 +267,7 @@ static bool may_rotate(struct node *n, uint64_t request)
                   "on each host: `sudo kpeer leave --force`; then recreate the group, with a key");
     else if (!may_lead(n, request))
         return false;
-    else if (n->keys.request || n->keys.taken_ms)
+    else if (n->keys->request || n->keys->taken_ms)
         out_reply(n, request, KPEER_ESTATE, "a rotation is in progress", "wait a minute, and try again");
     else
         return true;
@@ -305,7 +301,7 @@ static void state_all(struct node *n, const uint8_t raw[static GROUP_KEY_BYTES],
  * each but the first has numbers of its own. */
 static uint32_t next_epoch(const struct node *n)
 {
-    uint32_t newest = keyring_newest(&n->keys.ring);
+    uint32_t newest = keyring_newest(&n->ring);
     return masters_speak_apart(n) ? (newest | UINT8_MAX) + 1 + n->me->id.b[0] : newest + 1;
 }
 
@@ -317,7 +313,7 @@ static void rotate_key(struct node *n, uint64_t request)
     if (add_key(n, raw, epoch)) {
         state_all(n, raw, epoch);
         persist_keys(n);
-        n->keys.request = request;
+        n->keys->request = request;
         out_text(out_event(n, EVENT_KEY_ROTATED, &n->me->id), "key %u of the group is being distributed",
                  epoch);
         net_push_kind(n, STATEMENT_KEY);
@@ -413,7 +409,7 @@ static void tell_closed(struct node *n)
 {
     size_t have = 0, away = 0, strange = 0;
     char text[300], more[100] = "";
-    uint32_t epoch = keyring_newest(&n->keys.ring);
+    uint32_t epoch = keyring_newest(&n->ring);
     for (size_t i = 0; i < n->member_count; i++) {
         const struct member *m = n->member[i];
         if (m->self || m->evicted || m->state == STATE_LEFT || !m->entitled)
@@ -436,34 +432,34 @@ static void tell_closed(struct node *n)
                  "it when they come back within %.1f days%s",
                  epoch, have, away, n->cfg.key_overlap_ms / DAY_MS, more);
     out_text(out_event(n, EVENT_KEY_CLOSED, &n->me->id), "%s", text);
-    out_reply(n, n->keys.request, 0, text, "");
-    n->keys.request = 0;
+    out_reply(n, n->keys->request, 0, text, "");
+    n->keys->request = 0;
 }
 
 static void close_older(struct node *n)
 {
     bool used = false;
-    uint32_t newest = keyring_newest(&n->keys.ring);
+    uint32_t newest = keyring_newest(&n->ring);
     for (size_t i = 0; i < n->member_count && !used; i++) {
         const struct member *m = n->member[i];
         used = keeps_key_open(m) && (m->key_epoch < newest || m->heard_epoch < newest);
     }
     if (used)
-        n->keys.settled_ms = 0;
-    else if (n->keys.settled_ms == 0)
-        n->keys.settled_ms = n->now_ms;
-    if (n->now_ms < n->keys.taken_ms + ROLL_MS && (used || n->now_ms < n->keys.settled_ms + GRACE_MS))
+        n->keys->settled_ms = 0;
+    else if (n->keys->settled_ms == 0)
+        n->keys->settled_ms = n->now_ms;
+    if (n->now_ms < n->keys->taken_ms + ROLL_MS && (used || n->now_ms < n->keys->settled_ms + GRACE_MS))
         return;
-    keyring_close(&n->keys.ring);
-    n->keys.taken_ms = n->keys.settled_ms = 0;
+    keyring_close(&n->ring);
+    n->keys->taken_ms = n->keys->settled_ms = 0;
     persist_keys(n);
     tell_closed(n);
 }
 
 static void expire_keys(struct node *n)
 {
-    n->keys.expire_ms = n->now_ms + EXPIRE_MS;
-    if (keyring_expire(&n->keys.ring, n->wall_ms))
+    n->keys->expire_ms = n->now_ms + EXPIRE_MS;
+    if (keyring_expire(&n->ring, n->wall_ms))
         persist_keys(n);
 }
 
@@ -472,48 +468,47 @@ static void expire_keys(struct node *n)
 static void put_in_file(struct node *n)
 {
     struct step s = {.kind = STEP_REKEY};
-    n->keys.filing = keyring_newest(&n->keys.ring);
-    n->keys.file_ms = n->now_ms + FILE_AGAIN_MS;
-    keytext_pack(n->keys.ring.key[0].secret, s.group_key);
-    n->keys.file_step = out_run(n, &part_key, &s, &n->me->id, 0);
+    n->keys->filing = keyring_newest(&n->ring);
+    n->keys->file_ms = n->now_ms + FILE_AGAIN_MS;
+    keytext_pack(n->ring.key[0].secret, s.group_key);
+    n->keys->file_step = out_run(n, &part_key, &s, &n->me->id, 0);
 }
 
 static void key_filed(struct node *n, const struct running *run, const struct step_result *r)
 {
-    if (run->id != n->keys.file_step)
+    if (run->id != n->keys->file_step)
         return;
-    n->keys.file_step = 0;
+    n->keys->file_step = 0;
     if (r->code)
         return;
-    n->keys.filed = n->keys.filing;
-    n->keys.file_ms = 0;
+    n->keys->filed = n->keys->filing;
+    n->keys->file_ms = 0;
 }
 
 static bool is_unfiled(const struct node *n)
 {
-    return n->keys.filed < keyring_newest(&n->keys.ring) && !n->keys.file_step &&
-           n->work.leaving == LEAVE_NONE;
+    return n->keys->filed < keyring_newest(&n->ring) && !n->keys->file_step && work_leaving(n) == LEAVE_NONE;
 }
 
 static void key_tick(struct node *n)
 {
-    if (n->keys.taken_ms && !n->keys.evicted)
+    if (n->keys->taken_ms && !n->evicted)
         close_older(n);
-    if (n->keys.ring.count > 1 && n->now_ms >= n->keys.expire_ms)
+    if (n->ring.count > 1 && n->now_ms >= n->keys->expire_ms)
         expire_keys(n);
-    if (is_unfiled(n) && n->now_ms >= n->keys.file_ms)
+    if (is_unfiled(n) && n->now_ms >= n->keys->file_ms)
         put_in_file(n);
-    if (n->keys.dirty_ms && n->now_ms >= n->keys.dirty_ms + DIRTY_MS)
+    if (n->keys->dirty_ms && n->now_ms >= n->keys->dirty_ms + DIRTY_MS)
         persist_keys(n);
 }
 
 static uint64_t key_wake(struct node *n)
 {
-    const struct keys *k = &n->keys;
-    uint64_t at = k->ring.count > 1 ? k->expire_ms : UINT64_MAX;
-    if (k->taken_ms && !k->evicted && k->taken_ms + ROLL_MS < at)
+    const struct keys *k = n->keys;
+    uint64_t at = n->ring.count > 1 ? k->expire_ms : UINT64_MAX;
+    if (k->taken_ms && !n->evicted && k->taken_ms + ROLL_MS < at)
         at = k->taken_ms + ROLL_MS;
-    if (k->taken_ms && !k->evicted && k->settled_ms && k->settled_ms + GRACE_MS < at)
+    if (k->taken_ms && !n->evicted && k->settled_ms && k->settled_ms + GRACE_MS < at)
         at = k->settled_ms + GRACE_MS;
     if (k->dirty_ms && k->dirty_ms + DIRTY_MS < at)
         at = k->dirty_ms + DIRTY_MS;
@@ -524,9 +519,9 @@ static uint64_t key_wake(struct node *n)
 
 void key_show(const struct node *n, struct node_status *out)
 {
-    if (!n->keys.evicted || n->work.leaving != LEAVE_NONE)
+    if (!n->evicted || work_leaving(n) != LEAVE_NONE)
         return;
-    if (n->keys.forgotten)
+    if (n->keys->forgotten)
         status_error(out, MATTER_EVICTED, "`sudo kpeer leave --force`, then `sudo kpeer up`",
                      "this host was declared permanently gone: the master %s has forgotten it",
                      n->acting.name);

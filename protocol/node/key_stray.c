@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 
 #define HAND_AGAIN_MS 500
 
@@ -30,14 +30,13 @@ static const struct gossip_item *find_key(const struct node *n, const struct pee
 void key_stray(struct node *n, const struct node_event *ev, struct member *m)
 {
     const struct hello *h = ev->hello;
-    const struct ring_key *k = keyring_epoch(&n->keys.ring, h->epoch);
+    const struct ring_key *k = keyring_epoch(&n->ring, h->epoch);
     uint64_t alive = n->alive_count;
     uint8_t nonce[SEAL_NONCE_BYTES];
     n->dropped[DROP_UNKNOWN]++;
     const struct gossip_item *it = k && m && n->committed ? find_key(n, &h->id) : NULL;
     /* Who is heard under the newest has it: this is its old beacon, sent again by somebody. */
-    bool has_it =
-        m && !m->evicted && m->state == STATE_ALIVE && m->heard_epoch == keyring_newest(&n->keys.ring);
+    bool has_it = m && !m->evicted && m->state == STATE_ALIVE && m->heard_epoch == keyring_newest(&n->ring);
     if (!it || has_it || (m->handed_ms && n->now_ms < m->handed_ms + HAND_AGAIN_MS) ||
         (alive > 1 && node_random(n) % alive != 0))
         return;

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 #define REMOVAL_MS 120000 /* for the control plane to drain and delete our Node */
 #define GOODBYE_MS 300    /* for the goodbye to leave this host */
@@ -10,15 +10,15 @@
 
 void work_leave_reset(struct node *n)
 {
-    n->work.leaving = LEAVE_RESET;
+    n->work->leaving = LEAVE_RESET;
     node_persist_promises(n);
 }
 
 void work_leave_removal(struct node *n)
 {
-    n->work.leaving = LEAVE_REMOVAL;
-    n->work.leave_nonce = node_random(n) | 1;
-    n->work.leave_until_ms = n->now_ms + REMOVAL_MS;
+    n->work->leaving = LEAVE_REMOVAL;
+    n->work->leave_nonce = node_random(n) | 1;
+    n->work->leave_until_ms = n->now_ms + REMOVAL_MS;
     node_persist_promises(n);
     const struct member *master = node_member(n, &n->acting.id);
     struct action *a = out_event(n, EVENT_BLOCKED, NULL);
@@ -50,7 +50,7 @@ void work_leave_hint(const struct node *n, char hint[static ERR_HINT_BYTES])
  * need not wait for the master, nor for what fails. */
 static void leave_again(struct node *n, const struct node_event *ev)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (w->leave_request)
         out_reply(n, w->leave_request, KPEER_ECANCELED, "another kpeer leave has taken over", "");
     w->leave_request = ev->request;
@@ -64,7 +64,7 @@ static void leave_again(struct node *n, const struct node_event *ev)
 
 void work_leave(struct node *n, const struct node_event *ev)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (w->leaving != LEAVE_NONE) {
         leave_again(n, ev);
         return;
@@ -83,7 +83,7 @@ void work_leave(struct node *n, const struct node_event *ev)
     w->reset_ms = 0;
     if (w->main_step)
         out_cancel(n, w->main_step);
-    bool removal = w->joined[0] && !alone && !ev->force && !n->keys.evicted;
+    bool removal = w->joined[0] && !alone && !ev->force && !n->evicted;
     if (removal)
         work_leave_removal(n);
     else
@@ -92,13 +92,7 @@ void work_leave(struct node *n, const struct node_event *ev)
 
 void work_leave_tick(struct node *n)
 {
-    struct work *w = &n->work;
-    const struct operation_plan *p = n->operation.plan;
-    if (p && p->id == n->operation.leaves_after && p->state == OPERATION_ENDED) {
-        n->operation.leaves_after = 0;
-        if (!p->code && !operation_only_checks(p) && w->leaving == LEAVE_NONE)
-            work_leave(n, &(struct node_event){0}); /* also if the command's terminal is gone */
-    }
+    struct work *w = n->work;
     if (w->leaving == LEAVE_REMOVAL && n->now_ms >= w->leave_until_ms) {
         out_reply(n, w->leave_request, KPEER_ETIMEOUT,
                   "the master did not drain and delete this host's Node in time",
@@ -117,7 +111,7 @@ void work_leave_tick(struct node *n)
 /* Half of it is gone, so there is no way back to being a member: it goes on until it is done. */
 bool work_leave_failed(struct node *n, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (r->code == 0 || (w->leave_force && r->code != KPEER_ECANCELED))
         return false;
     if (r->code == KPEER_ECANCELED)
@@ -140,7 +134,7 @@ void work_leave_done(struct node *n)
         node_persist_promises(n);
         net_publish_ballot(n);
     }
-    n->work.leaving = LEAVE_DONE;
-    n->work.leave_until_ms = n->now_ms + GOODBYE_MS;
+    n->work->leaving = LEAVE_DONE;
+    n->work->leave_until_ms = n->now_ms + GOODBYE_MS;
     out_event(n, EVENT_LEFT, &n->me->id);
 }

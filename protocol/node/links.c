@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 
 /* For one who comes alone the links are chosen at once; where many do, when no more come. */
 #define KEEP_WAIT_MS     4
@@ -23,14 +23,14 @@ static void net_keep_soon(struct node *n)
 {
     uint64_t alive = n->alive_count, wait_ms = KEEP_WAIT_MS + 2 * alive;
     uint64_t most_ms = KEEP_WAIT_MAX_MS + alive * alive / 8;
-    if (n->keep_ms && n->keep_alone)
+    if (n->links->keep_ms && n->links->keep_alone)
         return;
-    n->keep_alone = !n->keep_ms && n->now_ms >= n->kept_ms + KEEP_ALONE_MS;
-    if (!n->keep_ms)
-        n->keep_since_ms = n->now_ms;
-    n->keep_ms = n->now_ms + (n->keep_alone ? KEEP_WAIT_MS : wait_ms);
-    if (n->keep_ms > n->keep_since_ms + most_ms)
-        n->keep_ms = n->keep_since_ms + most_ms;
+    n->links->keep_alone = !n->links->keep_ms && n->now_ms >= n->links->kept_ms + KEEP_ALONE_MS;
+    if (!n->links->keep_ms)
+        n->links->keep_since_ms = n->now_ms;
+    n->links->keep_ms = n->now_ms + (n->links->keep_alone ? KEEP_WAIT_MS : wait_ms);
+    if (n->links->keep_ms > n->links->keep_since_ms + most_ms)
+        n->links->keep_ms = n->links->keep_since_ms + most_ms;
 }
 
 void net_link(struct node *n, struct member *m, const struct node_event *ev)
@@ -45,7 +45,7 @@ void net_link(struct node *n, struct member *m, const struct node_event *ev)
     memcpy(m->address, ev->address, sizeof m->address);
     m->linked = true;
     if (m->state == STATE_LEFT)
-        n->alive_ms = 0;
+        n->alive->alive_ms = 0;
     put_link(n, m);
     net_keep_soon(n);
 }
@@ -90,10 +90,10 @@ static void ring_choose(struct ring *r, size_t who)
 static void net_keep(struct node *n)
 {
     bool all = n->alive_count <= SMALL_GROUP;
-    if (!n->keep_ms || n->now_ms < n->keep_ms)
+    if (!n->links->keep_ms || n->now_ms < n->links->keep_ms)
         return;
-    n->keep_ms = 0;
-    n->kept_ms = n->now_ms;
+    n->links->keep_ms = 0;
+    n->links->kept_ms = n->now_ms;
     cleanup_free struct ring *r = node_alloc(n, sizeof *r);
     if (!r)
         return;
@@ -122,7 +122,7 @@ static void net_keep(struct node *n)
 
 static uint64_t links_wake(struct node *n)
 {
-    return n->keep_ms ? n->keep_ms : UINT64_MAX;
+    return n->links->keep_ms ? n->links->keep_ms : UINT64_MAX;
 }
 
 static void follow_member(struct node *n, const struct member *m, enum member_state was)

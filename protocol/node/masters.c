@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/masters_state.h"
 
 #define STORE_VERSION 1
 #define ROUNDS_MAX    4 /* a vote may elect at once, and its list be decided at once */
@@ -24,8 +24,8 @@ void masters_persist(struct node *n)
     pack_writer_init(&w, MASTERS_PROOF_MAX + 4096);
     pack_put_array(&w, 6);
     pack_put_uint(&w, STORE_VERSION);
-    pack_put_uint(&w, m->plane);
-    pack_put_str(&w, m->plane_at);
+    pack_put_uint(&w, n->control->plane);
+    pack_put_str(&w, n->control->plane_at);
     pack_put_uint(&w, m->base.succession);
     schema_put(&w, &master_ballot_schema, &m->acting.mine);
     if (m->proof)
@@ -33,6 +33,36 @@ void masters_persist(struct node *n)
     else
         pack_put_nil(&w);
     node_persist(n, STORE_MASTERS, &w);
+}
+
+bool masters_has_plane(const struct node *n)
+{
+    return n->control->plane == PLANE_MADE ||
+           (n->control->plane == PLANE_FOUNDED && work_is_founder(n) && n->masters.list.number > 0);
+}
+
+void masters_keep_plane(struct node *n, const char *address)
+{
+    n->control->plane = PLANE_MADE;
+    if (address)
+        memcpy(n->control->plane_at, address, sizeof n->control->plane_at);
+    masters_persist(n);
+}
+
+uint32_t masters_end_demotion(struct node *n, const struct step_result *r)
+{
+    struct control_plane *c = n->control;
+    uint32_t failures = c->demote_failures;
+    c->demote_failures = r->code ? failures + 1 : 0;
+    mem_clip_text(c->demote_error, sizeof c->demote_error, r->code ? r->text : "");
+    if (r->code == 0) {
+        c->plane = PLANE_GONE;
+        c->plane_at[0] = '\0';
+        masters_persist(n);
+        work_verify_again(n);
+        n->master->steered = false; /* as a worker, it is led to the master */
+    }
+    return failures;
 }
 
 static bool keep_proof(struct node *n, const uint8_t *bytes, size_t size)
@@ -49,9 +79,9 @@ static bool keep_proof(struct node *n, const uint8_t *bytes, size_t size)
 /* The row of lists begins with the record, and anew with each restored backup. */
 static struct master_base base_of(const struct node *n)
 {
-    struct master_base b = {.succession = n->master.number, .master = n->decided.founder};
-    if (n->master.number)
-        b.master = n->master.id;
+    struct master_base b = {.succession = n->master->number, .master = n->decided.founder};
+    if (n->master->number)
+        b.master = n->master->id;
     memcpy(b.group_id, n->group_id, sizeof b.group_id);
     memcpy(b.cluster_id, n->record.cluster_id, sizeof b.cluster_id);
     return b;
@@ -74,13 +104,14 @@ int masters_load(struct node *n, const struct stored *s, struct err *err)
     struct masters *m = &n->masters;
     struct pack_reader r;
     size_t bytes = 0;
+    n->way->unsure = work_has_joined(n);
     if (n->committed)
         masters_begin(n);
     if (!s->bytes || !n->committed)
         return 0;
     node_open_stored(&r, s, 6, STORE_VERSION);
-    m->plane = (enum plane_state)pack_uint(&r, PLANE_GONE);
-    pack_str(&r, m->plane_at, sizeof m->plane_at);
+    n->control->plane = (enum plane_state)pack_uint(&r, PLANE_GONE);
+    pack_str(&r, n->control->plane_at, sizeof n->control->plane_at);
     bool holds = pack_uint(&r, UINT32_MAX) == m->base.succession;
     struct master_ballot mine = {0};
     schema_read(&r, &master_ballot_schema, &mine);
@@ -153,8 +184,8 @@ static void masters_ballot(struct node *n, const struct statement *s)
 
 void masters_default_address(const struct node *n, char out[static STEP_ADDRESS_BYTES])
 {
-    if (n->master.number)
-        memcpy(out, n->master.address, STEP_ADDRESS_BYTES);
+    if (n->master->number)
+        memcpy(out, n->master->address, STEP_ADDRESS_BYTES);
     else
         address_of_endpoint(n->record.endpoint, out);
 }
@@ -163,9 +194,9 @@ bool masters_plane_moved(const struct node *n)
 {
     char at[STEP_ADDRESS_BYTES];
     masters_default_address(n, at);
-    if (n->masters.plane_at[0])
-        memcpy(at, n->masters.plane_at, sizeof at);
-    return node_is_master(n) && n->work.joined[0] && n->address[0] && at[0] && strcmp(at, n->address) != 0 &&
+    if (n->control->plane_at[0])
+        memcpy(at, n->control->plane_at, sizeof at);
+    return node_is_master(n) && work_has_joined(n) && n->address[0] && at[0] && strcmp(at, n->address) != 0 &&
            home_is_same_host(n) && !n->cfg.dry_run;
 }
 
@@ -192,11 +223,10 @@ static void masters_wish_told(struct node *n, const struct statement *s)
 /* Told once there is a cluster: whoever founded it may be configured for one master, as by default. */
 static void tell_wish(struct node *n)
 {
-    struct masters *m = &n->masters;
     uint8_t wanted = n->cfg.masters > 1 ? n->cfg.masters : 0;
-    if (m->told_wanted == wanted)
+    if (n->control->told_wanted == wanted)
         return;
-    m->told_wanted = wanted;
+    n->control->told_wanted = wanted;
     further_publish(n, STATEMENT_MASTERS_WISH, &wish_schema, &(struct wish){.wanted = wanted});
 }
 

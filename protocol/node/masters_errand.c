@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/acting_state.h"
 
 #define LIMIT_MS 900000 /* a backup takes no longer */
 
@@ -43,7 +43,7 @@ static void set_wanted(struct node *n, uint8_t wanted, struct rpc_reply *out)
 
 static bool is_serving(const struct node *n, const struct rpc *rpc)
 {
-    return rpc->number && n->work.joined[0] && node_is_acting(n);
+    return rpc->number && work_has_joined(n) && node_is_acting(n);
 }
 
 void masters_serve_wanted(struct node *n, struct member *m, const struct rpc *rpc)
@@ -57,7 +57,7 @@ void masters_serve_wanted(struct node *n, struct member *m, const struct rpc *rp
 
 static void end_errand(struct node *n, int code, const char *text, const char *hint)
 {
-    struct masters_errand *e = &n->masters_errand;
+    struct masters_errand *e = n->masters_errand;
     e->news = rpc_done(code, text, hint);
     if (e->kind == RPC_BACKUP)
         repository_mark_reply(n, &e->news);
@@ -80,7 +80,7 @@ static void begin_errand(struct node *n, const struct rpc *rpc)
 
 static bool is_busy(const struct node *n, uint64_t number)
 {
-    const struct masters_errand *e = &n->masters_errand;
+    const struct masters_errand *e = n->masters_errand;
     return e->number && e->number != number && !e->news.done && n->now_ms < e->begun_ms + LIMIT_MS;
 }
 
@@ -92,7 +92,7 @@ static bool may_order(const struct node *n, const struct member *from)
 
 void masters_errand_serve(struct node *n, struct member *m, const struct rpc *rpc)
 {
-    struct masters_errand *e = &n->masters_errand;
+    struct masters_errand *e = n->masters_errand;
     if (!is_serving(n, rpc))
         return;
     if (!m->self && !may_order(n, m)) {

@@ -1,5 +1,7 @@
 /* Queries about the masters, for all parts. Nothing here changes the node. */
 
+#include <string.h>
+
 #include "protocol/node/state.h"
 
 uint64_t masters_row(const struct node *n)
@@ -76,8 +78,15 @@ bool masters_want_more(const struct node *n)
     return n->masters.list.count < n->masters.list.wanted;
 }
 
-/* As long as a master that is silent may still come back: whoever has the other half of etcd may, too. */
-bool masters_is_stuck(const struct node *n)
+void masters_planes(const struct node *n, struct planes *out)
 {
-    return n->plan.stuck_ms && node_is_acting(n) && n->now_ms - n->plan.stuck_ms >= n->cfg.master_away_ms;
+    memset(out, 0, sizeof *out);
+    for (size_t i = 0; i < n->masters.list.count && out->count < PLANES_MAX; i++) {
+        const struct member *m = node_member(n, &n->masters.list.member[i]);
+        if (!m || !m->has_profile || !m->profile.name[0])
+            continue;
+        struct plane *p = &out->host[out->count++];
+        memcpy(p->name, m->profile.name, sizeof p->name);
+        memcpy(p->address, m->profile.address[0] ? m->profile.address : m->address, sizeof p->address);
+    }
 }

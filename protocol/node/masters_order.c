@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/acting_state.h"
 
 #define FRESH_MS    2000  /* a master repeats its order within this time */
 #define STRAY_MS    60000 /* a control plane that no list names for so long is taken away */
@@ -37,10 +37,9 @@ static uint32_t run_with_planes(struct node *n, enum step_kind kind, const struc
     return out_run(n, &part_masters_order, &s, &n->me->id, 0);
 }
 
-static bool has_plane(const struct node *n)
+static bool has_backup(const struct node *n, const struct masters_task *t)
 {
-    const struct masters *m = &n->masters;
-    return m->plane == PLANE_MADE || (m->plane == PLANE_FOUNDED && n->work.founding[0] && m->list.number > 0);
+    return memcmp(backup_latest(n), &t->order.promote.backup, sizeof(struct step_backup)) == 0;
 }
 
 static void begin_promotion(struct node *n, struct masters_task *t)
@@ -51,17 +50,16 @@ static void begin_promotion(struct node *n, struct masters_task *t)
         t->news =
             rpc_done(KPEER_ESTATE,
                      n->cfg.upkeep ? "it is not ready" : "it keeps no backups, which a new master needs", "");
-    } else if (has_plane(n)) {
+    } else if (masters_has_plane(n)) {
         if (!t->demote_step)
             t->demote_step = run_with_planes(n, STEP_DEMOTE, NULL);
         mem_copy_text(t->news.text, sizeof t->news.text, "removes its former control plane");
-    } else if (memcmp(&n->backup.last, &t->order.promote.backup, sizeof n->backup.last) != 0) {
-        n->backup.offered = t->order.promote.backup;
+    } else if (!has_backup(n, t)) {
+        backup_copy(n, &t->order.promote.backup);
         t->copies = true;
         mem_copy_text(t->news.text, sizeof t->news.text, "copies the cluster's backup");
-    } else if (!n->work.main_step && !n->master.step) {
-        n->masters.plane = PLANE_MADE; /* from here on there may be a part of one */
-        masters_persist(n);
+    } else if (!work_running(n) && !succeed_is_busy(n)) {
+        masters_keep_plane(n, NULL);
         memcpy(t->address, n->address, sizeof t->address);
         t->list = n->masters.list.number;
         t->step = run_with_planes(n, STEP_PROMOTE, &t->order);
@@ -70,8 +68,8 @@ static void begin_promotion(struct node *n, struct masters_task *t)
 
 void masters_serve_promote(struct node *n, struct member *m, const struct rpc *rpc)
 {
-    struct masters_task *t = &n->masters_task;
-    if (!rpc->number || !n->work.joined[0] || !peer_id_equal(&m->id, &n->acting.id) || n->work.leaving)
+    struct masters_task *t = n->masters_task;
+    if (!rpc->number || !work_has_joined(n) || !peer_id_equal(&m->id, &n->acting.id) || work_leaving(n))
         return;
     if (t->order.number != rpc->number) {
         if (t->step || t->demote_step)
@@ -89,38 +87,29 @@ void masters_serve_promote(struct node *n, struct member *m, const struct rpc *r
 /* The copy of the backup has come: no need to wait until the order is repeated. */
 static void promote_when_copied(struct node *n)
 {
-    struct masters_task *t = &n->masters_task;
-    if (!t->copies || memcmp(&n->backup.last, &t->order.promote.backup, sizeof n->backup.last) != 0)
+    struct masters_task *t = n->masters_task;
+    if (!t->copies || !has_backup(n, t))
         return;
     t->copies = false;
-    if (n->now_ms < t->ordered_ms + FRESH_MS && peer_id_equal(&t->asker, &n->acting.id) && !n->work.leaving)
+    if (n->now_ms < t->ordered_ms + FRESH_MS && peer_id_equal(&t->asker, &n->acting.id) && !work_leaving(n))
         begin_promotion(n, t);
 }
 
 static void masters_task_progress(struct node *n, uint32_t step, const char *text)
 {
-    if (step && step == n->masters_task.step)
-        mem_clip_text(n->masters_task.news.text, sizeof n->masters_task.news.text, text);
+    if (step && step == n->masters_task->step)
+        mem_clip_text(n->masters_task->news.text, sizeof n->masters_task->news.text, text);
 }
 
 static void masters_task_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct masters_task *t = &n->masters_task;
+    struct masters_task *t = n->masters_task;
     struct member *asker = node_member(n, &t->asker);
     if (run->kind == STEP_DEMOTE) {
-        uint32_t *failures = &n->masters.demote_failures;
+        uint32_t failures = masters_end_demotion(n, r);
         t->demote_step = 0;
-        t->stray_ms = n->now_ms + ((uint64_t)STRAY_MS << (*failures < STRAY_SHIFT ? *failures : STRAY_SHIFT));
-        *failures = r->code ? *failures + 1 : 0;
-        mem_clip_text(n->masters.demote_error, sizeof n->masters.demote_error, r->code ? r->text : "");
+        t->stray_ms = n->now_ms + ((uint64_t)STRAY_MS << (failures < STRAY_SHIFT ? failures : STRAY_SHIFT));
         upkeep_look_soon(n); /* for what is kept of its data */
-        if (r->code == 0) {
-            n->masters.plane = PLANE_GONE;
-            n->masters.plane_at[0] = '\0';
-            masters_persist(n);
-            n->work.proved = false;    /* it goes on as a worker … */
-            n->master.steered = false; /* … that is led to the master */
-        }
         return;
     }
     if (run->id != t->step)
@@ -128,10 +117,8 @@ static void masters_task_result(struct node *n, const struct running *run, const
     t->step = 0;
     t->stray_ms = n->now_ms + STRAY_MS;
     upkeep_look_soon(n); /* for what is kept of its data */
-    if (r->code == 0) {
-        memcpy(n->masters.plane_at, t->address, sizeof n->masters.plane_at);
-        masters_persist(n);
-    }
+    if (r->code == 0)
+        masters_keep_plane(n, t->address);
     t->news = rpc_done(r->code, r->text, r->hint);
     if (asker)
         rpc_answer(n, asker, RPC_PROMOTE, t->order.number, &t->news);
@@ -141,7 +128,7 @@ static void masters_task_result(struct node *n, const struct running *run, const
 static void cancel_vain_promotion(struct node *n)
 {
     const struct master_list *l = &n->masters.list;
-    struct masters_task *t = &n->masters_task;
+    struct masters_task *t = n->masters_task;
     if (!t->step || l->number <= t->list || l->count < l->wanted || masters_has(n, &n->me->id))
         return;
     t->list = l->number;
@@ -152,16 +139,16 @@ static void cancel_vain_promotion(struct node *n)
  * The list may have been decided without this host's hearing of it, so it asks around for a while first. */
 static void take_away_stray(struct node *n)
 {
-    struct masters_task *t = &n->masters_task;
-    bool stray = has_plane(n) && !masters_has(n, &n->me->id) && !t->step && !t->demote_step &&
-                 (n->work.leaving == LEAVE_NONE || n->work.leaving == LEAVE_REMOVAL) && n->work.joined[0];
+    struct masters_task *t = n->masters_task;
+    bool stray = masters_has_plane(n) && !masters_has(n, &n->me->id) && !t->step && !t->demote_step &&
+                 (work_leaving(n) == LEAVE_NONE || work_leaving(n) == LEAVE_REMOVAL) && work_has_joined(n);
     if (!stray || !n->address[0] || n->alive_count < 2) {
         t->stray_ms = 0;
         return;
     }
     if (!t->stray_ms) /* whoever was on the list knows that it was taken off */
         t->stray_ms = n->now_ms + (masters_ever_had(n, &n->me->id) ? 0 : STRAY_MS);
-    if (n->now_ms >= t->stray_ms && !n->work.main_step)
+    if (n->now_ms >= t->stray_ms && !work_running(n))
         t->demote_step = run_with_planes(n, STEP_DEMOTE, NULL);
 }
 
@@ -176,7 +163,12 @@ static void masters_order_tick(struct node *n)
 
 static uint64_t masters_order_wake(struct node *n)
 {
-    return n->masters_task.stray_ms ? n->masters_task.stray_ms : UINT64_MAX;
+    return n->masters_task->stray_ms ? n->masters_task->stray_ms : UINT64_MAX;
+}
+
+bool masters_role_is_changing(const struct node *n)
+{
+    return n->masters_task->step || n->masters_task->demote_step;
 }
 
 const struct part part_masters_order = {.tick = masters_order_tick,

@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/check/check.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/check/check.h"
+#include "protocol/node/acting_state.h"
 
 #define LOOK_MS    1000
 #define LOST_MS    20000  /* a promotion fails if the host is unreachable this long … */
@@ -71,7 +71,7 @@ static bool makes_weaker(const struct node *n)
 /* Since this host acts, or later: an earlier start of it heard whom it heard. */
 static uint64_t silent_ms(const struct node *n, const struct member *m)
 {
-    uint64_t since = m->heard_ms > n->plan.acts_ms ? m->heard_ms : n->plan.acts_ms;
+    uint64_t since = m->heard_ms > n->plan->acts_ms ? m->heard_ms : n->plan->acts_ms;
     since = m->etcd_up_ms > since ? m->etcd_up_ms : since;
     return node_lives(m) || n->now_ms < since ? 0 : n->now_ms - since;
 }
@@ -89,13 +89,13 @@ static bool is_gone(const struct node *n, const struct member *m)
     if (is_adrift(n, m))
         return true;
     return m->evicted || m->state == STATE_LEFT || silent_ms(n, m) >= n->cfg.master_away_ms ||
-           (m->self ? n->work.leaving == LEAVE_REMOVAL : m->has_profile && m->profile.leave_nonce);
+           (m->self ? work_leaving(n) == LEAVE_REMOVAL : m->has_profile && m->profile.leave_nonce);
 }
 
 /* A worker that has just returned may have been cut off with the master, whose port comes up next. */
 static bool has_replacement(const struct node *n)
 {
-    return n->plan.spare_ms && n->now_ms - n->plan.spare_ms >= RETURN_MS;
+    return n->plan->spare_ms && n->now_ms - n->plan->spare_ms >= RETURN_MS;
 }
 
 /* A master that stays away is replaced, not dropped: it may still come back where nobody can take its place.
@@ -128,19 +128,6 @@ static uint8_t count_configured(const struct node *n)
 
 /* ---- what the root side is told of them ---- */
 
-void masters_planes(const struct node *n, struct planes *out)
-{
-    memset(out, 0, sizeof *out);
-    for (size_t i = 0; i < n->masters.list.count && out->count < PLANES_MAX; i++) {
-        const struct member *m = node_member(n, &n->masters.list.member[i]);
-        if (!m || !m->has_profile || !m->profile.name[0])
-            continue;
-        struct plane *p = &out->host[out->count++];
-        memcpy(p->name, m->profile.name, sizeof p->name);
-        memcpy(p->address, m->profile.address[0] ? m->profile.address : m->address, sizeof p->address);
-    }
-}
-
 static bool knows_all(const struct node *n)
 {
     struct planes p;
@@ -154,7 +141,7 @@ static bool knows_all(const struct node *n)
 /* Nobody stays in etcd who is no master: not one whose promotion failed, and not one that was lost. */
 static void tidy_etcd(struct node *n)
 {
-    struct plan *p = &n->plan;
+    struct plan *p = n->plan;
     uint8_t blob[PLANES_BYTES];
     struct planes planes;
     if (!p->tidy || p->step || n->now_ms < p->tidy_ms || !knows_all(n))
@@ -182,15 +169,15 @@ static bool may_be_running(struct node *n, const struct member *m)
             return false; /* another master has its address now, and would answer */
     one.host[0] = *its;
     struct step s = {.kind = STEP_ETCD_DOWN, .blob = blob, .blob_bytes = planes_encode(&one, blob)};
-    if (!n->plan.check_step)
-        n->plan.check_step = out_run(n, &part_masters_plan, &s, &m->id, 0);
+    if (!n->plan->check_step)
+        n->plan->check_step = out_run(n, &part_masters_plan, &s, &m->id, 0);
     return true;
 }
 
 static void note_etcd_check(struct node *n, const struct running *run, const struct step_result *r)
 {
     struct member *m = node_member(n, &run->subject);
-    n->plan.check_step = 0;
+    n->plan->check_step = 0;
     if (m && r->code)
         m->etcd_up_ms = n->now_ms;
     else if (m)
@@ -199,7 +186,7 @@ static void note_etcd_check(struct node *n, const struct running *run, const str
 
 static void masters_plan_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct plan *p = &n->plan;
+    struct plan *p = n->plan;
     if (run->id == p->check_step)
         note_etcd_check(n, run, r);
     if (run->id != p->step)
@@ -209,24 +196,21 @@ static void masters_plan_result(struct node *n, const struct running *run, const
     mem_clip_text(p->tidy_error, sizeof p->tidy_error, r->code && r->code != KPEER_ECANCELED ? r->text : "");
     if (!p->tidy)
         p->tidy_ms = 0; /* the pause is for what fails: who leaves next waits for none */
-    if (r->code != KPEER_ETIMEOUT || n->masters.list.count != 1)
-        p->stuck_ms = 0;
-    else if (!p->stuck_ms)
-        p->stuck_ms = n->now_ms;
+    masters_note_etcd(n, r->code == KPEER_ETIMEOUT);
 }
 
 /* ---- making one a master ---- */
 
 static void pause_after_failure(struct node *n)
 {
-    struct plan *p = &n->plan;
+    struct plan *p = n->plan;
     p->retry_ms = n->now_ms + ((uint64_t)RETRY_MS << (p->failures < RETRY_MAX ? p->failures : RETRY_MAX));
     p->failures++;
 }
 
 static void give_promotion_up(struct node *n, const char *text)
 {
-    struct plan *p = &n->plan;
+    struct plan *p = n->plan;
     struct member *m = node_member(n, &p->who);
     if (m && m->master_failures < UINT8_MAX)
         m->master_failures++;
@@ -239,7 +223,7 @@ static void give_promotion_up(struct node *n, const char *text)
 
 void masters_plan_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply)
 {
-    struct plan *p = &n->plan;
+    struct plan *p = n->plan;
     struct master_list next;
     if (!p->order.number || number != p->order.number || !peer_id_equal(&m->id, &p->who))
         return;
@@ -281,12 +265,13 @@ static bool hand_key(struct node *n, const uint8_t *key, const struct member *m,
 /* What a control plane is made from; the others keep copies. */
 static void back_up(struct node *n)
 {
-    struct plan *p = &n->plan;
-    if (n->backup.step)
+    struct plan *p = n->plan;
+    const char *error = backup_outcome(n);
+    if (!error)
         return;
     if (p->backed_up) { /* it has ended, and there is none */
         snprintf(p->error, sizeof p->error, "the backup for the new master fails%s%.120s",
-                 n->backup.error[0] ? ": " : "", n->backup.error);
+                 error[0] ? ": " : "", error);
         pause_after_failure(n);
     } else {
         backup_now(n);
@@ -296,8 +281,8 @@ static void back_up(struct node *n)
 
 static void promote_member(struct node *n, const struct member *m)
 {
-    struct plan *p = &n->plan;
-    struct rpc o = {.number = node_random(n) | 1, .kind = RPC_PROMOTE, .promote.backup = n->backup.last};
+    struct plan *p = n->plan;
+    struct rpc o = {.number = node_random(n) | 1, .kind = RPC_PROMOTE, .promote.backup = *backup_latest(n)};
     const uint8_t *key = backup_fresh_key(n);
     if (!key) {
         back_up(n);
@@ -316,7 +301,7 @@ static void promote_member(struct node *n, const struct member *m)
 
 static void go_on(struct node *n)
 {
-    struct plan *p = &n->plan;
+    struct plan *p = n->plan;
     struct member *m = node_member(n, &p->who);
     char text[sizeof p->said + 60];
     uint64_t heard = p->heard_ms ? p->heard_ms : p->asked_ms;
@@ -336,20 +321,20 @@ static void go_on(struct node *n)
 
 static bool acts_for_cluster(const struct node *n)
 {
-    return node_is_acting(n) && n->work.joined[0] && !n->cfg.dry_run &&
-           (n->work.leaving == LEAVE_NONE || n->work.leaving == LEAVE_REMOVAL);
+    return node_is_acting(n) && work_has_joined(n) && !n->cfg.dry_run &&
+           (work_leaving(n) == LEAVE_NONE || work_leaving(n) == LEAVE_REMOVAL);
 }
 
 static void next_thing(struct node *n)
 {
-    struct plan *p = &n->plan;
+    struct plan *p = n->plan;
     struct master_list next;
     const struct member *out = choose_master_to_remove(n), *in = choose_next_master(n);
     if (n->masters.list.number == 0 && masters_wanting(&n->masters.list, count_configured(n), &next)) {
         (void)masters_propose(n, &next);
     } else if (out && masters_without(&n->masters.list, &out->id, &next)) {
         p->tidy |= !may_be_running(n, out) && masters_propose(n, &next) == 0;
-    } else if (masters_want_more(n) && in && !makes_weaker(n) && n->work.ready_told && !p->tidy && !p->step &&
+    } else if (masters_want_more(n) && in && !makes_weaker(n) && work_is_ready(n) && !p->tidy && !p->step &&
                n->now_ms >= p->retry_ms && !masters_are_final(n)) {
         promote_member(n, in);
     }
@@ -357,7 +342,7 @@ static void next_thing(struct node *n)
 
 static void masters_plan_tick(struct node *n)
 {
-    struct plan *p = &n->plan;
+    struct plan *p = n->plan;
     if (n->stopped || !acts_for_cluster(n)) {
         p->acts_ms = p->spare_ms = 0;
         p->order.number = 0;
@@ -387,7 +372,7 @@ static void masters_plan_tick(struct node *n)
 /* One master that is to stay the only one has nothing to look after. */
 static uint64_t masters_plan_wake(struct node *n)
 {
-    const struct plan *p = &n->plan;
+    const struct plan *p = n->plan;
     if (!acts_for_cluster(n) || n->stopped || (n->masters.list.number == 0 && count_configured(n) <= 1))
         return UINT64_MAX;
     return p->look_ms;
@@ -445,7 +430,7 @@ static void tell_unfit(const struct node *n, struct rpc_reply *out)
 
 void masters_plan_word(const struct node *n, struct rpc_reply *out)
 {
-    const struct plan *p = &n->plan;
+    const struct plan *p = n->plan;
     const struct member *who = p->order.number ? node_member(n, &p->who) : NULL;
     *out = (struct rpc_reply){.done = true};
     if (n->masters.list.count >= n->masters.list.wanted)
@@ -462,7 +447,7 @@ void masters_plan_word(const struct node *n, struct rpc_reply *out)
                  (unsigned long long)(p->retry_ms - n->now_ms) / 60000 + 1, n->cfg.name);
     } else if (operation_active(n)) {
         snprintf(out->text, sizeof out->text, "after the %s that is in progress",
-                 operation_name(n->operation.plan->kind));
+                 operation_name(n->latest_plan->kind));
     } else if (!choose_next_master(n) || makes_weaker(n)) {
         tell_unfit(n, out);
     }
@@ -470,10 +455,15 @@ void masters_plan_word(const struct node *n, struct rpc_reply *out)
 
 static void list_conditions(const struct node *n, struct conditions *list)
 {
-    if (n->plan.tidy && n->plan.tidy_error[0] && node_is_acting(n))
+    if (n->plan->tidy && n->plan->tidy_error[0] && node_is_acting(n))
         conditions_add(list, HOST_CONDITION("etcd-members", CONDITION_AGENT, SEVERITY_WARNING),
                        "kpeer retries; check etcd: `kubectl -n kube-system get pods -l component=etcd`",
-                       "etcd's list of members cannot be updated: %s", n->plan.tidy_error);
+                       "etcd's list of members cannot be updated: %s", n->plan->tidy_error);
+}
+
+bool masters_is_promoting(const struct node *n, const struct member *m)
+{
+    return n->plan->order.number && peer_id_equal(&n->plan->who, &m->id);
 }
 
 const struct part part_masters_plan = {.conditions = list_conditions,

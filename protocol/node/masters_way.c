@@ -8,7 +8,7 @@
 
 #include "protocol/base/mem.h"
 #include "protocol/formation/lead.h"
-#include "protocol/node/state.h"
+#include "protocol/node/masters_state.h"
 
 #define RETRY_MS 2000
 
@@ -24,20 +24,20 @@ static bool is_default(const struct node *n)
 
 static bool is_member(const struct node *n)
 {
-    return n->committed && (n->work.joined[0] || n->work.have_ticket) &&
-           (n->work.leaving == LEAVE_NONE || n->work.leaving == LEAVE_REMOVAL) && /* its kubelet ends pods */
+    return n->committed && (work_has_joined(n) || work_has_ticket(n)) &&
+           (work_leaving(n) == LEAVE_NONE || work_leaving(n) == LEAVE_REMOVAL) && /* its kubelet ends pods */
            !n->cfg.dry_run && !n->stopped;
 }
 
 /* A master that is back where every host looks for it is led to as well: the rule to where it was goes. */
 static bool is_used(const struct node *n)
 {
-    return is_member(n) && (!is_default(n) || n->way.led[0] || n->way.unsure);
+    return is_member(n) && (!is_default(n) || n->way->led[0] || n->way->unsure);
 }
 
 bool masters_way_is_there(const struct node *n)
 {
-    return !is_member(n) || is_default(n) || n->way.led[0];
+    return !is_member(n) || is_default(n) || n->way->led[0];
 }
 
 static bool is_there(const struct node *n, const struct peer_id *id)
@@ -48,19 +48,21 @@ static bool is_there(const struct node *n, const struct peer_id *id)
     if (m->self)
         return n->address[0] != '\0';
     /* A busy master is often suspect for a moment, and each change resets the connections. */
-    return peer_id_equal(id, &n->way.to) ? node_lives(m) : m->state == STATE_ALIVE;
+    return peer_id_equal(id, &n->way->to) ? node_lives(m) : m->state == STATE_ALIVE;
 }
 
 /* Its own API server is away for most of a minute, and kubeadm, which upgrades it, asks one all the time. */
 static bool is_upgraded(const struct node *n)
 {
-    const struct running_task *t = &n->operation.task;
-    return t->step && (t->kind == TASK_UPGRADE_HOST || t->kind == TASK_CONFIG_PLANE);
+    for (const struct running *r = n->running; r < n->running + RUNNING_MAX; r++)
+        if (r->id && (r->task == TASK_UPGRADE_HOST || r->task == TASK_CONFIG_PLANE))
+            return true;
+    return false;
 }
 
-void masters_way_avoid(struct node *n)
+void masters_way_avoid(struct node *n, const char *address)
 {
-    n->way.deaf = true;
+    n->way->deaf |= !address || strcmp(address, n->way->led) == 0;
 }
 
 /* The one after that in the list, so that each has its turn. */
@@ -68,7 +70,7 @@ static const struct peer_id *choose_next_master(const struct node *n)
 {
     const struct master_list *l = &n->masters.list;
     size_t at = 0;
-    while (at < l->count && !peer_id_equal(&l->member[at], &n->way.to))
+    while (at < l->count && !peer_id_equal(&l->member[at], &n->way->to))
         at++;
     for (size_t i = 1; i <= l->count; i++) {
         const struct peer_id *id = &l->member[(at + i) % l->count];
@@ -84,10 +86,10 @@ static const struct peer_id *choose_other_master(const struct node *n)
     const struct masters *m = &n->masters;
     const struct peer_id *best = NULL, *me = &n->me->id;
     uint8_t least = UINT8_MAX;
-    if (n->way.deaf && m->list.number)
+    if (n->way->deaf && m->list.number)
         return choose_next_master(n);
-    if (!peer_id_equal(&n->way.to, me) && is_there(n, &n->way.to))
-        return &n->way.to;
+    if (!peer_id_equal(&n->way->to, me) && is_there(n, &n->way->to))
+        return &n->way->to;
     if (!peer_id_equal(&m->base.master, me) && is_there(n, &m->base.master))
         return &m->base.master;
     for (size_t i = 0; i < m->list.count; i++) {
@@ -112,14 +114,14 @@ static const struct peer_id *choose_master(const struct node *n)
 
 static void lead_to_master(struct node *n, const struct peer_id *to)
 {
-    struct way *w = &n->way;
+    struct way *w = n->way;
     const struct gossip_item *profile = gossip_find(&n->gossip, to, STATEMENT_PROFILE, NULL);
     cleanup_free uint8_t *blob = NULL;
     size_t bytes = 0;
     if (!profile)
         return;
-    const struct lead l = {.succession = n->master.number ? n->master.blob : NULL,
-                           .succession_bytes = n->master.blob_bytes,
+    const struct lead l = {.succession = n->master->number ? n->master->blob : NULL,
+                           .succession_bytes = n->master->blob_bytes,
                            .proof = n->masters.proof,
                            .proof_bytes = n->masters.proof_bytes,
                            .profile = profile->wire,
@@ -138,7 +140,7 @@ static void lead_to_master(struct node *n, const struct peer_id *to)
 
 static void masters_way_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct way *w = &n->way;
+    struct way *w = n->way;
     if (run->id != w->step)
         return;
     w->step = 0;
@@ -156,7 +158,7 @@ static void masters_way_result(struct node *n, const struct running *run, const 
 
 static void masters_way_tick(struct node *n)
 {
-    struct way *w = &n->way;
+    struct way *w = n->way;
     if (!is_used(n) || w->step || n->now_ms < w->retry_ms)
         return;
     const struct peer_id *to = choose_master(n);
@@ -167,7 +169,13 @@ static void masters_way_tick(struct node *n)
 
 static uint64_t masters_way_wake(struct node *n)
 {
-    return is_used(n) && !n->way.step && n->way.retry_ms > n->now_ms ? n->way.retry_ms : UINT64_MAX;
+    return is_used(n) && !n->way->step && n->way->retry_ms > n->now_ms ? n->way->retry_ms : UINT64_MAX;
+}
+
+void masters_way_reset(struct node *n)
+{
+    n->master->steered = false; /* its rule went with the others */
+    *n->way = (struct way){0};
 }
 
 const struct part part_masters_way = {

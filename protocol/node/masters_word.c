@@ -2,20 +2,20 @@
 #include <stdio.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/acting_state.h"
 
 #define NEWCOMER_MS 30000
 #define ASK_MS      15000
 
 static bool is_asking(const struct node *n)
 {
-    return n->committed && !n->stopped && !n->cfg.dry_run && n->work.joined[0] && !node_is_acting(n) &&
+    return n->committed && !n->stopped && !n->cfg.dry_run && work_has_joined(n) && !node_is_acting(n) &&
            n->masters.list.count < n->masters.list.wanted;
 }
 
 static void ask_why(struct node *n)
 {
-    struct masters_word *w = &n->masters.word;
+    struct masters_word *w = n->masters_word;
     struct member *acting = node_member(n, &n->acting.id);
     w->again_ms = n->now_ms + ASK_MS;
     if (!acting || !acting->further)
@@ -27,7 +27,7 @@ static void ask_why(struct node *n)
 void masters_word_serve(struct node *n, struct member *m, const struct rpc *rpc)
 {
     struct rpc_reply reply;
-    if (!n->work.joined[0] || !node_is_acting(n))
+    if (!work_has_joined(n) || !node_is_acting(n))
         return;
     masters_plan_word(n, &reply);
     rpc_answer(n, m, rpc->kind, rpc->number, &reply);
@@ -35,20 +35,20 @@ void masters_word_serve(struct node *n, struct member *m, const struct rpc *rpc)
 
 void masters_word_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply)
 {
-    if (number && number == n->masters.word.number && peer_id_equal(&m->id, &n->acting.id))
-        n->masters.word.news = rpc_done(reply->code, reply->text, reply->hint);
+    if (number && number == n->masters_word->number && peer_id_equal(&m->id, &n->acting.id))
+        n->masters_word->news = rpc_done(reply->code, reply->text, reply->hint);
 }
 
 static void masters_word_tick(struct node *n)
 {
-    struct masters_word *w = &n->masters.word;
+    struct masters_word *w = n->masters_word;
     if (is_asking(n) && n->now_ms >= w->again_ms)
         ask_why(n);
 }
 
 static uint64_t masters_word_wake(struct node *n)
 {
-    return is_asking(n) ? n->masters.word.again_ms : UINT64_MAX;
+    return is_asking(n) ? n->masters_word->again_ms : UINT64_MAX;
 }
 
 static void masters_word_show(const struct node *n, struct node_status *out)
@@ -56,7 +56,7 @@ static void masters_word_show(const struct node *n, struct node_status *out)
     struct rpc_reply own, *news = &own;
     masters_plan_word(n, &own);
     if (!node_is_acting(n))
-        own = n->masters.word.news;
+        own = n->masters_word->news;
     if (n->masters.list.count >= n->masters.list.wanted)
         return;
     mem_clip_text(out->masters_missing, sizeof out->masters_missing, news->text);

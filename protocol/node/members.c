@@ -2,6 +2,7 @@
 #include <string.h>
 #include <stdlib.h>
 
+#include "protocol/wire/field.h"
 #include "protocol/check/check.h"
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
@@ -46,7 +47,7 @@ struct member *node_member_add(struct node *n, const struct peer_id *id)
         return n->member[i];
     if (n->member_count == MEMBERS_MAX)
         return NULL;
-    struct member *m = calloc(1, sizeof *m);
+    struct member *m = n->new_member();
     n->no_memory |= !m;
     if (!m)
         return NULL;
@@ -92,12 +93,9 @@ void node_set_state(struct node *n, struct member *m, enum member_state state)
     enum member_state was = m->state;
     m->state = state;
     PARTS_CALL(n, member_changed, n, m, was);
-    n->work.unique = false;
     n->group_checked = false;
     n->formation_stale = true;
     count_expected(n, &m->outline, m);
-    if (state != STATE_ALIVE)
-        n->alive_ms = 0;
 }
 
 uint64_t node_pause_ms(const struct node *n, uint64_t ms)
@@ -153,7 +151,6 @@ void node_profile_taken(struct node *n, struct member *m)
                          .rank = rank_of(p),
                          .expect = p->expect};
     n->formation_stale |= memcmp(&was, &m->outline, sizeof was) != 0;
-    n->work.unique = false;
     PARTS_CALL(n, profile_changed, n);
     count_expected(n, &was, m);
 }
@@ -176,4 +173,16 @@ bool net_of_this_start(struct member *m, uint64_t boot, uint64_t instance)
         new_instance(m, boot, instance);
     return (boot == m->boot && (instance == m->instance || FAULT(INSTANCE_IGNORED))) ||
            (boot < m->boot && FAULT(EARLIER_START_HEARD));
+}
+
+/* What this host's administrator has settled. Root of this very host reads the file anyway. What has the form
+ * of an id is one: a member calls itself as it likes. */
+bool serve_may_be_console(const struct node *n, const struct member *m)
+{
+    char id[PEER_ID_TEXT];
+    peer_id_text(&m->id, id);
+    for (size_t i = 0; i < n->cfg.console_count; i++)
+        if (strcmp(n->cfg.console[i], field_cluster_id(n->cfg.console[i]) ? id : m->profile.name) == 0)
+            return true;
+    return !n->cfg.console_set;
 }

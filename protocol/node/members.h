@@ -1,15 +1,10 @@
-/* Who is known: members.c, named.c. */
+/* Who is known. */
 #ifndef KPEER_NODE_MEMBERS_H
 #define KPEER_NODE_MEMBERS_H
 
 #include "protocol/formation/formation.h"
 #include "protocol/formation/statement.h"
-#include "protocol/node/apps.h"
-#include "protocol/node/volumes.h"
-#include "protocol/node/node.h"
-#include "protocol/node/released.h"
-#include "protocol/node/serve.h"
-#include "protocol/node/operation.h"
+#include "protocol/node/rpc.h"
 
 #define MEMBERS_MAX 1024
 #define SMALL_GROUP 16 /* up to this many members everybody is told directly, and kept connected with */
@@ -86,11 +81,9 @@ struct member {
     struct profile profile; /* whoever writes to it calls node_profile_taken */
     uint64_t phase_since_ms;
     struct released released[RPC_KINDS];
-    struct job job;
-    enum task_kind released_task; /* the last one that it got in the released form */
-    struct plan_copy plan;
-    struct apps_part apps;
-    struct volumes_part volumes;
+    char reached[STEP_ADDRESS_BYTES];    /* on the master: its probe pod, which has answered */
+    uint64_t backup_s;                   /* the newest backup that it keeps a copy of: when that was made */
+    enum task_kind released_task;        /* the last one that it got in the released form */
     bool further;                        /* this start of it knows further statements */
     uint8_t further_tries;               /* how often it was sent some before it showed that */
     uint64_t further_ms;                 /* … and when that was last */
@@ -102,6 +95,12 @@ struct member {
     uint64_t etcd_up_ms;     /* when its etcd was last found healthy while its agent was silent … */
     uint64_t etcd_down_ms;   /* … or not */
     uint8_t master_failures; /* how often it could not be made one */
+
+    /* The parts' own state for this member. */
+    struct job *job;
+    struct plan_copy *plan;
+    struct apps_part *apps;
+    struct volumes_part *volumes;
 };
 
 static inline bool state_lives(enum member_state state)
@@ -160,12 +159,6 @@ struct member *node_member(const struct node *n, const struct peer_id *id);
 /* Finds or makes; NULL when there is no room or memory. */
 struct member *node_member_add(struct node *n, const struct peer_id *id);
 const char *node_name_of(struct node *n, const struct peer_id *id);
-/* Whether people still see this member. */
-bool view_shows(const struct node *n, const struct member *m);
-void view_member(const struct node *n, const struct member *m, uint64_t now_ms, struct member_view *out);
-/* Whom somebody means who types a name, an id or at least eight digits of its beginning; *found: how many
- * that could be. With `gone`, who is here is not meant if another one has the name. */
-struct member *node_member_named(struct node *n, const char *who, bool gone, size_t *found);
 void node_set_state(struct node *n, struct member *m, enum member_state state);
 /* Draws from a new profile what formation needs of it. */
 void node_profile_taken(struct node *n, struct member *m);
@@ -179,5 +172,7 @@ const char *node_kubernetes_version(const struct node *n);
 /* False for what an earlier start of a peer said. A later start makes what the earlier one said count no
  * more. */
 bool net_of_this_start(struct member *m, uint64_t boot, uint64_t instance);
+
+bool serve_may_be_console(const struct node *n, const struct member *m);
 
 #endif

@@ -1,7 +1,7 @@
 /* Which members users see, and which one they mean by a name or an id. */
 #include <string.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 #include "protocol/wire/field.h"
 
 #define ID_PART_BYTES 8 /* as many digits of an id as kpeer itself shows at least */

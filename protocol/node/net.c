@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "protocol/base/fault.h"
-#include "protocol/node/state.h"
+#include "protocol/node/main_state.h"
 
 /* What this host is, for what it takes from others. */
 enum mode { FORMING = 1, MEMBER = 2, LEAVING = 4, ALWAYS = FORMING | MEMBER | LEAVING };
@@ -11,7 +11,7 @@ enum mode { FORMING = 1, MEMBER = 2, LEAVING = 4, ALWAYS = FORMING | MEMBER | LE
 
 static enum mode current_mode(const struct node *n)
 {
-    return n->work.leaving ? LEAVING : n->committed ? MEMBER : FORMING;
+    return work_leaving(n) ? LEAVING : n->committed ? MEMBER : FORMING;
 }
 
 /* Another cluster in our group: each side keeps its own, and says so for as long as the other is met. */
@@ -19,24 +19,25 @@ static void second_cluster(struct node *n, const struct member *from, const uint
 {
     const struct record *ours = n->committed ? &n->record : &n->formation.mine.record;
     const char *master = n->committed ? n->acting.name : ours->founder_name;
-    if (record_verify(blob, bytes, &n->other, NULL) != 0)
+    if (record_verify(blob, bytes, &n->dispatch->other, NULL) != 0)
         return;
-    n->conflict_ms = n->now_ms;
+    n->dispatch->conflict_ms = n->now_ms;
     out_text(out_event(n, EVENT_CONFLICT, &from->id),
              "two clusters in one group: %s created by %s, and %s created by %s; nothing is merged",
-             ours->cluster_id, master, n->other.cluster_id, n->other.founder_name);
+             ours->cluster_id, master, n->dispatch->other.cluster_id, n->dispatch->other.founder_name);
 }
 
 static void take_record(struct node *n, const struct member *from, const uint8_t *blob, size_t bytes)
 {
     if (n->committed && bytes == n->cluster_bytes && memcmp(blob, n->cluster_blob, bytes) == 0)
         return;
-    if (n->committed && n->conflict_ms && n->now_ms < n->conflict_ms + CONFLICT_MS)
+    if (n->committed && n->dispatch->conflict_ms && n->now_ms < n->dispatch->conflict_ms + CONFLICT_MS)
         return; /* it was told just now; signatures cost time */
     int rc = node_adopt(n, blob, bytes);
     if (rc == 1)
         net_push(n, NULL, true);
-    else if (rc == KPEER_ESTATE && !(n->conflict_ms && n->now_ms < n->conflict_ms + CONFLICT_MS))
+    else if (rc == KPEER_ESTATE &&
+             !(n->dispatch->conflict_ms && n->now_ms < n->dispatch->conflict_ms + CONFLICT_MS))
         second_cluster(n, from, blob, bytes);
     else if (rc < 0 && rc != KPEER_ESTATE)
         n->dropped[DROP_FORGED]++;
@@ -47,7 +48,7 @@ static void take_record(struct node *n, const struct member *from, const uint8_t
 static void on_pull(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
     (void)type;
-    n->is_news = true;
+    n->dispatch->is_news = true;
     bool has_record = pack_bool(r);
     bool ahead = net_give(n, m, r, has_record);
     if (pack_bad(r))
@@ -59,7 +60,7 @@ static void on_pull(struct node *n, struct member *m, enum message type, struct 
 static void on_push(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
     (void)type;
-    n->is_news = true;
+    n->dispatch->is_news = true;
     struct pack_reader whole = *r; /* nothing is taken before all of it was read once without a fault */
     uint32_t count = pack_array(&whole, 0, NET_ITEMS_MAX);
     size_t bytes = 0;
@@ -207,4 +208,26 @@ void net_message(struct node *n, const struct node_event *ev, struct member *m)
     messages[type].take(n, m, (enum message)type, &r);
     if (pack_bad(&r))
         n->dropped[DROP_MALFORMED]++;
+}
+
+/* A second cluster is an error for as long as a host of it is met. */
+void net_show_conflict(const struct node *n, struct node_status *out)
+{
+    const struct record *ours = n->committed ? &n->record : &n->formation.mine.record;
+    const char *master = n->committed ? n->acting.name : ours->founder_name;
+    if (!n->dispatch->conflict_ms)
+        return;
+    for (size_t i = 0; i < n->member_count; i++) {
+        const struct member *m = n->member[i];
+        if (m->self || !node_lives(m) || !m->has_profile ||
+            strcmp(m->profile.cluster_id, n->dispatch->other.cluster_id) != 0)
+            continue;
+        out->other = &n->dispatch->other;
+        status_error(
+            out, MATTER_CLUSTERS, "to see which hosts must leave: `sudo kpeer why`",
+            "two clusters in one group: %.8s, whose master is %s at %s, and %.8s, whose master is %s at %s",
+            ours->cluster_id, master, ours->endpoint, n->dispatch->other.cluster_id,
+            n->dispatch->other.founder_name, n->dispatch->other.endpoint);
+        return;
+    }
 }

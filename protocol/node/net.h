@@ -1,4 +1,4 @@
-/* Messages that come in, and their statements: net.c, statements.c. */
+/* The types of messages, and the reasons to drop one. */
 #ifndef KPEER_NODE_NET_H
 #define KPEER_NODE_NET_H
 
@@ -28,9 +28,5 @@ enum message {
 #undef MESSAGE
     MSG_COUNT
 };
-
-void net_message(struct node *n, const struct node_event *ev, struct member *m);
-void net_take(struct node *n, const uint8_t *wire, size_t bytes, bool stored);
-int node_load_members(struct node *n, const struct stored *s, struct err *err);
 
 #endif

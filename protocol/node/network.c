@@ -3,7 +3,7 @@
 
 #include "protocol/base/mem.h"
 #include "protocol/base/wake.h"
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 #define LISTEN_MS  3000
 #define ANSWER_MS  10000 /* after a member was discovered */
@@ -36,14 +36,14 @@ static bool has_anybody_stated_other(const struct node *n)
 
 static bool has_seen_other(const struct node *n)
 {
-    return n->network.seen == STEP_NETWORK_OTHER || n->network.seen == STEP_NETWORK_NONE;
+    return n->network->seen == STEP_NETWORK_OTHER || n->network->seen == STEP_NETWORK_NONE;
 }
 
 bool network_is_other(const struct node *n)
 {
     if (n->cfg.cni_none || has_seen_other(n))
         return true;
-    if (n->network.seen == STEP_NETWORK_FLANNEL)
+    if (n->network->seen == STEP_NETWORK_FLANNEL)
         return false;
     return n->committed ? stated_by(n, &n->acting.id) == STATED_OTHER : has_anybody_stated_other(n);
 }
@@ -51,20 +51,20 @@ bool network_is_other(const struct node *n)
 void network_note(struct node *n, const struct step_result *r)
 {
     if (r->kind == STEP_INSPECT)
-        n->network.listen_ms =
+        n->network->listen_ms =
             r->network == STEP_NETWORK_OTHER && !n->cfg.dry_run ? n->start_ms + LISTEN_MS : 0;
     else if (r->kind == STEP_RESET || r->network != STEP_NETWORK_UNKNOWN)
-        n->network.seen = r->network;
+        n->network->seen = r->network;
 }
 
 bool network_listens(const struct node *n)
 {
-    return n->now_ms < n->network.listen_ms && !n->work.joined[0] && !network_is_other(n);
+    return n->now_ms < n->network->listen_ms && !n->work->joined[0] && !network_is_other(n);
 }
 
 bool network_is_awaited(const struct node *n)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
 
     return w->proved && !n->cfg.dry_run && strcmp(w->pod_address, w->proven_address) == 0;
 }
@@ -86,7 +86,7 @@ bool network_check(const struct node *n, struct check_fault *fault)
     char names[128] = "";
     size_t used = 0;
 
-    for (size_t i = 0; n->network.old_count && i < n->member_count && used < sizeof names; i++)
+    for (size_t i = 0; n->network->old_count && i < n->member_count && used < sizeof names; i++)
         if (has_to_support(n, n->member[i]) && network_support_of(n, n->member[i]) == NETWORK_TOO_OLD)
             used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "",
                                      n->member[i]->profile.name);
@@ -110,7 +110,7 @@ static void publish_network(struct node *n)
     struct pack_writer w;
 
     if (before == (other ? STATED_OTHER : STATED_DEFAULT) ||
-        (!other && n->work.joined[0] && n->network.seen == STEP_NETWORK_UNKNOWN) ||
+        (!other && n->work->joined[0] && n->network->seen == STEP_NETWORK_UNKNOWN) ||
         (!other && before == STATED_NOTHING && !has_anybody_stated_other(n)))
         return;
     pack_writer_into(&w, payload, sizeof payload);
@@ -122,8 +122,8 @@ static void publish_network(struct node *n)
 
 static void network_tick(struct node *n)
 {
-    struct pod_network *p = &n->network;
-    bool asks = !n->work.joined[0] && network_is_other(n), unanswered = false;
+    struct pod_network *p = n->network;
+    bool asks = !n->work->joined[0] && network_is_other(n), unanswered = false;
     size_t old_count = 0;
 
     if (n->stopped)
@@ -148,7 +148,7 @@ static uint64_t network_wake(struct node *n)
 {
     uint64_t at = UINT64_MAX;
 
-    wake_at(&at, n->network.listen_ms, n->now_ms);
+    wake_at(&at, n->network->listen_ms, n->now_ms);
     for (size_t i = 0; network_is_other(n) && i < n->member_count; i++)
         wake_at(&at, n->member[i]->discovered_ms + ANSWER_MS, n->now_ms);
     return at;

@@ -1,5 +1,3 @@
-#include "protocol/node/node.h"
-
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +6,7 @@
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
-#include "protocol/node/state.h"
+#include "protocol/node/main_state.h"
 
 void node_config_default(struct node_config *cfg)
 {
@@ -139,7 +137,7 @@ int node_new(struct node **out, const struct node_config *cfg, const struct iden
              const struct secret *group_key, const struct stored stored[static STORE_KEY_COUNT],
              uint64_t instance, const uint8_t seed[static 32], struct err *err)
 {
-    struct node *n = calloc(1, sizeof *n);
+    struct node *n = layout_new_node();
     if (!n)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     n->instance = instance;
@@ -164,15 +162,14 @@ void node_free(struct node *n)
         if (parts[i]->free)
             parts[i]->free(n);
     for (size_t i = 0; i < n->member_count; i++) {
-        sodium_memzero(&n->member[i]->job, sizeof n->member[i]->job);
         free(n->member[i]->ballot);
-        free(n->member[i]);
+        mem_free_secret(n->member[i], layout_member_bytes);
     }
     gossip_fini(&n->gossip);
     gossip_fini(&n->further.gossip);
     out_free(n);
     free(n->cluster_blob);
-    mem_free_secret(n, sizeof *n);
+    mem_free_secret(n, layout_node_bytes);
 }
 
 /* ---- the entry ---- */
@@ -226,16 +223,6 @@ static void take_address(struct node *n, const struct node_event *ev)
     work_address_changed(n);
 }
 
-static void take_host(struct node *n, const struct node_event *ev)
-{
-    if (ev->facts) {
-        n->facts = *ev->facts;
-        n->work.have_facts = true;
-    }
-    if (ev->nets)
-        n->nets = *ev->nets;
-}
-
 static struct running *find_running(struct node *n, uint32_t id)
 {
     for (size_t i = 0; i < RUNNING_MAX; i++)
@@ -253,14 +240,9 @@ static void take_progress(struct node *n, const struct step_progress *p)
     snprintf(text, sizeof text, "%s%s%s", p->phase, p->phase[0] && p->line[0] ? ": " : "", p->line);
     if (run->kind != STEP_APPS_WATCH) /* that one tells of the cluster, not of itself */
         out_progress(n, step_word(run->kind), text)->took_ms = (uint32_t)(n->now_ms - run->started_ms);
-    if (strcmp(p->phase, PHRASE_OUTPUT) == 0) { /* only shows that the main step moves, and where it stalls */
-        part_work.progress(n, p->id, p->line);
-        return;
-    }
-    if (run->by->progress)
+    work_progress(n, p, text);
+    if (run->by->progress && strcmp(p->phase, PHRASE_OUTPUT) != 0)
         run->by->progress(n, p->id, text);
-    if (p->id == n->work.main_step && p->line[0])
-        mem_clip_text(n->work.missing, sizeof n->work.missing, p->line);
 }
 
 static void take_result(struct node *n, const struct step_result *r)
@@ -278,7 +260,7 @@ static void take_result(struct node *n, const struct step_result *r)
         a->code = r->code;
         a->took_ms = (uint32_t)(n->now_ms - run.started_ms);
     }
-    n->floating.published |= r->floating;
+    floating_note(n, r);
     run.by->result(n, &run, r);
 }
 
@@ -295,7 +277,7 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
 {
     struct member *m = find_sender(n, ev);
     bool changes_members = ev->kind == EV_MASTERS || ev->kind == EV_RESTORE ||
-                           (ev->kind == EV_LEAVE && !ev->force && n->work.joined[0] && !n->keys.evicted);
+                           (ev->kind == EV_LEAVE && !ev->force && work_has_joined(n) && !n->evicted);
     if (changes_members && operation_refuses(n, ev->request))
         return;
     switch (ev->kind) {
@@ -305,11 +287,11 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
     case EV_TICK:
         break;
     case EV_HELLO:
-        n->is_news = true;
+        n->dispatch->is_news = true;
         net_hello(n, ev, m);
         break;
     case EV_PULSE:
-        n->is_news = true;
+        n->dispatch->is_news = true;
         pulse_heard(n, ev);
         break;
     case EV_MESSAGE:
@@ -327,7 +309,7 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         take_address(n, ev);
         break;
     case EV_HOST:
-        take_host(n, ev);
+        work_take_host(n, ev);
         break;
     case EV_STEP_PROGRESS:
         take_progress(n, ev->progress);
@@ -362,7 +344,7 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         key_handed(n, ev);
         break;
     case EV_RETRY:
-        work_retry(n);
+        health_retry(n);
         break;
     case EV_STOPPING:
         net_say_stopping(n);
@@ -418,19 +400,18 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
 static void run_parts(struct node *n)
 {
     version_follow(n);
-    net_publish_profile(n);
+    sequence_publish_profile(n);
     for (size_t i = 0; i < COUNT_OF(parts); i++)
         if (parts[i]->tick)
             parts[i]->tick(n);
-    n->is_news = false;
+    n->dispatch->is_news = false;
 }
 
 static uint64_t next_wake(struct node *n)
 {
     uint64_t next = UINT64_MAX;
     for (size_t i = 0; i < COUNT_OF(parts); i++) {
-        uint64_t at =
-            parts[i]->wake && (parts[i]->evicted || !n->keys.evicted) ? parts[i]->wake(n) : UINT64_MAX;
+        uint64_t at = parts[i]->wake && (parts[i]->evicted || !n->evicted) ? parts[i]->wake(n) : UINT64_MAX;
         next = at < next ? at : next;
     }
     return next > n->now_ms ? next : n->now_ms + 1;
@@ -440,21 +421,21 @@ static uint64_t next_wake(struct node *n)
  * all that waits is heard first: the parts run at a tick, which is due at once. */
 static bool is_gathered(const struct node *n)
 {
-    return n->is_news && n->alive_count > SMALL_GROUP;
+    return n->dispatch->is_news && n->alive_count > SMALL_GROUP;
 }
 
 int node_step(struct node *n, const struct node_event *event, uint64_t now_ms, struct actions *out)
 {
     out_begin(n);
-    n->is_news = false;
+    n->dispatch->is_news = false;
     n->now_ms = now_ms > n->now_ms ? now_ms : n->now_ms;
     if (event->wall_ms) {
         health_clock(n, event->wall_ms);
         n->wall_ms = event->wall_ms;
     }
     if (!n->stopped && (n->started || event->kind == EV_START)) {
-        n->was_committed = n->committed;
-        alive_late(n, n->wake_ms);
+        n->dispatch->was_committed = n->committed;
+        alive_late(n, n->dispatch->wake_ms);
         n->hears = event->kind == EV_HELLO || event->kind == EV_PULSE || event->kind == EV_MESSAGE ||
                    event->kind == EV_HANDED || event->kind == EV_TICK;
         n->formation_stale |= !n->hears;
@@ -464,8 +445,8 @@ int node_step(struct node *n, const struct node_event *event, uint64_t now_ms, s
         else
             run_parts(n);
     }
-    n->wake_ms = is_gathered(n) ? n->now_ms : next_wake(n);
-    *out = (struct actions){.list = n->action, .count = n->action_count, .wake_ms = n->wake_ms};
+    n->dispatch->wake_ms = is_gathered(n) ? n->now_ms : next_wake(n);
+    *out = (struct actions){.list = n->action, .count = n->action_count, .wake_ms = n->dispatch->wake_ms};
     if (!n->no_memory)
         return 0;
     out->count = 0; /* some of them may be missing: better none */

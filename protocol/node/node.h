@@ -445,7 +445,7 @@ struct node_status {
     char lost_interface[STEP_INTERFACE_BYTES]; /* … and where */
     const struct record *other;                /* MATTER_CLUSTERS: the other cluster */
     struct conditions *conditions;             /* gets every error, not only the first; may be NULL */
-    struct peer_id unadmitted;                 /* as in struct work */
+    struct peer_id unadmitted;                 /* on the master: the host for which a step last failed */
     const struct finding *admission_error;
     struct disk_usage disk;
     bool healthy;        /* ready and nothing amiss */

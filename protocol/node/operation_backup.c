@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "protocol/base/phrases.h"
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define TIMEOUT_MS 60000
 

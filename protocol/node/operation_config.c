@@ -1,6 +1,6 @@
 /* kpeer config apply. The command stages the new configuration before it confirms the plan. A failure stages
  * the old one, and repeats the same tasks. */
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define WAIT_MS  480000
 #define AVOID_MS 5000

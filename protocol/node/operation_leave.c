@@ -1,6 +1,6 @@
 /* The drain before `kpeer leave`, for a host whose pods have disruption budgets. The Node stays cordoned if
  * it succeeds, and that host's agent then leaves (leave.c). */
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define WAIT_MS 120000
 
@@ -25,3 +25,13 @@ static const struct operation_step cleanup[] = {
 
 const struct operation_type operation_leave = {OPERATION_TABLES(steps, cleanup), .timeout_ms = WAIT_MS,
                                                .expires = true, .admit = admit_host};
+
+void operation_leave_when_drained(struct node *n)
+{
+    const struct operation_plan *p = n->operation->plan;
+    if (p && p->id == n->operation->leaves_after && p->state == OPERATION_ENDED) {
+        n->operation->leaves_after = 0;
+        if (!p->code && !operation_only_checks(p) && work_leaving(n) == LEAVE_NONE)
+            work_leave(n, &(struct node_event){0}); /* also if the command's terminal is gone */
+    }
+}

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "protocol/base/fault.h"
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define ORDER_MS 30000
 #define AGAIN_MS 200
@@ -23,8 +23,7 @@ static int list_hosts(struct node *n, struct operation_plan *p, struct err *err)
             continue;
         if (p->host_count == NODES_MAX)
             return err_set(err, KPEER_ELIMIT, "the cluster has more than %d hosts", NODES_MAX);
-        if ((m->profile.phase == PHASE_LEAVING && node_lives(m)) ||
-            (n->plan.order.number && peer_id_equal(&n->plan.who, &m->id))) {
+        if ((m->profile.phase == PHASE_LEAVING && node_lives(m)) || masters_is_promoting(n, m)) {
             err_set(err, KPEER_ESTATE, "%s is %s", m->profile.name,
                     m->profile.phase == PHASE_LEAVING ? "leaving the cluster" : "being made a master");
             return err_hint(err, "wait for it to finish, " OPERATION_REPEAT);
@@ -60,12 +59,12 @@ static void inherit_plan(struct operation_plan *p, const struct operation_plan *
 static int start_plan(struct node *n, const struct member *from, const struct operation_order *order,
                       struct err *err)
 {
-    struct operation_plan *last = n->operation.plan, *p = node_alloc(n, sizeof *p);
+    struct operation_plan *last = n->operation->plan, *p = node_alloc(n, sizeof *p);
     if (!p)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     p->at.revision = last ? last->at.revision : 0;
     p->origin = from->id;
-    p->succession = n->master.number;
+    p->succession = n->masters.base.succession;
     p->id = order->id;
     p->kind = order->kind;
     p->options = order->options;
@@ -82,19 +81,19 @@ static int start_plan(struct node *n, const struct member *from, const struct op
     if (last)
         inherit_plan(p, last);
     if (last && last->state != OPERATION_ENDED && operation_yields(last)) {
-        free(n->operation.parked);
-        n->operation.parked = last;
+        free(n->operation->parked);
+        n->operation->parked = last;
     } else {
         free(last);
     }
-    n->operation.plan = p;
+    n->latest_plan = n->operation->plan = p;
     operation_proceed(n);
     return 0;
 }
 
 static void change_plan(struct node *n, const struct member *from, const struct operation_order *order)
 {
-    struct operation_plan *p = n->operation.plan;
+    struct operation_plan *p = n->operation->plan;
     char text[OPERATION_TEXT_BYTES];
     if (order->verb == ORDER_CONFIRM && p->state == OPERATION_WAITING) {
         p->options |= order->options;
@@ -113,11 +112,11 @@ static void change_plan(struct node *n, const struct member *from, const struct 
 struct rpc_reply operation_take_order(struct node *n, const struct member *from,
                                       const struct operation_order *order)
 {
-    const struct operation_plan *p = n->operation.plan;
+    const struct operation_plan *p = n->operation->plan;
     const struct operation_type *type = operation_type_of(order->kind);
     struct err err = {0};
-    n->operation.wanted = true;
-    if (!n->operation.term || !node_in_cluster(n, from))
+    n->operation->wanted = true;
+    if (!n->operation->term || !node_in_cluster(n, from))
         return rpc_progress("");
     if (p && p->id == order->id)
         change_plan(n, from, order);
@@ -143,8 +142,8 @@ void operation_serve(struct node *n, struct member *from, const struct rpc *rpc)
 
 void operation_request(struct node *n, uint64_t request, const struct operation_order *order)
 {
-    struct operation *o = &n->operation;
-    if (!n->committed || !n->work.joined[0] || n->work.leaving || n->cfg.dry_run) {
+    struct operation *o = n->operation;
+    if (!n->committed || !work_is_member(n) || n->cfg.dry_run) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
                   "to see what it is waiting for: `sudo kpeer status`");
         return;
@@ -171,7 +170,7 @@ void operation_request(struct node *n, uint64_t request, const struct operation_
 
 void operation_gone(struct node *n, uint64_t request)
 {
-    const struct operation *o = &n->operation;
+    const struct operation *o = n->operation;
     const struct operation_order *sent = &o->order.rpc.operation;
     bool starts = request == o->order.request && sent->verb == ORDER_START && sent->options & OPTION_ASK;
     if (request && (starts || request == o->attendant))
@@ -181,7 +180,7 @@ void operation_gone(struct node *n, uint64_t request)
 
 void operation_reply(struct node *n, struct member *from, uint64_t number, const struct rpc_reply *reply)
 {
-    struct rpc_call *call = &n->operation.order;
+    struct rpc_call *call = &n->operation->order;
     if (!rpc_awaits(call, number) || from != operation_driver(n))
         return;
     call->again_ms = n->now_ms + AGAIN_MS;
@@ -192,7 +191,7 @@ void operation_reply(struct node *n, struct member *from, uint64_t number, const
 /* A cancellation that reaches no driver still lets `kpeer restore` run here, and is delivered later. */
 static void order_tick(struct node *n)
 {
-    struct operation *o = &n->operation;
+    struct operation *o = n->operation;
     if (!o->order.rpc.number || n->no_memory || rpc_repeat(n, &o->order, operation_driver(n)))
         return;
     if (o->order.rpc.operation.verb != ORDER_CANCEL) {
@@ -209,13 +208,13 @@ static void order_tick(struct node *n)
 
 static uint64_t order_wake(struct node *n)
 {
-    return rpc_wake(&n->operation.order);
+    return rpc_wake(&n->operation->order);
 }
 
 static void order_free(struct node *n)
 {
-    free(n->operation.order_data);
-    free(n->operation.parked);
+    free(n->operation->order_data);
+    free(n->operation->parked);
 }
 
 const struct part part_operation_order = {

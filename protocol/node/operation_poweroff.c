@@ -1,5 +1,5 @@
 /* kpeer poweroff: pods stop on all hosts, applications before what they depend on; then the hosts go off. */
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define WAIT_MS 120000
 #define OFF_MS  10000

@@ -1,6 +1,6 @@
 /* kpeer upgrade --kpeer. The plan's data is the signed order (protocol/wire/program_order.h). A host's agent
  * restarts during its task, and keeps the new program only when it gets that task again. */
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define WAIT_MS 480000 /* a host that tries another kpeer has the old one again by then */
 

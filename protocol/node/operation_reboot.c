@@ -1,5 +1,5 @@
 /* kpeer reboot: each host is drained and rebooted, and has its workloads back before the next one. */
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define RETURN_MS   900000 /* servers take minutes to test their memory */
 #define SHUTDOWN_MS 10000
@@ -83,8 +83,8 @@ static int await_shutdown(const struct step_context *c, const struct rpc_reply *
 {
     (void)reply;
     (void)err;
-    return operation_is_alive(c) && c->n->now_ms < c->n->operation.step_ms + SHUTDOWN_MS ? OPERATION_AGAIN
-                                                                                         : 0;
+    return operation_is_alive(c) && c->n->now_ms < c->n->operation->step_ms + SHUTDOWN_MS ? OPERATION_AGAIN
+                                                                                          : 0;
 }
 
 static void record_missed(const struct step_context *c)

@@ -4,7 +4,7 @@
  */
 #include <stdio.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 #include "protocol/wire/repair.h"
 
 #define TIMEOUT_MS 300000

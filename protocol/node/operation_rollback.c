@@ -4,7 +4,7 @@
  *
  * The plan's data is the backup's name with its NUL, followed by the answer of TASK_ROLLBACK_MERGE.
  */
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define TIMEOUT_MS 300000
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "protocol/base/fault.h"
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define TAKEOVER_MS     3000 /* for members other than the masters to report a newer plan */
 #define CONFIRM_MS      300000
@@ -62,7 +62,7 @@ static unsigned remaining_changes(const struct node *n, const struct operation_p
 
 static bool applies_to(struct node *n, const struct operation_step *s, struct operation_host *h)
 {
-    struct operation_plan *p = n->operation.plan;
+    struct operation_plan *p = n->operation->plan;
     bool needed = p->state == OPERATION_CLEANING
                       ? (!s->clears || h->changes & s->clears) && !has_left(n, h) &&
                             !(remaining_changes(n, p) & s->after)
@@ -88,7 +88,7 @@ static bool begin_round(struct node *n, struct operation_plan *p, const struct o
 /* Chooses the hosts of the current step, and stores the changes that they are about to get. */
 static void enter_step(struct node *n)
 {
-    struct operation_plan *p = n->operation.plan;
+    struct operation_plan *p = n->operation->plan;
     const struct operation_step *s = p->round ? step_at(p, p->step) : NULL;
     struct operation_host *h;
     bool any = false;
@@ -106,7 +106,7 @@ static void enter_step(struct node *n)
         if (s->doing)
             operation_say(n, h, s->doing);
     }
-    n->operation.step_ms = n->now_ms;
+    n->operation->step_ms = n->now_ms;
     if (any || !s || !p->at.term) /* a new plan has no version until it is stored */
         operation_store(n);
 }
@@ -126,13 +126,13 @@ static void begin_cleanup(struct node *n, struct operation_plan *p)
     if (type && type->ended)
         type->ended(&(struct step_context){n, p, &p->cluster});
     p->state = OPERATION_CLEANING;
-    p->step = p->round = n->operation.cleanup_failures = 0;
+    p->step = p->round = n->operation->cleanup_failures = 0;
 }
 
 /* p->step is the first step of a loop: begins its next round, or else the next loop that has one. */
 void operation_proceed(struct node *n)
 {
-    struct operation_plan *p = n->operation.plan;
+    struct operation_plan *p = n->operation->plan;
     for (;;) {
         const struct operation_step *s = step_at(p, p->step);
         bool confirms = s && s->confirms && p->state == OPERATION_CHECKING;
@@ -175,8 +175,8 @@ static void finish_step(struct node *n, struct operation_plan *p)
 
 void operation_stop(struct node *n, int code, const char *text, const char *hint)
 {
-    record_failure(n->operation.plan, code, text, hint);
-    begin_cleanup(n, n->operation.plan);
+    record_failure(n->operation->plan, code, text, hint);
+    begin_cleanup(n, n->operation->plan);
     operation_proceed(n);
 }
 
@@ -202,7 +202,7 @@ static void say_once(struct node *n, struct operation_host *h, const char *text)
 
 static void record_success(struct node *n, const struct operation_step *s, struct operation_host *h)
 {
-    struct operation_plan *p = n->operation.plan;
+    struct operation_plan *p = n->operation->plan;
     h->changes = (uint16_t)((h->changes | s->makes) & ~s->clears);
     for (size_t i = 0; h == &p->cluster && i < p->host_count; i++)
         p->host[i].changes &= (uint16_t)~s->clears;
@@ -214,13 +214,13 @@ static void record_success(struct node *n, const struct operation_step *s, struc
 static void finish_task(struct node *n, const struct operation_step *s, struct operation_host *h,
                         const struct rpc_reply *reply)
 {
-    struct operation_plan *p = n->operation.plan;
+    struct operation_plan *p = n->operation->plan;
     struct err err = {0};
     if (reply->code) {
         err_set(&err, reply->code, "%s: %s", h->name[0] ? h->name : n->acting.name, reply->text);
         err_hint(&err, "%s", reply->hint);
     }
-    bool in_time = n->now_ms < n->operation.step_ms + p->timeout_ms;
+    bool in_time = n->now_ms < n->operation->step_ms + p->timeout_ms;
     bool interrupted = reply->code == KPEER_ECANCELED; /* its agent stopped, or lost its lease */
     int rc = interrupted && (in_time || !s->optional) ? OPERATION_AGAIN
              : s->judge                               ? s->judge(&(struct step_context){n, p, h}, reply, &err)
@@ -235,7 +235,7 @@ static void finish_task(struct node *n, const struct operation_step *s, struct o
         record_success(n, s, h);
     } else if (p->state == OPERATION_CLEANING) {
         mem_clip_text(p->cleanup_error, sizeof p->cleanup_error, err.text);
-        n->operation.cleanup_failures += h->answered && n->operation.cleanup_failures < CLEANUP_DOUBLES;
+        n->operation->cleanup_failures += h->answered && n->operation->cleanup_failures < CLEANUP_DOUBLES;
     } else if (s->tolerant) {
         record_failure(p, rc, err.text, err.hint);
     } else {
@@ -245,7 +245,7 @@ static void finish_task(struct node *n, const struct operation_step *s, struct o
 
 void operation_task_reply(struct node *n, struct member *from, uint64_t number, const struct rpc_reply *reply)
 {
-    struct operation_plan *p = n->operation.term ? n->operation.plan : NULL;
+    struct operation_plan *p = n->operation->term ? n->operation->plan : NULL;
     const struct operation_step *s = p && number ? step_at(p, p->step) : NULL;
     struct operation_host *h;
     for (size_t i = 0; s && (h = subject_at(p, i)); i++) {
@@ -263,7 +263,7 @@ void operation_task_reply(struct node *n, struct member *from, uint64_t number, 
 
 static void send_task(struct node *n, const struct operation_step *s, struct operation_host *h)
 {
-    const struct operation_plan *p = n->operation.plan;
+    const struct operation_plan *p = n->operation->plan;
     const struct operation_host *about = s->scope == THEN_WORKERS ? &p->host[p->current] : h;
     h->number = h->number ? h->number : node_random(n) | 1;
     h->again_ms = n->now_ms + RPC_REPEAT_MS;
@@ -281,7 +281,7 @@ static void send_task(struct node *n, const struct operation_step *s, struct ope
 
 static void drive_task(struct node *n, const struct operation_step *s, struct operation_host *h)
 {
-    const struct operation_plan *p = n->operation.plan;
+    const struct operation_plan *p = n->operation->plan;
     const struct member *runner = runner_of(n, s->task, h);
     bool patient = p->state == OPERATION_RUNNING || task_has(s->task, TASK_ON_MASTER);
     uint64_t limit_ms = s->silence_ms ? s->silence_ms : patient ? p->timeout_ms : SHORT_WAIT_MS;
@@ -324,12 +324,12 @@ static bool drive_step(struct node *n, struct operation_plan *p)
  * that of a change which reached no master. */
 static bool take_over(struct node *n)
 {
-    struct operation *o = &n->operation;
+    struct operation *o = n->operation;
     if (!o->driver_ms) {
         o->driver_ms = o->sync_ms = n->now_ms;
         o->behind = true;
         for (size_t i = 0; i < n->member_count; i++)
-            n->member[i]->plan.instance = 0;
+            n->member[i]->plan->instance = 0;
     }
     if (!operation_is_committed(n) || (o->behind && n->now_ms < o->driver_ms + TAKEOVER_MS) ||
         n->now_ms < n->start_ms + TAKEOVER_MS)
@@ -344,21 +344,21 @@ static void stop_outdated(struct node *n, struct operation_plan *p)
 {
     const struct operation_type *type = operation_type_of(p->kind);
     uint64_t limit_ms = operation_idle_limit_ms(p);
-    bool paused = n->operation.expired == p->id || node_operation_idle_ms(n, n->now_ms) > limit_ms ||
+    bool paused = n->operation->expired == p->id || node_operation_idle_ms(n, n->now_ms) > limit_ms ||
                   (uint64_t)n->wall_ms > p->written_s * 1000 + limit_ms;
-    if (p->succession != n->master.number)
+    if (p->succession != n->masters.base.succession)
         operation_stop(n, KPEER_ESTATE, "the cluster was restored from a backup", "");
     else if (paused && type && type->expires)
         operation_stop(n, KPEER_ETIMEOUT, OPERATION_EXPIRED, "");
-    else if (p->state == OPERATION_WAITING && n->now_ms > n->operation.step_ms + CONFIRM_MS)
+    else if (p->state == OPERATION_WAITING && n->now_ms > n->operation->step_ms + CONFIRM_MS)
         operation_stop(n, KPEER_ETIMEOUT, "it was not confirmed within 5 minutes", "");
 }
 
 static void run_tick(struct node *n)
 {
-    struct operation *o = &n->operation;
+    struct operation *o = n->operation;
     struct operation_plan *p = o->plan;
-    if ((!p && !o->wanted) || n->stopped || n->keys.evicted || operation_driver(n) != n->self ||
+    if ((!p && !o->wanted) || n->stopped || n->evicted || operation_driver(n) != n->self ||
         (peer_id_equal(&n->acting.id, &n->me->id) && !node_is_acting(n))) {
         o->driver_ms = o->term = 0;
         return;
@@ -375,13 +375,13 @@ static void run_tick(struct node *n)
         operation_proceed(n);
     while (p->round && !n->no_memory && drive_step(n, p))
         ;
-    if (p->state != OPERATION_ENDED && !p->stuck && n->now_ms >= o->stored_ms + OPERATION_HEARTBEAT_MS)
+    if (p->state != OPERATION_ENDED && !p->stuck && n->now_ms >= n->plan_stored_ms + OPERATION_HEARTBEAT_MS)
         operation_store(n);
 }
 
 static uint64_t run_wake(struct node *n)
 {
-    const struct operation *o = &n->operation;
+    const struct operation *o = n->operation;
     bool works = o->driver_ms && (!o->term || (o->plan && o->plan->state != OPERATION_ENDED));
     return works ? n->now_ms - n->now_ms % POLL_MS + POLL_MS : UINT64_MAX;
 }
@@ -390,7 +390,7 @@ const struct part part_operation_run = {.tick = run_tick, .wake = run_wake};
 
 const struct operation_plan *node_operation(const struct node *n, const char **doing, const char **host)
 {
-    const struct operation_plan *p = n->operation.plan;
+    const struct operation_plan *p = n->operation->plan;
     const struct operation_step *s = p && p->round ? step_at(p, p->step) : NULL;
     *host = s && s->scope >= FOR_EACH ? p->host[p->current].name : NULL;
     while (continues_loop(s) && !s->doing)

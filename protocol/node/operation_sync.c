@@ -1,19 +1,19 @@
 /* Every member stores the newest plan that it has seen. The driver exchanges it with each of them. */
 #include <stdio.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define SYNC_MS 500
 
 static struct plan_version own_version(const struct node *n)
 {
-    return n->operation.plan ? n->operation.plan->at : (struct plan_version){0};
+    return n->operation->plan ? n->operation->plan->at : (struct plan_version){0};
 }
 
 /* An older master cannot drive. Then the member that started the plan does. */
 struct member *operation_driver(const struct node *n)
 {
-    const struct operation_plan *p = n->operation.plan;
+    const struct operation_plan *p = n->operation->plan;
     struct member *master = n->committed ? node_member(n, &n->acting.id) : NULL;
     if (!master || !member_lacks(master, CAN_OPERATE))
         return master;
@@ -24,8 +24,8 @@ struct member *operation_driver(const struct node *n)
 bool operation_is_synced(const struct node *n, const struct member *m)
 {
     return m->self || member_lacks(m, CAN_OPERATE) ||
-           (m->plan.instance && m->plan.instance == m->instance &&
-            plan_version_compare(m->plan.at, own_version(n)) == 0);
+           (m->plan->instance && m->plan->instance == m->instance &&
+            plan_version_compare(m->plan->at, own_version(n)) == 0);
 }
 
 bool operation_is_committed(const struct node *n)
@@ -43,11 +43,11 @@ bool operation_is_committed(const struct node *n)
 /* Takes `bytes`. */
 static void keep_bytes(struct node *n, uint8_t *bytes, size_t size)
 {
-    struct operation *o = &n->operation;
+    struct operation *o = n->operation;
     free(o->bytes);
     o->bytes = bytes;
     o->bytes_n = size;
-    o->stored_ms = o->sync_ms = n->now_ms;
+    n->plan_stored_ms = o->sync_ms = n->now_ms;
     o->behind = true;
     struct action *a = out_action(n, ACT_PERSIST);
     a->store = STORE_OPERATION;
@@ -57,10 +57,10 @@ static void keep_bytes(struct node *n, uint8_t *bytes, size_t size)
 
 void operation_store(struct node *n)
 {
-    struct operation_plan *p = n->operation.plan;
+    struct operation_plan *p = n->operation->plan;
     uint8_t *bytes = NULL;
     size_t size = 0;
-    p->at = (struct plan_version){n->operation.term, p->at.revision + 1};
+    p->at = (struct plan_version){n->operation->term, p->at.revision + 1};
     p->driver = n->me->id;
     p->written_s = (uint64_t)n->wall_ms / 1000;
     n->no_memory |= schema_encode(&operation_plan_schema, p, OPERATION_PLAN_MAX, &bytes, &size, NULL) != 0;
@@ -81,7 +81,7 @@ static bool may_provide(const struct node *n, const struct member *from, const s
 static int adopt_plan(struct node *n, const struct member *from, const uint8_t *bytes, size_t size,
                       struct err *err)
 {
-    struct operation *o = &n->operation;
+    struct operation *o = n->operation;
     struct operation_plan *p = node_alloc(n, sizeof *p);
     struct pack_reader r;
     if (!p)
@@ -96,7 +96,7 @@ static int adopt_plan(struct node *n, const struct member *from, const uint8_t *
     if (o->plan && node_operation_idle_ms(n, n->now_ms) > operation_idle_limit_ms(o->plan))
         o->expired = o->plan->id;
     free(o->plan);
-    o->plan = p;
+    n->latest_plan = o->plan = p;
     o->term = 0;
     keep_bytes(n, node_copy(n, bytes, size), size);
     return 0;
@@ -107,17 +107,11 @@ int operation_load(struct node *n, const struct stored *s, struct err *err)
     int rc = s->bytes ? adopt_plan(n, NULL, s->bytes, s->n, err) : 0;
     if (rc)
         err_wrap(err, "the stored operation");
-    const struct operation_plan *p = n->operation.plan;
+    const struct operation_plan *p = n->operation->plan;
     if (p && p->kind == OPERATION_LEAVE && p->state != OPERATION_ENDED &&
         peer_id_equal(&p->origin, &n->me->id))
-        n->operation.leaves_after = p->id;
+        n->operation->leaves_after = p->id;
     return rc;
-}
-
-uint64_t node_operation_idle_ms(const struct node *n, uint64_t now_ms)
-{
-    uint64_t since_ms = n->operation.stored_ms > n->start_ms ? n->operation.stored_ms : n->start_ms;
-    return now_ms > since_ms ? now_ms - since_ms : 0;
 }
 
 /* ---- the exchange ---- */
@@ -125,9 +119,9 @@ uint64_t node_operation_idle_ms(const struct node *n, uint64_t now_ms)
 static void send_plan(struct node *n, const struct member *to, bool wants_reply)
 {
     struct plan_version at = own_version(n);
-    bool lacks = plan_version_compare(to->plan.at, at) < 0;
+    bool lacks = plan_version_compare(to->plan->at, at) < 0;
     net_send(n, to, MSG_PLAN, SEND_UINT(at.term), SEND_UINT(at.revision), SEND_BOOL(wants_reply),
-             SEND_BIN(n->operation.bytes, lacks ? n->operation.bytes_n : 0));
+             SEND_BIN(n->operation->bytes, lacks ? n->operation->bytes_n : 0));
 }
 
 static bool takes_part(const struct node *n, const struct member *m)
@@ -145,7 +139,7 @@ void operation_on_plan(struct node *n, struct member *m, enum message type, stru
     const uint8_t *bytes = pack_bin(r, 0, OPERATION_PLAN_MAX, &size);
     if (pack_bad(r) || !node_in_cluster(n, m))
         return;
-    m->plan = copy;
+    *m->plan = copy;
     if (size && plan_version_compare(copy.at, own_version(n)) > 0 && adopt_plan(n, m, bytes, size, NULL))
         n->dropped[DROP_MALFORMED]++;
     if (wants_reply)
@@ -154,7 +148,7 @@ void operation_on_plan(struct node *n, struct member *m, enum message type, stru
 
 static void sync_tick(struct node *n)
 {
-    struct operation *o = &n->operation;
+    struct operation *o = n->operation;
     if ((!o->plan && !o->wanted) || (!o->behind && n->now_ms < o->sync_ms))
         return;
     const struct member *driver = operation_driver(n);
@@ -174,13 +168,13 @@ static void sync_tick(struct node *n)
 
 static uint64_t sync_wake(struct node *n)
 {
-    return n->operation.behind ? n->operation.sync_ms : UINT64_MAX;
+    return n->operation->behind ? n->operation->sync_ms : UINT64_MAX;
 }
 
 static void sync_free(struct node *n)
 {
-    free(n->operation.plan);
-    free(n->operation.bytes);
+    free(n->operation->plan);
+    free(n->operation->bytes);
 }
 
 const struct part part_operation_sync = {.tick = sync_tick, .wake = sync_wake, .free = sync_free};
@@ -190,7 +184,7 @@ const struct part part_operation_sync = {.tick = sync_tick, .wake = sync_wake, .
 /* Scripts know these events under the step "upgrade", whatever the operation. */
 static void show_progress(struct node *n, const struct peer_id *host, const char *line)
 {
-    mem_clip_text(n->operation.line, sizeof n->operation.line, line);
+    mem_clip_text(n->operation->line, sizeof n->operation->line, line);
     out_progress(n, "upgrade", line)->peer = *host;
 }
 
@@ -217,22 +211,6 @@ void operation_on_progress(struct node *n, struct member *m, enum message type, 
         show_progress(n, &host, line);
 }
 
-const struct operation_plan *operation_active(const struct node *n)
-{
-    const struct operation_plan *p = n->operation.plan;
-    return p && p->state != OPERATION_ENDED && !p->stuck && !operation_yields(p) &&
-                   node_operation_idle_ms(n, n->now_ms) <= operation_idle_limit_ms(p)
-               ? p
-               : NULL;
-}
-
-bool operation_suspends(const struct node *n)
-{
-    const struct operation_plan *p = n->operation.plan;
-    return p && p->state != OPERATION_ENDED && p->succession == n->master.number &&
-           p->cluster.changes & OPERATION_SUSPENDED;
-}
-
 struct rpc_reply operation_refusal(const struct operation_plan *p)
 {
     struct rpc_reply reply =
@@ -249,9 +227,19 @@ struct rpc_reply operation_refusal(const struct operation_plan *p)
 bool operation_refuses(struct node *n, uint64_t request)
 {
     const struct operation_plan *p = operation_active(n);
-    if (!p || p->id == n->operation.dismissed)
+    if (!p || p->id == n->operation->dismissed)
         return false;
     struct rpc_reply refusal = operation_refusal(p);
     out_reply(n, request, refusal.code, refusal.text, refusal.hint);
     return true;
+}
+
+const char *operation_last_progress(const struct node *n)
+{
+    return n->operation->line;
+}
+
+void operation_show_errors(const struct node *n, struct node_status *out)
+{
+    status_own_error(n, &n->operation->stopped_upgrade, out);
 }

@@ -1,9 +1,7 @@
-#include "protocol/node/operation_type.h"
-
 #include <stdio.h>
 
 #include "protocol/base/phrases.h"
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define DETAILED_HOSTS 200 /* keeps a plan below OPERATION_PLAN_MAX */
 

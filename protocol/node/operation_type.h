@@ -27,9 +27,6 @@ enum step_scope {
 
 #define OPERATION_AGAIN 1
 
-/* A change of the cluster, for any operation: health checks, automatic backups and STEP_APPS pause. */
-#define OPERATION_SUSPENDED (1 << 15)
-
 /* What a step's functions work on. */
 struct step_context {
     struct node *n;

@@ -4,7 +4,7 @@
 
 #include "protocol/base/wanted.h"
 #include "protocol/check/upgrade.h"
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define WAIT_MS 600000
 
@@ -166,7 +166,7 @@ static bool has_work(const struct step_context *c)
 static bool next_version(const struct step_context *c)
 {
     cleanup_free struct nodes *nodes = read_nodes(c);
-    c->n->operation.stopped_upgrade.code = 0;
+    c->n->operation->stopped_upgrade.code = 0;
     if (!nodes || c->plan->round >= nodes->way_count)
         return false;
     memcpy(c->host->version, nodes->way[c->plan->round], sizeof c->host->version);
@@ -231,7 +231,7 @@ static void advise_resuming(const struct step_context *c)
                        p->options & OPTION_FORCE ? " --force" : "",
                        p->options & OPTION_SKIP ? " --skip-unreachable" : "");
     if (p->changed)
-        c->n->operation.stopped_upgrade = rpc_done(p->code, p->error, p->hint);
+        c->n->operation->stopped_upgrade = rpc_done(p->code, p->error, p->hint);
 }
 
 static void end_upgrade(const struct step_context *c)

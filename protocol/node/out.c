@@ -171,8 +171,12 @@ uint32_t out_run(struct node *n, const struct part *by, struct step *step, const
         copy->record = out_copy(n, step->record, step->record_bytes);
     if (step->blob_bytes > 0)
         copy->blob = out_copy(n, step->blob, step->blob_bytes);
-    *run = (struct running){
-        .id = step->id, .kind = step->kind, .by = by, .started_ms = n->now_ms, .request = request};
+    *run = (struct running){.id = step->id,
+                            .kind = step->kind,
+                            .task = step->task,
+                            .by = by,
+                            .started_ms = n->now_ms,
+                            .request = request};
     if (subject)
         run->subject = *subject;
     if (!step_has(step->kind, STEP_BACKGROUND)) {
@@ -238,4 +242,13 @@ void status_error(struct node_status *out, enum matter matter, const char *hint,
     mem_copy_text(out->error, sizeof out->error, text);
     mem_copy_text(out->hint, sizeof out->hint, hint);
     out->wrong = matter;
+}
+
+void status_waiting(struct node_status *out, enum matter matter, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(out->waiting, sizeof out->waiting, fmt, ap);
+    va_end(ap);
+    out->waiting_for = matter;
 }

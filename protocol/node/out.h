@@ -2,7 +2,6 @@
 #ifndef KPEER_NODE_OUT_H
 #define KPEER_NODE_OUT_H
 
-#include "protocol/node/node.h"
 #include "protocol/node/part.h"
 
 void out_begin(struct node *n);
@@ -38,5 +37,9 @@ void net_drop_statement(struct node *n, int rc);
 /* Adds an error to the conditions, and makes it the status's error if it is the first. */
 void status_error(struct node_status *out, enum matter matter, const char *hint, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
+
+/* Sets what this host waits for. */
+void status_waiting(struct node_status *out, enum matter matter, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 /* What stays as it was configured. */
 static void begin_profile(const struct node *n, struct profile *p)
@@ -18,7 +18,7 @@ static void begin_profile(const struct node *n, struct profile *p)
 }
 
 /* Our own profile is kept up to date in place, which is cheap enough for every step; true if it changed. */
-static bool refresh_profile(struct node *n, struct member *self)
+static bool refresh_profile(struct node *n, const struct node_status *own, struct member *self)
 {
     struct profile *p = &self->profile;
     struct facts facts = n->facts;
@@ -31,8 +31,8 @@ static bool refresh_profile(struct node *n, struct member *self)
     bool changed = first;
     changed |= mem_put(p->name, n->cfg.name, sizeof p->name);
     memcpy(self->name, p->name, sizeof self->name);
-    changed |= mem_put(p->former_name, n->work.first_name, sizeof p->former_name);
-    changed |= mem_put(&p->has_facts, &n->work.have_facts, sizeof p->has_facts);
+    changed |= mem_put(p->former_name, n->work->first_name, sizeof p->former_name);
+    changed |= mem_put(&p->has_facts, &n->work->have_facts, sizeof p->has_facts);
     changed |= mem_put(p->address, n->address, sizeof p->address);
     changed |= mem_put(&p->facts, &facts, sizeof p->facts);
     changed |= mem_put(&p->nets, &n->nets, sizeof p->nets);
@@ -40,9 +40,9 @@ static bool refresh_profile(struct node *n, struct member *self)
     changed |= mem_put(p->service_cidr, n->cfg.service_cidr, sizeof p->service_cidr);
     if (n->cfg.version_lapses && n->committed)
         changed |= mem_put(p->wanted_version, (char[STEP_VERSION_BYTES]){0}, sizeof p->wanted_version);
-    uint32_t epoch = keyring_newest(&n->keys.ring);
+    uint32_t epoch = keyring_newest(&n->ring);
     changed |= mem_put(&p->key_epoch, &epoch, sizeof p->key_epoch);
-    changed |= work_put_profile(n, p);
+    changed |= work_put_profile(n, own, p);
     if (first || phase != p->phase)
         self->phase_since_ms = n->now_ms;
     self->has_profile = true;
@@ -51,17 +51,17 @@ static bool refresh_profile(struct node *n, struct member *self)
     return changed;
 }
 
-void net_publish_profile(struct node *n)
+void net_publish_profile(struct node *n, const struct node_status *own)
 {
     uint8_t payload[STATEMENT_PAYLOAD_MAX];
     struct member *self = n->self;
-    if (!refresh_profile(n, self) && n->profile_told_bytes > 0)
+    if (!refresh_profile(n, own, self) && n->work->profile_told_bytes > 0)
         return;
     size_t bytes = profile_encode(&self->profile, payload);
-    if (bytes == n->profile_told_bytes && memcmp(payload, n->profile_told, bytes) == 0)
+    if (bytes == n->work->profile_told_bytes && memcmp(payload, n->work->profile_told, bytes) == 0)
         return;
-    memcpy(n->profile_told, payload, bytes);
-    n->profile_told_bytes = bytes;
+    memcpy(n->work->profile_told, payload, bytes);
+    n->work->profile_told_bytes = bytes;
     n->group_checked = false;
     net_publish(n, STATEMENT_PROFILE, NULL, n->committed ? &n->acting.id : NULL, payload, bytes);
 }

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "protocol/base/fault.h"
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 
 #define CHANGE_MS 200 /* many come or go at once: who watches whom is chosen so long after the first */
 
@@ -15,7 +15,7 @@ static uint32_t address_of(const struct peer_id *id)
 void pulse_send(struct node *n, const struct member *to, enum pulse_wish wish)
 {
     uint64_t beat = n->cfg.beat_ms, until_beacon = n->beacon_ms > n->now_ms ? n->beacon_ms - n->now_ms : 0;
-    if (n->keys.evicted)
+    if (n->evicted)
         return;
     struct action *a = out_action(n, ACT_PULSE);
     a->peer = to->id;
@@ -29,7 +29,7 @@ void pulse_send(struct node *n, const struct member *to, enum pulse_wish wish)
                               .every_ms = to->watches ? (uint32_t)beat : 0,
                               .next_ms = (uint32_t)(until_beacon > beat ? until_beacon : beat),
                               .wish = wish,
-                              .epoch = keyring_for(&n->keys.ring, to->key_epoch)->epoch};
+                              .epoch = keyring_for(&n->ring, to->key_epoch)->epoch};
 }
 
 /* Whoever has not told who it is, or sees few others, does not hear the group, and whoever is told to stop
@@ -65,7 +65,7 @@ static void choose_neighbours(struct node *n)
         m->watches = m == behind;
         if (m->watched && !watched) {
             m->since_ms = m->every_ms ? m->since_ms : n->now_ms; /* from now on it is to be heard */
-            n->alive_ms = 0;
+            n->alive->alive_ms = 0;
         }
         if (watches && !m->watches && m->linked)
             pulse_send(n, m, PULSE_NOTHING); /* it is to miss us no more */
@@ -74,27 +74,27 @@ static void choose_neighbours(struct node *n)
 
 void pulse_soon(struct node *n)
 {
-    if (n->pulse_ms > n->now_ms + CHANGE_MS)
-        n->pulse_ms = n->now_ms + CHANGE_MS;
+    if (n->alive->pulse_ms > n->now_ms + CHANGE_MS)
+        n->alive->pulse_ms = n->now_ms + CHANGE_MS;
 }
 
 void pulse_tick(struct node *n)
 {
     uint64_t beat = n->cfg.beat_ms;
-    if (n->stopped || n->keys.evicted || n->now_ms < n->pulse_ms)
+    if (n->stopped || n->evicted || n->now_ms < n->alive->pulse_ms)
         return;
     choose_neighbours(n);
-    n->pulse_ms = UINT64_MAX;
+    n->alive->pulse_ms = UINT64_MAX;
     for (size_t i = 0; i < n->member_count; i++)
         if (n->member[i]->watches) {
             pulse_send(n, n->member[i], PULSE_NOTHING);
-            n->pulse_ms = n->now_ms + beat - beat / 10 + node_random(n) % (beat / 5 + 1);
+            n->alive->pulse_ms = n->now_ms + beat - beat / 10 + node_random(n) % (beat / 5 + 1);
         }
 }
 
 uint64_t pulse_wake(const struct node *n)
 {
-    return n->stopped || n->keys.evicted ? UINT64_MAX : n->pulse_ms;
+    return n->stopped || n->evicted ? UINT64_MAX : n->alive->pulse_ms;
 }
 
 /* The member that runs as this instance, as far as it was heard. */

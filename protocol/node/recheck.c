@@ -1,9 +1,7 @@
-#include "protocol/node/recheck.h"
-
 #include <string.h>
 
 #include "protocol/check/probe.h"
-#include "protocol/node/state.h"
+#include "protocol/node/health_state.h"
 
 enum { INTERVAL_MS = 5 * 60 * 1000, ERROR_INTERVAL_MS = 60 * 1000 };
 
@@ -11,14 +9,14 @@ enum { INTERVAL_MS = 5 * 60 * 1000, ERROR_INTERVAL_MS = 60 * 1000 };
 static bool is_reported_here(const struct node *n, const struct finding *f)
 {
     if (f->level == FINDING_RED)
-        return n->work.joined[0] && !(probe_find(f->check)->flags & PROBE_REPAIRS) &&
+        return work_has_joined(n) && !(probe_find(f->check)->flags & PROBE_REPAIRS) &&
                strcmp(f->check, "leftovers") != 0; /* its own cluster, if the journal is lost */
     return f->level == FINDING_WARN;
 }
 
 void recheck_note(struct node *n, const struct step_result *r)
 {
-    struct recheck *c = &n->recheck;
+    struct recheck *c = n->recheck;
     bool has_error = false;
 
     if (r->finding_count == 0 || r->code == KPEER_ECANCELED)
@@ -35,35 +33,33 @@ void recheck_note(struct node *n, const struct step_result *r)
         c->count++;
     }
     /* The join settles some warnings. */
-    bool is_provisional = c->count > 0 && !n->work.joined[0];
+    bool is_provisional = c->count > 0 && !work_has_joined(n);
     c->due_ms = is_provisional ? 0 : n->now_ms + (has_error ? ERROR_INTERVAL_MS : INTERVAL_MS);
 }
 
 /* Checks would take a step's unfinished work for a fault. */
 static bool can_run(const struct node *n)
 {
-    const struct work *w = &n->work;
-
-    return n->cfg.health_ms && !n->stopped && w->have_facts && w->leaving == LEAVE_NONE &&
-           (!w->main_step || w->main_kind == STEP_PROVE) && !health_is_disturbed(n);
+    return n->cfg.health_ms && !n->stopped && work_can_recheck(n, NULL) && !health_is_disturbed(n);
 }
 
 static uint64_t recheck_wake(struct node *n)
 {
-    bool is_due = n->work.ready_told && !health_is_pending(n) && !n->recheck.step && can_run(n);
+    bool is_due = work_is_ready(n) && !health_is_pending(n) && !n->recheck->step && can_run(n);
 
-    return is_due ? n->recheck.due_ms : UINT64_MAX;
+    return is_due ? n->recheck->due_ms : UINT64_MAX;
 }
 
 static void recheck_tick(struct node *n)
 {
-    struct recheck *c = &n->recheck;
+    struct recheck *c = n->recheck;
 
     if (c->step || (!c->request && n->now_ms < recheck_wake(n)))
         return;
-    bool is_master = n->work.joined[0] ? node_is_master(n) : n->work.preflight_role == STEP_ROLE_MASTER;
-    struct step s = {.kind = STEP_RECHECK, .role = is_master ? STEP_ROLE_MASTER : STEP_ROLE_WORKER};
-    c->step = can_run(n) ? out_run(n, &part_recheck, &s, &n->me->id, c->request) : 0;
+    struct step s = {.kind = STEP_RECHECK};
+    c->step = can_run(n) && work_can_recheck(n, &s.role)
+                  ? out_run(n, &part_recheck, &s, &n->me->id, c->request)
+                  : 0;
     if (!c->step)
         out_reply(n, c->request, 0, "", "");
     c->request = 0;
@@ -72,8 +68,8 @@ static void recheck_tick(struct node *n)
 
 static void recheck_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    n->recheck.step = 0;
-    if (r->code == 0 && can_run(n) && n->recheck.due_ms) /* else the settings have changed meanwhile */
+    n->recheck->step = 0;
+    if (r->code == 0 && can_run(n) && n->recheck->due_ms) /* else the settings have changed meanwhile */
         recheck_note(n, r);
     if (r->code == 0 && r->host.have_facts) { /* they depend on ignore_preflight */
         n->facts.cpus = r->host.facts.cpus;
@@ -84,8 +80,8 @@ static void recheck_result(struct node *n, const struct running *run, const stru
 
 void recheck_request(struct node *n, uint64_t request)
 {
-    out_reply(n, n->recheck.request, 0, "", "");
-    n->recheck.request = request;
+    out_reply(n, n->recheck->request, 0, "", "");
+    n->recheck->request = request;
 }
 
 /* A dry run turns every error into a warning, and needs none of them fixed. */
@@ -93,11 +89,11 @@ static void list_conditions(const struct node *n, struct conditions *list)
 {
     if (n->cfg.dry_run)
         return;
-    if (n->recheck.count > RECHECK_FINDINGS_MAX)
+    if (n->recheck->count > RECHECK_FINDINGS_MAX)
         conditions_add(list, HOST_CONDITION("preflight", CONDITION_PREFLIGHT, SEVERITY_WARNING),
                        "`sudo kpeer preflight`", "more checks have warnings");
-    for (size_t i = 0; i < n->recheck.count && i < RECHECK_FINDINGS_MAX; i++) {
-        const struct finding *f = &n->recheck.findings[i];
+    for (size_t i = 0; i < n->recheck->count && i < RECHECK_FINDINGS_MAX; i++) {
+        const struct finding *f = &n->recheck->findings[i];
         enum severity severity = f->level == FINDING_RED ? SEVERITY_ERROR : SEVERITY_WARNING;
 
         conditions_add(list, HOST_CONDITION(f->check, CONDITION_PREFLIGHT, severity), f->next, "%s",
@@ -108,7 +104,7 @@ static void list_conditions(const struct node *n, struct conditions *list)
 static void follow_settings(struct node *n, const char *keys)
 {
     (void)keys;
-    n->recheck.due_ms = 0;
+    n->recheck->due_ms = 0;
 }
 
 const struct part part_recheck = {.settings_changed = follow_settings,

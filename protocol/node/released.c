@@ -1,17 +1,4 @@
-#include "protocol/node/released.h"
-
-#include "protocol/node/state.h"
-
-bool released_send(struct node *n, struct member *to, const struct rpc *rpc)
-{
-    const struct rpc_method *method = &n->methods[rpc->kind];
-    struct released *last = &to->released[rpc->kind];
-    if (last->number != rpc->number || !rpc->number)
-        *last = (struct released){.number = rpc->number, .since_ms = n->now_ms, .called = last->called};
-    if (!last->answered && n->now_ms > last->since_ms + RELEASED_SILENCE_MS)
-        return false;
-    return method->released_send && method->released_send(n, to, rpc);
-}
+#include "protocol/node/compat_state.h"
 
 void released_serve(struct node *n, struct member *from, const struct rpc *rpc)
 {

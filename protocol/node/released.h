@@ -1,26 +1,12 @@
 /*
  * The adapter for members without CAN_RPC, which have a pair of messages for each feature. It translates
- * those to and from the calls of rpc.h. Only rpc.c and the tables use it: a feature sees calls and replies.
+ * those to and from the calls of rpc.h. Only the tables use it: a feature sees calls and replies.
  */
 #ifndef KPEER_NODE_RELEASED_H
 #define KPEER_NODE_RELEASED_H
 
 #include "protocol/node/rpc.h"
 
-/* The earliest agents drop messages that they do not know. A call that is ignored this long is one of those.
- */
-#define RELEASED_SILENCE_MS 20000
-
-/* For each member and kind of call. */
-struct released {
-    uint64_t number;   /* of our latest call to it */
-    uint64_t since_ms; /* since when it could have answered that */
-    bool answered;
-    bool called; /* its latest call came in the released form, so replies go in that form */
-};
-
-/* Returns false if the member is too old for the call. */
-bool released_send(struct node *n, struct member *to, const struct rpc *rpc);
 /* These pass on what a released message was decoded to. */
 void released_serve(struct node *n, struct member *from, const struct rpc *rpc);
 void released_reply(struct node *n, struct member *from, enum rpc_kind kind, uint64_t number,
@@ -39,5 +25,11 @@ RELEASED_ADAPTER(share);
 RELEASED_ADAPTER(verify);
 RELEASED_ADAPTER(task);
 RELEASED_ADAPTER(volumes);
+
+extern const struct part part_released_task;
+
+/* Answers KPEER_EVERSION if the member's kpeer has no `config apply`, and so none of the settings of Nodes.
+ */
+void released_probe(struct node *n, uint64_t request, const char *member);
 
 #endif

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "protocol/base/wanted.h"
-#include "protocol/node/state.h"
+#include "protocol/node/compat_state.h"
 #include "protocol/wire/program_order.h"
 
 #define ID_DIGITS 16
@@ -103,15 +103,15 @@ static void on_news(struct node *n, struct member *m, uint64_t number, struct pa
         reply.blob = bytes;
         reply.blob_bytes = schema_encode_into(&task_result_schema, &result, bytes, sizeof bytes);
     }
-    if (!pack_bad(r) && rpc_awaits(&n->operation.probe, number))
-        out_reply(n, rpc_end(&n->operation.probe), 0, "", "");
+    if (!pack_bad(r) && rpc_awaits(&n->compat->probe, number))
+        out_reply(n, rpc_end(&n->compat->probe), 0, "", "");
     else if (!pack_bad(r))
         released_reply(n, m, RPC_TASK, number, &reply);
 }
 
 void released_probe(struct node *n, uint64_t request, const char *member)
 {
-    struct operation *o = &n->operation;
+    struct compat *o = n->compat;
     out_reply(n, rpc_end(&o->probe), KPEER_ECANCELED, "another command checks the members", "");
     const struct member *m = peer_id_parse(member, &o->probed) ? NULL : node_member(n, &o->probed);
     if (m && member_lacks(m, CAN_RPC))
@@ -123,14 +123,14 @@ void released_probe(struct node *n, uint64_t request, const char *member)
 
 static void probe_tick(struct node *n)
 {
-    struct operation *o = &n->operation;
+    struct compat *o = n->compat;
     if (o->probe.rpc.number && !rpc_repeat(n, &o->probe, node_member(n, &o->probed)))
         out_reply(n, rpc_end(&o->probe), KPEER_EVERSION, "its kpeer is too old", "");
 }
 
 static uint64_t probe_wake(struct node *n)
 {
-    return rpc_wake(&n->operation.probe);
+    return rpc_wake(&n->compat->probe);
 }
 
 const struct part part_released_task = {.tick = probe_tick, .wake = probe_wake};
@@ -142,7 +142,7 @@ void released_answer_task(struct node *n, struct member *to, uint64_t number, co
     struct rpc_reply news = *reply;
     struct task_result result;
     news.blob_bytes = 0;
-    if (!reply->code && reply->blob_bytes && n->operation.task.kind == TASK_PROGRAM_LOOK)
+    if (!reply->code && reply->blob_bytes && task_current(n) == TASK_PROGRAM_LOOK)
         mem_append_text(news.text, sizeof news.text, (const char *)reply->blob, reply->blob_bytes);
     else if (!reply->code && reply->blob_bytes &&
              schema_decode(&task_result_schema, reply->blob, reply->blob_bytes, &result, NULL) == 0)
@@ -154,7 +154,7 @@ void released_answer_task(struct node *n, struct member *to, uint64_t number, co
 /* It repeats its order until the upgrade has ended, and shows the replies as progress. */
 static void serve_upgrade(struct node *n, const struct member *m, const struct rpc *rpc)
 {
-    struct operation *o = &n->operation;
+    struct compat *o = n->compat;
     const struct operation_plan *p = operation_active(n);
     struct operation_order order = {ORDER_START, (uint32_t)rpc->number | 1, OPERATION_UPGRADE,
                                     .options = rpc->task.kind == TASK_UPGRADE_PLAN ? OPTION_DRY_RUN : 0};
@@ -166,9 +166,9 @@ static void serve_upgrade(struct node *n, const struct member *m, const struct r
     }
     order.id = o->watcher == rpc->number ? o->watched : order.id;
     struct rpc_reply news = operation_take_order(n, m, &order);
-    p = o->plan;
+    p = n->latest_plan;
     if (news.done && !news.code && p->state != OPERATION_ENDED && !p->stuck) {
-        news = rpc_progress(o->line);
+        news = rpc_progress(operation_last_progress(n));
     } else if (news.done && !news.code) {
         news = rpc_done(p->code, p->code ? p->error : order.options ? p->notes : "", p->hint);
         news.blob = p->data;

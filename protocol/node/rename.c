@@ -7,7 +7,7 @@
 #include "protocol/base/address.h"
 #include "protocol/base/mem.h"
 #include "protocol/node/image_name.h"
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 #include "protocol/wire/field.h"
 
 #define OCTETS 4
@@ -19,20 +19,20 @@
 /* What a Node was or will be made of stays as it is. */
 static bool is_free(const struct node *n)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     return !w->joined[0] && !w->inited && !w->founding[0] && !w->ca_hash[0] && !w->have_ticket;
 }
 
 /* What somebody wants, or what clones need. */
 static bool is_asked(const struct node *n)
 {
-    return n->cfg.rename || n->work.rename_once || n->home.clone;
+    return n->cfg.rename || n->work->rename_once || n->clones->home.clone;
 }
 
 /* The name came with the image: nobody chose it, so nobody is asked. */
 static bool has_image_name(const struct node *n)
 {
-    const char *first = n->work.first_name[0] ? n->work.first_name : n->cfg.name;
+    const char *first = n->work->first_name[0] ? n->work->first_name : n->cfg.name;
     return n->cfg.rename_clones && image_name_is(first);
 }
 
@@ -56,7 +56,7 @@ static bool called_before(const struct node *n, const struct profile *p)
  * for a clone. */
 static bool had_same_name(const struct node *n, const struct profile *p)
 {
-    bool by_itself = n->cfg.rename || n->home.clone || has_image_name(n);
+    bool by_itself = n->cfg.rename || n->clones->home.clone || has_image_name(n);
     return same_name(n, p) || (by_itself && called_before(n, p));
 }
 
@@ -85,13 +85,13 @@ static bool is_shared(const struct node *n, bool (*same)(const struct node *n, c
 
 enum step_kind rename_next(const struct node *n)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     if (!may_change(n))
         return STEP_NONE;
     if (is_asked(n) && w->new_ids < NEW_IDS_MAX && n->now_ms >= w->new_id_ms && is_shared(n, same_machine_id))
         return STEP_MACHINE_ID;
     bool taken = image_name_is_none(n->cfg.name) || is_shared(n, had_same_name);
-    return n->work.renames < OCTETS && taken ? STEP_RENAME : STEP_NONE;
+    return n->work->renames < OCTETS && taken ? STEP_RENAME : STEP_NONE;
 }
 
 /* How many octets of our address tell the hosts of its network apart. */
@@ -110,10 +110,10 @@ static unsigned host_octets(const struct node *n)
  * order. Where that name is taken as well, more of the address goes into it. */
 void rename_new_name(const struct node *n, char out[static STEP_NAME_BYTES])
 {
-    const char *base = n->work.first_name[0] ? n->work.first_name : n->cfg.name;
+    const char *base = n->work->first_name[0] ? n->work->first_name : n->cfg.name;
     unsigned char b[OCTETS] = {0};
     char tail[20] = "";
-    unsigned octets = host_octets(n) + n->work.renames;
+    unsigned octets = host_octets(n) + n->work->renames;
     const char *dot = strchr(base, '.');
     size_t used = 0, rest = dot ? strlen(dot) : 0, label = strlen(base) - rest;
     (void)inet_pton(AF_INET, n->address, b);
@@ -129,7 +129,7 @@ void rename_new_name(const struct node *n, char out[static STEP_NAME_BYTES])
 
 static void new_id_done(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     w->new_id_ms = n->now_ms + (uint64_t)NEW_ID_MS * w->new_ids++;
     if (n->cfg.dry_run) /* goes on as if it had another one */
         node_random_bytes(n, w->rehearsed_id, sizeof w->rehearsed_id);
@@ -137,7 +137,7 @@ static void new_id_done(struct node *n)
 
 void rename_done(struct node *n, enum step_kind kind)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     w->stale_facts = true;
     if (kind == STEP_MACHINE_ID) {
         new_id_done(n);
@@ -154,15 +154,15 @@ void rename_done(struct node *n, enum step_kind kind)
         out_text(out_event(n, EVENT_RENAMED, &n->me->id), "this host was called %s, like another host%s",
                  w->first_name,
                  w->new_ids ? ", and had the same machine-id: they are clones. It now has a new machine-id"
-                 : n->home.clone     ? ": they are clones"
-                 : has_image_name(n) ? ": the name comes from their image"
-                                     : "");
+                 : n->clones->home.clone ? ": they are clones"
+                 : has_image_name(n)     ? ": the name comes from their image"
+                                         : "");
 }
 
 /* The user renamed this host while we run. */
 static void take_name(struct node *n, const char *hostname)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     bool changed = w->hostname[0] && strcmp(w->hostname, hostname) != 0;
     mem_copy_text(w->hostname, sizeof w->hostname, hostname);
     if (!changed || strcmp(hostname, n->cfg.name) == 0 || n->cfg.name_fixed || !is_free(n) ||
@@ -178,14 +178,14 @@ static void take_name(struct node *n, const char *hostname)
 void rename_take_facts(struct node *n, const struct facts *facts)
 {
     n->facts = *facts;
-    if (!sodium_is_zero(n->work.rehearsed_id, FACTS_ID_BYTES))
-        memcpy(n->facts.machine_id, n->work.rehearsed_id, sizeof n->facts.machine_id);
+    if (!sodium_is_zero(n->work->rehearsed_id, FACTS_ID_BYTES))
+        memcpy(n->facts.machine_id, n->work->rehearsed_id, sizeof n->facts.machine_id);
     take_name(n, facts->hostname);
 }
 
 void rename_request(struct node *n, uint64_t request)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     bool was = w->rename_once;
     char text[160];
     w->rename_once = true;
@@ -207,9 +207,9 @@ void rename_request(struct node *n, uint64_t request)
 /* Stored, so that a crash between the two changes does not leave the second one out. */
 void rename_is_clone(struct node *n)
 {
-    if (!n->cfg.rename_clones || n->home.clone || !is_free(n))
+    if (!n->cfg.rename_clones || n->clones->home.clone || !is_free(n))
         return;
-    n->home.clone = true;
+    n->clones->home.clone = true;
     home_keep(n);
 }
 
@@ -218,16 +218,16 @@ static bool same_name_or_id(const struct node *n, const struct profile *p)
     return same_name(n, p) || same_machine_id(n, p);
 }
 
-void rename_tick(struct node *n)
+void rename_tick(struct node *n, bool in_survey)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (w->have_facts && is_free(n) && !w->unique)
         w->unique = !is_shared(n, same_name_or_id);
     bool shares = w->have_facts && is_free(n) && !w->unique;
     if (shares && is_shared(n, same_disk))
         rename_is_clone(n);
     /* A survey that this host takes part in ends first. */
-    if (shares && n->now_ms >= w->look_ms && !n->survey_part.survey) {
+    if (shares && n->now_ms >= w->look_ms && !in_survey) {
         w->stale_facts |= w->look_ms > 0;
         w->look_ms = n->now_ms + LOOK_MS;
     }

@@ -23,18 +23,6 @@ struct repository_status {
     bool configured;                                        /* on this host */
 };
 
-struct repository {
-    struct repository_status status;
-    bool on_master;  /* the master has a repository; for a member that has seen no backup to it yet */
-    uint8_t *stored; /* its encoding, which holds the report */
-    size_t stored_bytes;
-    struct plan_version seen;
-    uint64_t start_ms;            /* no scheduled backup starts before this */
-    uint32_t server, served_plan; /* the step, and the plan that it was started for */
-};
-
-extern const struct part part_repository;
-
 /* A status that cannot be read is dropped: the next backup replaces it. */
 void repository_load(struct node *n, const struct stored *s);
 
@@ -44,5 +32,10 @@ void repository_take_reply(struct node *n, struct member *from, uint64_t number,
                            const struct rpc_reply *reply);
 
 struct repository_status node_repository(const struct node *n);
+
+void repository_keep_status(struct node *n, const struct operation_plan *p);
+void repository_schedule(struct node *n, bool is_due);
+bool repository_is_due(const struct node *n);
+void repository_free(struct node *n);
 
 #endif

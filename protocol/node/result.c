@@ -3,7 +3,7 @@
 #include "protocol/base/fault.h"
 #include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 #define BACKOFF_MS     5000 /* after the first failure; doubles */
 #define BACKOFF_MAX_MS 120000
@@ -13,7 +13,7 @@
 
 void work_propose(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     struct record r = {.founder = n->me->id, .term = n->formation.mine.term};
     if (!w->applied || n->committed || !formation_may_found(&n->formation, n->now_ms) ||
         n->formation.mine.accepted || n->address[0] == '\0') /* the endpoint stays what it is proposed as */
@@ -39,7 +39,7 @@ void work_propose(struct node *n)
 /* What was begun and cannot become the group's cluster any more is undone. */
 static void undo_founding(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     w->inited = w->applied = w->proved = w->proposed = false;
     w->ca_hash[0] = '\0';
     w->need_reset = true;
@@ -51,11 +51,16 @@ static bool founds_now(const struct work *w)
            (w->main_kind == STEP_CA || w->main_kind == STEP_INIT || w->main_kind == STEP_APPLY);
 }
 
+void work_released(struct node *n)
+{
+    n->work->proposed = false;
+}
+
 /* Before the proposal, losing the lease ends the founding; after it the record may be committed by the
  * others, and undoing it would break what was accepted. */
 void work_lease_lost(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     bool founding = founds_now(w);
     /* Whatever we accepted since: some have accepted ours, and a later leader may carry it forward. */
     if (w->proposed)
@@ -69,7 +74,7 @@ void work_lease_lost(struct node *n)
 /* Another cluster was committed than the one that was begun here. */
 void work_drop_other_founding(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     bool begun = w->founding[0] || w->ca_hash[0] || founds_now(w);
     bool decided = n->committed && strcmp(w->founding, n->record.cluster_id) == 0;
     if (!n->committed || !begun || decided || w->need_reset || FAULT(OTHER_FOUNDING_KEPT))
@@ -83,7 +88,7 @@ void work_drop_other_founding(struct node *n)
  * nobody was asked to accept yet is built again where we are now. */
 void work_address_changed(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (n->address[0] == '\0')
         return;
     if (w->main_step && step_has(w->main_kind, STEP_ADDRESS_BOUND) &&
@@ -104,7 +109,7 @@ static const uint8_t stage[STEP_KIND_COUNT] = {
 
 static void tell_failure(struct node *n, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (stage[r->kind] > stage[w->failed_kind])
         w->failed_kind = r->kind;
     w->told_kind = r->kind;
@@ -116,7 +121,7 @@ static void tell_failure(struct node *n, const struct step_result *r)
 
 static void note_failure(struct node *n, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (r->code == KPEER_ECANCELED)
         return; /* we stopped it */
     tell_failure(n, r);
@@ -143,7 +148,8 @@ static void note_success(struct work *w, enum step_kind kind)
 
 void work_founding_over(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
+    w->blocked[0] = w->blocked_hint[0] = '\0';
     w->retry_ms = w->able_ms = 0;
     if (stage[w->failed_kind] >= stage[STEP_CA] && stage[w->failed_kind] <= stage[STEP_APPLY])
         note_success(w, w->failed_kind);
@@ -160,7 +166,7 @@ static void return_to_name(struct node *n)
 
 static void take_rival(struct node *n, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     w->rival[0] = w->rival_hint[0] = '\0';
     w->alone_ms = n->now_ms + ALONE_MS;
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
@@ -189,7 +195,7 @@ static void add_command(char hint[static ERR_HINT_BYTES], const char *next)
 /* Rules that no program manages are left alone, and matter where they may be why nobody is heard. */
 static void take_shut(struct node *n, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     char port[16];
     snprintf(port, sizeof port, "%u", n->cfg.port);
     w->shut[0] = w->shut_hint[0] = '\0';
@@ -205,14 +211,13 @@ static void take_shut(struct node *n, const struct step_result *r)
 
 static void preflight_done(struct node *n, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     bool old = w->old_look;
     w->old_look = false;
     if (r->host.have_facts)
         rename_take_facts(n, &r->host.facts);
     take_rival(n, r);
     take_shut(n, r);
-    recheck_note(n, r);
     if (r->code == 0) {
         w->preflight = PREFLIGHT_GREEN;
         return;
@@ -245,10 +250,9 @@ static bool has_red(const struct step_result *r)
  * looks at: where nothing red is left, that need not be seen twice. */
 static void fix_done(struct node *n, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (r->host.have_facts)
         rename_take_facts(n, &r->host.facts);
-    recheck_note(n, r);
     if (w->joined[0]) {
         return_to_name(n);
         w->fixed = r->code != KPEER_ECANCELED;
@@ -266,7 +270,7 @@ static void fix_done(struct node *n, const struct step_result *r)
 /* Whatever went wrong in the middle is cleaned away before anything else is tried. */
 static void founding_failed(struct node *n, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (r->code != 0 || !w->need_reset) /* else it ended before it could be stopped */
         note_failure(n, r);
     w->able_ms = w->retry_ms;
@@ -277,41 +281,40 @@ static void founding_failed(struct node *n, const struct step_result *r)
 
 static void end_join(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     memcpy(w->joined, n->record.cluster_id, sizeof w->joined);
     if (!FAULT(JOINED_NOT_STORED))
         node_persist_promises(n);
     out_event(n, EVENT_JOIN_FINISHED, &n->me->id);
 }
 
-static void reset_done(struct node *n, const struct step_result *r)
+static bool reset_done(struct node *n, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     bool leaves = w->leaving == LEAVE_RESET;
     if (leaves && work_leave_failed(n, r))
-        return;
+        return false;
     if (!leaves && r->code) {
         note_failure(n, r);
         w->reset_ms = n->now_ms + BACKOFF_MS;
-        return;
+        return false;
     }
-    n->master.steered = false; /* its rule went with the others */
-    n->way = (struct way){0};
     w->need_reset = w->prepared = w->inited = w->applied = w->proved = false;
     w->ca_hash[0] = w->founding[0] = w->joined[0] = '\0';
     node_persist_promises(n);
     if (leaves) {
         w->leaving = LEAVE_UNDO;
-        return;
+        return true;
     }
     /* What failed may have had its reason on this host: it is looked at and mended anew. */
     w->preflight = PREFLIGHT_UNKNOWN;
     w->fixed = false;
+    return true;
 }
 
 static void rename_ended(struct node *n, enum step_kind kind, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (r->code == 0) {
         rename_done(n, kind);
     } else {
@@ -322,12 +325,13 @@ static void rename_ended(struct node *n, enum step_kind kind, const struct step_
     }
 }
 
-void work_result(struct node *n, const struct running *run, const struct step_result *r)
+bool work_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     uint32_t failures = w->failures;
+    bool has_effect = r->code == 0;
     if (run->id != w->main_step)
-        return;
+        return false;
     w->main_step = 0;
     if (r->code == 0)
         network_note(n, r);
@@ -396,12 +400,12 @@ void work_result(struct node *n, const struct running *run, const struct step_re
     case STEP_MOVE_MEMBER:
     case STEP_ETCD_REJOIN:
         if (r->code == 0)
-            masters_move_done(n, run->kind);
+            w->proved = false;
         else
             note_failure(n, r);
         break;
     case STEP_RESET:
-        reset_done(n, r);
+        has_effect = reset_done(n, r);
         break;
     case STEP_UNDO:
         if (!work_leave_failed(n, r))
@@ -412,4 +416,5 @@ void work_result(struct node *n, const struct running *run, const struct step_re
     }
     if (r->code == 0 && w->failures == failures)
         note_success(w, run->kind);
+    return has_effect;
 }

@@ -49,6 +49,18 @@ static void post_value(struct node *n, const struct member *to, enum message typ
     net_post(n, &w, to);
 }
 
+/* Returns false if the member is too old for the call. */
+static bool released_send(struct node *n, struct member *to, const struct rpc *rpc)
+{
+    const struct rpc_method *method = &n->methods[rpc->kind];
+    struct released *last = &to->released[rpc->kind];
+    if (last->number != rpc->number || !rpc->number)
+        *last = (struct released){.number = rpc->number, .since_ms = n->now_ms, .called = last->called};
+    if (!last->answered && n->now_ms > last->since_ms + RELEASED_SILENCE_MS)
+        return false;
+    return method->released_send && method->released_send(n, to, rpc);
+}
+
 void rpc_send(struct node *n, struct member *to, const struct rpc *rpc)
 {
     const struct rpc_method *method = &n->methods[rpc->kind];

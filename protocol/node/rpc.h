@@ -70,6 +70,18 @@ struct rpc_reply {
     size_t blob_bytes;
 };
 
+/* The earliest agents drop messages that they do not know. A call that is ignored this long is one of those.
+ */
+#define RELEASED_SILENCE_MS 20000
+
+/* For each member and kind of call. */
+struct released {
+    uint64_t number;   /* of our latest call to it */
+    uint64_t since_ms; /* since when it could have answered that */
+    bool answered;
+    bool called; /* its latest call came in the released form, so replies go in that form */
+};
+
 struct rpc_method {
     struct schema arguments; /* members of struct rpc */
     void (*serve)(struct node *n, struct member *from, const struct rpc *rpc);

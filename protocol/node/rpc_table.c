@@ -1,5 +1,5 @@
 /* Every kind of call between members. docs/dev/protocol.md describes them. */
-#include "protocol/node/state.h"
+#include "protocol/node/main_state.h"
 
 /* A newer kpeer may append arguments, which are skipped. */
 #define ARGUMENTS(fields) SCHEMA(rpc, fields, .fields_max = 32)

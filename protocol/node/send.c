@@ -24,7 +24,7 @@ static void send_sealed(struct node *n, const struct pack_writer *w, const struc
     if (!sealed)
         return;
     node_random_bytes(n, nonce, sizeof nonce);
-    const struct seal *seal = keyring_for(&n->keys.ring, to->key_epoch)->seal;
+    const struct seal *seal = keyring_for(&n->ring, to->key_epoch)->seal;
     size_t bytes = seal_close(seal, SEAL_MESSAGE, nonce, w->bytes, w->used, sealed);
     struct action *a = out_action(n, ACT_SEND);
     a->peer = to->id;

@@ -5,6 +5,7 @@
 #include "protocol/formation/gossip.h"
 #include "protocol/formation/statement.h"
 #include "protocol/node/net.h"
+#include "protocol/node/node.h"
 
 struct member;
 
@@ -38,7 +39,6 @@ void net_send_fields(struct node *n, const struct member *to, enum message type,
 void net_begin(struct node *n, struct pack_writer *w, enum message type, size_t fields);
 /* Seals what was written and sends it; `to` may be NULL. */
 void net_post(struct node *n, struct pack_writer *w, const struct member *to);
-void net_publish_profile(struct node *n); /* profile.c */
 void net_publish_ballot(struct node *n);
 void net_publish(struct node *n, enum statement_kind kind, const struct peer_id *subject,
                  const struct peer_id *waiting, const uint8_t *payload, size_t bytes);
@@ -58,5 +58,17 @@ void net_news_tick(struct node *n);
 void net_pull(struct node *n, struct member *m);
 /* Sends what the summary lacks; true when it names something newer than ours. The reader tells of faults. */
 bool net_give(struct node *n, struct member *to, struct pack_reader *summary, bool has_record);
+
+/* ---- beat.c. When the next beacon is due, and the digest that it carries. */
+
+uint64_t alive_beat_ms(const struct node *n);
+/* The next beacon goes out within milliseconds: somebody wants to know that we are here. */
+void net_answer(struct node *n);
+/* Something changed, and all are to be heard at each beat for a while, and to hear of it. */
+void net_stir(struct node *n);
+/* Of what this host keeps; others' are compared with it. */
+uint64_t net_digest(const struct node *n);
+/* A peer's digest was heard. */
+void net_digest_heard(struct node *n, struct member *m, uint64_t digest);
 
 #endif

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "protocol/base/fault.h"
-#include "protocol/wire/field.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wake.h"
-#include "protocol/node/state.h"
+#include "protocol/node/acting_state.h"
+#include "protocol/wire/field.h"
 
 #define RETRY_MS     2000
 #define REACH_MS     45000 /* then its error is shown, and it runs again */
@@ -14,21 +14,21 @@
 
 static bool is_serving(const struct node *n)
 {
-    return node_is_acting(n) && n->work.joined[0] && n->work.leaving == LEAVE_NONE;
+    return node_is_acting(n) && work_is_member(n);
 }
 
 /* Another master acts by now, and this one can still take back the tokens that it made. */
 static bool has_served(const struct node *n)
 {
-    return node_is_master(n) && masters_live(n) && n->work.joined[0] && n->work.leaving == LEAVE_NONE;
+    return node_is_master(n) && masters_live(n) && work_is_member(n);
 }
 
 static size_t side_steps(const struct node *n)
 {
     size_t count = 0;
     for (size_t i = 0; i < RUNNING_MAX; i++)
-        count += n->running[i].id != 0 && n->running[i].id != n->work.main_step;
-    return count;
+        count += n->running[i].id != 0;
+    return count - (work_running(n) != STEP_NONE);
 }
 
 /* Starts a step on a member's behalf, or leaves it for later when too many run. */
@@ -40,7 +40,7 @@ static uint32_t run_for_member(struct node *n, struct step *s, const struct memb
 /* Another host, now gone or here under another identity, may have left a Node of this name. */
 static bool name_was_used(const struct node *n, const struct member *m)
 {
-    if (m->job.served_nonce)
+    if (m->job->served_nonce)
         return true; /* it joined, or tried to, before */
     for (size_t i = 0; i < n->member_count; i++) {
         const struct member *o = n->member[i];
@@ -64,7 +64,7 @@ static const struct member *name_holder(const struct node *n, const struct membe
 
 static void refuse_ticket(struct member *m, const char *text)
 {
-    struct job *j = &m->job;
+    struct job *j = m->job;
     j->served_nonce = j->grant.ticket_nonce = m->profile.ticket_nonce;
     j->grant.ticket_bytes = 0;
     mem_clip_text(j->grant.refused, sizeof j->grant.refused, text);
@@ -86,7 +86,7 @@ static bool asks_us(const struct node *n, const struct member *m)
 
 static void serve_ticket(struct node *n, struct member *m)
 {
-    struct job *j = &m->job;
+    struct job *j = m->job;
     struct step s = {0};
     if (!asks_us(n, m) || m->profile.ticket_nonce == 0 || m->profile.ticket_nonce == j->served_nonce ||
         j->mint_step || j->stale_step || j->revoke_step ||
@@ -125,12 +125,12 @@ static void serve_ticket(struct node *n, struct member *m)
 /* Evicted, or it said goodbye while it joined: what it was given may have made a Node of it all the same. */
 static bool is_out(const struct member *m)
 {
-    return m->evicted || (m->state == STATE_LEFT && m->job.joins);
+    return m->evicted || (m->state == STATE_LEFT && m->job->joins);
 }
 
 static void serve_revocation(struct node *n, struct member *m)
 {
-    struct job *j = &m->job;
+    struct job *j = m->job;
     struct step s = {.kind = STEP_TOKEN_REVOKE};
     bool asks_again = m->profile.ticket_nonce && m->profile.ticket_nonce != j->served_nonce;
     bool used = node_has_joined(n, m) && m->profile.ticket_nonce != j->served_nonce;
@@ -145,14 +145,14 @@ static void serve_revocation(struct node *n, struct member *m)
 
 static void serve_reach(struct node *n, struct member *m)
 {
-    struct job *j = &m->job;
+    struct job *j = m->job;
     struct step s = {.kind = STEP_REACH, .timeout_ms = REACH_MS};
     const char *pod = m->profile.pod_address;
     if (j->reach_step && strcmp(pod, j->reaching) != 0) { /* that pod is gone: its host was started again */
         out_cancel(n, j->reach_step);
         j->reach_step = 0;
     }
-    if (pod[0] == '\0' || !node_has_joined(n, m) || j->reach_step || strcmp(pod, j->reached) == 0)
+    if (pod[0] == '\0' || !node_has_joined(n, m) || j->reach_step || strcmp(pod, m->reached) == 0)
         return;
     memcpy(s.pod_address, pod, sizeof s.pod_address);
     memcpy(j->reaching, pod, sizeof j->reaching);
@@ -171,14 +171,14 @@ static void end_removal(struct node *n, struct job *j)
 /* What a member is called is its own word: it takes no Node along that is another member's. */
 static void serve_removal(struct node *n, struct member *m)
 {
-    struct job *j = &m->job;
+    struct job *j = m->job;
     struct step s = {0};
     if (m->profile.leave_nonce == 0)
         end_removal(n, j);
     if (!asks_us(n, m) || m->profile.leave_nonce == 0 || m->profile.leave_nonce == j->left_nonce ||
         j->drain_step || j->delete_step || name_holder(n, m))
         return;
-    if (masters_has(n, &m->id) || n->plan.tidy)
+    if (masters_has(n, &m->id) || n->plan->tidy)
         return; /* its control plane goes first */
     s.kind = j->drained ? STEP_DELETE_NODE : STEP_DRAIN;
     memcpy(s.node_name, m->profile.name, sizeof s.node_name);
@@ -189,7 +189,7 @@ static void serve_removal(struct node *n, struct member *m)
  * unless another host has its name. */
 static void serve_eviction(struct node *n, struct member *m)
 {
-    struct job *j = &m->job;
+    struct job *j = m->job;
     struct step s = {0};
     if (j->mint_step || j->revoke_step || j->drain_step || j->delete_step || n->now_ms < j->retry_ms)
         return;
@@ -213,7 +213,7 @@ static void serve_eviction(struct node *n, struct member *m)
 void serve_publish_grant(struct node *n, struct member *m)
 {
     uint8_t payload[STATEMENT_PAYLOAD_MAX];
-    size_t bytes = grant_encode(&m->job.grant, payload);
+    size_t bytes = grant_encode(&m->job->grant, payload);
     if (masters_speak_apart(n))
         further_state(n, STATEMENT_MASTER_GRANT, &m->id, payload, bytes);
     else
@@ -232,7 +232,7 @@ static void revoke_own_tokens(struct node *n)
 {
     for (size_t i = 0; i < n->member_count; i++) {
         struct member *m = n->member[i];
-        if (m->job.token_until_ms && n->now_ms >= m->job.retry_ms && (is_heard(m) || is_out(m)))
+        if (m->job->token_until_ms && n->now_ms >= m->job->retry_ms && (is_heard(m) || is_out(m)))
             serve_revocation(n, m);
     }
 }
@@ -252,15 +252,15 @@ static void serve_tick(struct node *n)
             serve_eviction(n, m);
         if (!is_heard(m))
             continue;
-        if (n->now_ms >= m->job.retry_ms) {
+        if (n->now_ms >= m->job->retry_ms) {
             serve_revocation(n, m);
             serve_ticket(n, m);
             serve_reach(n, m);
             serve_removal(n, m);
         }
-        if (m->job.changed) {
-            m->job.changed = false;
-            m->job.grant.subject = m->id;
+        if (m->job->changed) {
+            m->job->changed = false;
+            m->job->grant.subject = m->id;
             serve_publish_grant(n, m);
         }
     }
@@ -274,13 +274,13 @@ static uint64_t answered_nonce(const struct node *n, const struct member *m)
 {
     bool again = m->profile.ticket_nonce && asks_us(n, m) &&
                  (!m->profile.cluster_id[0] || node_has_joined(n, m)) &&
-                 strcmp(m->profile.name, m->job.mint_name) == 0;
-    return again ? m->profile.ticket_nonce : m->job.mint_nonce;
+                 strcmp(m->profile.name, m->job->mint_name) == 0;
+    return again ? m->profile.ticket_nonce : m->job->mint_nonce;
 }
 
 static void issue_ticket(struct node *n, struct member *m, const struct step_result *r)
 {
-    struct job *j = &m->job;
+    struct job *j = m->job;
     uint8_t seed[32];
     struct ticket t = {
         .joiner = m->id, .issuer = n->me->id, .nonce = answered_nonce(n, m), .ttl_ms = ttl_ms(n)};
@@ -308,7 +308,7 @@ static void issue_ticket(struct node *n, struct member *m, const struct step_res
 }
 
 /* The joining host sees only that it waits. */
-static void note_admission(struct work *w, const struct running *run, const struct step_result *r)
+static void note_admission(struct admission *w, const struct running *run, const struct step_result *r)
 {
     struct finding *f = &w->admission_error;
     if (r->code == 0 && peer_id_equal(&w->unadmitted, &run->subject))
@@ -324,11 +324,11 @@ static void note_admission(struct work *w, const struct running *run, const stru
 static void member_result(struct node *n, struct member *m, const struct running *run,
                           const struct step_result *r)
 {
-    struct job *j = &m->job;
+    struct job *j = m->job;
     if (r->code && r->code != KPEER_ECANCELED)
         j->retry_ms = n->now_ms + RETRY_MS;
     if (run->id == j->mint_step || run->id == j->stale_step || run->id == j->reach_step)
-        note_admission(&n->work, run, r);
+        note_admission(n->admission, run, r);
     if (run->id == j->mint_step) {
         j->mint_step = 0;
         if (r->code == 0)
@@ -347,8 +347,8 @@ static void member_result(struct node *n, struct member *m, const struct running
     } else if (run->id == j->reach_step) {
         j->reach_step = 0;
         if (r->code == 0) {
-            memcpy(j->reached, j->reaching, sizeof j->reached);
-            memcpy(j->grant.reached, j->reached, sizeof j->grant.reached);
+            memcpy(m->reached, j->reaching, sizeof m->reached);
+            memcpy(j->grant.reached, m->reached, sizeof j->grant.reached);
             j->changed = true;
             apps_hosts_changed(n);
         }
@@ -363,7 +363,7 @@ static void member_result(struct node *n, struct member *m, const struct running
             j->drained = false;
             j->gone = is_out(m);
             j->left_nonce = j->grant.leave_nonce = m->profile.leave_nonce;
-            j->reached[0] = j->grant.reached[0] = '\0';
+            m->reached[0] = j->grant.reached[0] = '\0';
             j->changed = true;
         }
     }
@@ -417,18 +417,6 @@ static bool is_asked(const struct node *n, const struct peer_id *asker, uint64_t
             peer_id_equal(&n->running[i].subject, asker))
             return true;
     return false;
-}
-
-/* What this host's administrator has settled. Root of this very host reads the file anyway. What has the form
- * of an id is one: a member calls itself as it likes. */
-bool serve_may_be_console(const struct node *n, const struct member *m)
-{
-    char id[PEER_ID_TEXT];
-    peer_id_text(&m->id, id);
-    for (size_t i = 0; i < n->cfg.console_count; i++)
-        if (strcmp(n->cfg.console[i], field_cluster_id(n->cfg.console[i]) ? id : m->profile.name) == 0)
-            return true;
-    return !n->cfg.console_set;
 }
 
 static bool read_kubeconfig(struct node *n, const struct member *asker, uint64_t request)
@@ -495,11 +483,17 @@ static uint64_t serve_wake(struct node *n)
     if (!is_serving(n) && !has_served(n))
         return at;
     for (size_t i = 0; i < n->member_count; i++) {
-        const struct job *j = &n->member[i]->job;
+        const struct job *j = n->member[i]->job;
         wake_at(&at, j->retry_ms, n->now_ms);
         wake_at(&at, j->token_until_ms, n->now_ms);
     }
     return at;
+}
+
+void serve_show(const struct node *n, struct node_status *out)
+{
+    out->unadmitted = n->admission->unadmitted;
+    out->admission_error = &n->admission->admission_error;
 }
 
 const struct part part_serve = {.tick = serve_tick, .wake = serve_wake, .result = serve_result};

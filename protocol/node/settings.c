@@ -4,7 +4,7 @@
 #include "protocol/base/mem.h"
 #include "protocol/base/wake.h"
 #include "protocol/check/probe.h"
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 
 enum { RETRY_MS = 5000, CALL_MS = 20000, AWAIT_MS = 30000, FIELDS_MAX = 16, MS_PER_S = 1000 };
 
@@ -34,7 +34,7 @@ bool node_settings_of(const struct node *n, const struct peer_id *id, struct sta
 
 const char *node_settings(const struct node *n)
 {
-    return n->settings.stored;
+    return n->settings->stored;
 }
 
 static uint64_t serial_of(const struct node *n, const char *text)
@@ -42,20 +42,15 @@ static uint64_t serial_of(const struct node *n, const char *text)
     return n->committed ? settings_serial(text, n->record.cluster_id) : 0;
 }
 
-static bool is_node(const struct node *n)
-{
-    return n->work.joined[0] || n->work.inited;
-}
-
 /* In a group without settings nothing is sent. The beacon says whether there is a statement to wait for. */
 static void publish_settings(struct node *n)
 {
-    const char *text = n->committed ? n->settings.stored : or_empty(n->cfg.settings.offer);
+    const char *text = n->committed ? n->settings->stored : or_empty(n->cfg.settings.offer);
     const char *own = or_empty(n->cfg.settings.own);
     const struct stated_settings stated = {!n->committed, (const uint8_t *)text, (const uint8_t *)own,
                                            strlen(text) + 1, strlen(own) + 1};
 
-    if (!*text && !*own && !n->settings.stored[0])
+    if (!*text && !*own && !n->settings->stored[0])
         return;
     n->self->hello_counter = n->hello_counter |= (uint64_t)STATES_SETTINGS << CAPABILITY_SHIFT;
     further_publish(n, STATEMENT_SETTINGS, &stated_schema, &stated);
@@ -63,8 +58,8 @@ static void publish_settings(struct node *n)
 
 void settings_start(struct node *n)
 {
-    mem_copy_text(n->settings.stored, SETTINGS_BYTES, or_empty(n->cfg.settings.stored));
-    n->settings.masters = masters_row(n) + n->committed;
+    mem_copy_text(n->settings->stored, SETTINGS_BYTES, or_empty(n->cfg.settings.stored));
+    n->settings->masters = masters_row(n) + n->committed;
     publish_settings(n);
 }
 
@@ -79,9 +74,9 @@ static bool is_silent(const struct node *n, const struct member *m)
 
 bool settings_are_awaited(const struct node *n)
 {
-    const struct settings *s = &n->settings;
+    const struct settings *s = n->settings;
 
-    if (is_node(n))
+    if (work_runs_kubernetes(n))
         return false;
     for (size_t i = 0; i < n->member_count; i++) {
         const struct member *m = n->member[i];
@@ -95,7 +90,7 @@ bool settings_are_awaited(const struct node *n)
 
 bool settings_may_resolve(struct node *n, const struct check_fault *fault)
 {
-    struct settings *s = &n->settings;
+    struct settings *s = n->settings;
 
     for (size_t i = 0; probe_is(fault->check, PROBE_RANGES) && i < n->member_count; i++)
         if (member_can(n->member[i], STATES_SETTINGS)) {
@@ -136,7 +131,7 @@ static bool may_change(const struct node *n, const struct member *m)
  */
 static const char *find_newest(const struct node *n)
 {
-    const char *newest = serial_of(n, n->settings.stored) ? n->settings.stored : "";
+    const char *newest = serial_of(n, n->settings->stored) ? n->settings->stored : "";
     bool is_acting = node_is_acting(n);
     struct stated_settings stated;
 
@@ -156,7 +151,7 @@ static const char *find_newest(const struct node *n)
 /* The serial is the time, so that the later change wins even if its master had missed the earlier one. */
 static void begin_version(const struct node *n, const char *body, char out[static SETTINGS_BYTES])
 {
-    uint64_t serial = serial_of(n, n->settings.stored) + 1, now_s = (uint64_t)n->wall_ms / MS_PER_S;
+    uint64_t serial = serial_of(n, n->settings->stored) + 1, now_s = (uint64_t)n->wall_ms / MS_PER_S;
 
     (void)snprintf(out, SETTINGS_BYTES, "#%" PRIu64 " %s\n", now_s > serial ? now_s : serial,
                    n->record.cluster_id);
@@ -177,10 +172,10 @@ static bool may_adopt_union(const struct node *n)
 
 static void choose_settings(const struct node *n, char out[static SETTINGS_BYTES])
 {
-    const char *stored = n->settings.stored, *newest = n->committed ? find_newest(n) : "";
+    const char *stored = n->settings->stored, *newest = n->committed ? find_newest(n) : "";
     bool is_union = strncmp(stored, "#0\n", 3) == 0 && *settings_body(stored);
 
-    if (!n->committed && !n->work.founding[0] && !n->work.ca_hash[0] && !is_node(n))
+    if (!n->committed && work_is_unbound(n))
         merge_offers(n, out);
     else if (!*newest && is_union && node_is_acting(n))
         begin_version(n, stored, out);
@@ -194,7 +189,7 @@ static void choose_settings(const struct node *n, char out[static SETTINGS_BYTES
 
 static void store_settings(struct node *n)
 {
-    struct settings *s = &n->settings;
+    struct settings *s = n->settings;
     struct step step = {.kind = STEP_SETTINGS,
                         .force = !*or_empty(n->cfg.settings.edits),
                         .blob = (const uint8_t *)s->storing,
@@ -208,7 +203,7 @@ static void store_settings(struct node *n)
 
 static void follow_settings(struct node *n)
 {
-    struct settings *s = &n->settings;
+    struct settings *s = n->settings;
 
     choose_settings(n, s->storing);
     s->is_current = true;
@@ -248,9 +243,9 @@ static void announce_change(struct node *n, const char *before, const char *afte
         return;
     if (is_news)
         out_text(out_event(n, EVENT_SETTINGS_CHANGED, &n->me->id), "%s", keys);
-    n->settings.must_prepare = !is_node(n);
-    if (!is_node(n) && n->work.main_step && n->work.main_kind == STEP_PREPARE)
-        out_cancel(n, n->work.main_step); /* its registry may never answer */
+    n->settings->must_prepare = !work_runs_kubernetes(n);
+    if (!work_runs_kubernetes(n) && work_running(n) == STEP_PREPARE)
+        work_cancel(n); /* its registry may never answer */
     PARTS_CALL(n, settings_changed, n, keys);
 }
 
@@ -258,13 +253,13 @@ static struct rpc_reply report_serial(const struct node *n)
 {
     struct rpc_reply reply = {.done = true};
 
-    (void)snprintf(reply.text, sizeof reply.text, "%" PRIu64, serial_of(n, n->settings.stored));
+    (void)snprintf(reply.text, sizeof reply.text, "%" PRIu64, serial_of(n, n->settings->stored));
     return reply;
 }
 
 static void settings_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct settings *s = &n->settings;
+    struct settings *s = n->settings;
     uint64_t number = s->number;
 
     (void)run;
@@ -285,10 +280,10 @@ static void settings_result(struct node *n, const struct running *run, const str
 
 void settings_serve(struct node *n, struct member *from, const struct rpc *rpc)
 {
-    struct settings *s = &n->settings;
+    struct settings *s = n->settings;
     bool fits = is_text(rpc->edits.text, rpc->edits.bytes);
 
-    if (!node_is_acting(n) || !n->work.joined[0] || s->step || !s->is_current)
+    if (!node_is_acting(n) || !work_has_joined(n) || s->step || !s->is_current)
         return;
     if (!may_change(n, from)) {
         rpc_finish(n, from, rpc, KPEER_EREFUSED, "roles.console does not allow this host to change settings",
@@ -311,7 +306,7 @@ void settings_serve(struct node *n, struct member *from, const struct rpc *rpc)
 
 static void begin_call(struct node *n, uint64_t request)
 {
-    struct settings *s = &n->settings;
+    struct settings *s = n->settings;
     const struct rpc rpc = {.kind = RPC_SETTINGS, .edits = {(const uint8_t *)s->edits, strlen(s->edits) + 1}};
 
     rpc_begin(n, &s->call, &rpc, request, CALL_MS);
@@ -319,10 +314,10 @@ static void begin_call(struct node *n, uint64_t request)
 
 void settings_request(struct node *n, uint64_t request, const char *edits)
 {
-    if (!n->committed || !n->work.joined[0] || n->work.leaving)
+    if (!n->committed || !work_is_member(n))
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
                   "put the settings into /etc/kpeer/kpeer.yaml: a new cluster takes them from there");
-    else if (n->settings.call.request || mem_copy_text(n->settings.edits, SETTINGS_BYTES, edits))
+    else if (n->settings->call.request || mem_copy_text(n->settings->edits, SETTINGS_BYTES, edits))
         out_reply(n, request, KPEER_ESTATE, "another change of the settings is in progress",
                   "repeat the command");
     else
@@ -332,15 +327,15 @@ void settings_request(struct node *n, uint64_t request, const char *edits)
 static void finish_edits(struct node *n)
 {
     n->cfg.settings.edits = NULL;
-    n->settings.must_record = true;
-    n->settings.is_current = false;
+    n->settings->must_record = true;
+    n->settings->is_current = false;
 }
 
 void settings_reply(struct node *n, struct member *from, uint64_t number, const struct rpc_reply *reply)
 {
-    if (!rpc_awaits(&n->settings.call, number) || !peer_id_equal(&from->id, &n->acting.id) || !reply->done)
+    if (!rpc_awaits(&n->settings->call, number) || !peer_id_equal(&from->id, &n->acting.id) || !reply->done)
         return;
-    uint64_t request = rpc_end(&n->settings.call);
+    uint64_t request = rpc_end(&n->settings->call);
     if (!request && (reply->code == 0 || reply->code == KPEER_ELIMIT))
         finish_edits(n);
     out_reply(n, request, reply->code, reply->text, reply->hint);
@@ -364,7 +359,7 @@ static bool is_disputed(const struct node *n, const char *key)
  * settings that way, once all masters can say whether they agree. */
 static void submit_edits(struct node *n)
 {
-    struct settings *s = &n->settings;
+    struct settings *s = n->settings;
 
     s->edit_ms = n->now_ms + RETRY_MS;
     for (size_t i = 0; i < n->masters.list.count && !serial_of(n, s->stored); i++) {
@@ -385,16 +380,16 @@ static void submit_edits(struct node *n)
 
 static bool has_edits(const struct node *n)
 {
-    return *or_empty(n->cfg.settings.edits) && n->committed && n->work.joined[0] && !n->work.leaving &&
-           !n->settings.call.rpc.number;
+    return *or_empty(n->cfg.settings.edits) && n->committed && work_is_member(n) &&
+           !n->settings->call.rpc.number;
 }
 
 static void settings_tick(struct node *n)
 {
-    struct settings *s = &n->settings;
+    struct settings *s = n->settings;
     uint64_t masters = masters_row(n) + n->committed;
 
-    if (n->stopped || n->keys.evicted || n->work.leaving)
+    if (n->stopped || n->evicted || work_leaving(n))
         return;
     if (mem_put(&s->masters, &masters, sizeof masters)) {
         s->is_current = false;
@@ -402,9 +397,7 @@ static void settings_tick(struct node *n)
     }
     if (s->report_ms > 1 && n->now_ms >= s->report_ms && !n->committed) {
         s->report_ms = 1;
-        n->work.blocked[0] = '\0';
-        n->group_checked = false;
-        n->formation_stale = true;
+        work_check_group_again(n);
     }
     if (has_edits(n) && !node_is_master(n))
         finish_edits(n);
@@ -414,7 +407,7 @@ static void settings_tick(struct node *n)
         submit_edits(n);
     if (s->call.rpc.number && !rpc_repeat(n, &s->call, node_member(n, &n->acting.id)))
         out_no_master(n, rpc_end(&s->call));
-    if (s->must_prepare && !n->work.main_step) {
+    if (s->must_prepare && !work_running(n)) {
         s->must_prepare = false;
         work_prepare_again(n);
     }
@@ -422,8 +415,8 @@ static void settings_tick(struct node *n)
 
 static uint64_t settings_wake(struct node *n)
 {
-    const struct settings *s = &n->settings;
-    uint64_t at = n->work.leaving ? UINT64_MAX : rpc_wake(&s->call);
+    const struct settings *s = n->settings;
+    uint64_t at = work_leaving(n) ? UINT64_MAX : rpc_wake(&s->call);
 
     wake_at(&at, s->retry_ms, n->now_ms);
     if (has_edits(n))
@@ -433,7 +426,7 @@ static uint64_t settings_wake(struct node *n)
 
 static void compare_again(struct node *n)
 {
-    n->settings.is_current = false;
+    n->settings->is_current = false;
 }
 
 static void take_statement(struct node *n, const struct statement *s)

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "protocol/base/fault.h"
-#include "protocol/node/state.h"
+#include "protocol/node/membership_state.h"
 
 /* False if all that changed is what the group's check does not look at. What is not named here counts, so a
  * field that is forgotten costs a check and no more. */
@@ -66,10 +66,10 @@ static int decode_payload(struct node *n, const struct statement *s, struct payl
     }
     if (s->kind == STATEMENT_KEY)
         return rekey_decode(s->payload, s->payload_bytes, &p->rekey);
-    int rc = ballot_decode(s->payload, s->payload_bytes, &n->told);
+    int rc = ballot_decode(s->payload, s->payload_bytes, &n->statements->told);
     if (rc)
         return rc;
-    p->ballot = node_copy(n, &n->told, ballot_bytes(&n->told));
+    p->ballot = node_copy(n, &n->statements->told, ballot_bytes(&n->statements->told));
     return p->ballot ? 0 : KPEER_ENOMEM;
 }
 

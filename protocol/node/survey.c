@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/health_state.h"
 
 #define GAP_MS       10000 /* between two surveys of one asker */
 #define GAP_TAKEN_MS 8000  /* … as those see it whom it asks */
@@ -74,7 +74,7 @@ static void name_hosts(struct node *n, struct asking *a)
 /* The record of a host in this host's own survey; NULL: that is not running, or the host is not in it. */
 static struct survey_host *find_asked(struct node *n, uint64_t survey, const struct peer_id *id)
 {
-    struct asking *a = n->asking;
+    struct asking *a = n->surveys->asking;
     for (size_t i = 0; a && a->survey == survey && a->stage != STAGE_WAITING && i < a->count; i++)
         if (peer_id_equal(&a->id[i], id))
             return &a->host[i];
@@ -89,14 +89,14 @@ static struct reach_order *give_order(struct node *n, enum reach_what what)
     if (!o)
         return NULL;
     o->what = what;
-    o->survey = n->survey_part.survey;
+    o->survey = n->surveys->part.survey;
     o->me = n->me->id;
-    memcpy(o->key, n->survey_part.key, sizeof o->key);
+    memcpy(o->key, n->surveys->part.key, sizeof o->key);
     memcpy(o->address, n->address, sizeof o->address);
     memcpy(o->interface, n->interface, sizeof o->interface);
-    o->mtu = n->survey_part.mtu;
+    o->mtu = n->surveys->part.mtu;
     o->tunnel = n->cfg.tunnel_port;
-    o->no_tcp = n->work.main_step && n->work.main_kind == STEP_JOIN;
+    o->no_tcp = work_running(n) == STEP_JOIN;
     o->limit_ms = TRY_MS;
     out_action(n, ACT_REACH)->reach = o;
     return o;
@@ -104,9 +104,9 @@ static struct reach_order *give_order(struct node *n, enum reach_what what)
 
 static void end_part(struct node *n)
 {
-    if (n->survey_part.survey)
+    if (n->surveys->part.survey)
         give_order(n, REACH_CLOSE);
-    sodium_memzero(&n->survey_part, sizeof n->survey_part);
+    sodium_memzero(&n->surveys->part, sizeof n->surveys->part);
 }
 
 static void take_ready(struct node *n, const struct peer_id *from, uint64_t survey, const struct ready *r);
@@ -117,8 +117,8 @@ static void say_ready(struct node *n, const struct member *asker, uint64_t surve
 {
     struct ready r = {.busy = busy, .wall_ms = n->wall_ms};
     if (!busy) {
-        r.mtu = n->survey_part.mtu;
-        memcpy(r.listen, n->survey_part.listen, sizeof r.listen);
+        r.mtu = n->surveys->part.mtu;
+        memcpy(r.listen, n->surveys->part.listen, sizeof r.listen);
     }
     if (asker->self) {
         take_ready(n, &asker->id, survey, &r);
@@ -131,23 +131,23 @@ static void say_ready(struct node *n, const struct member *asker, uint64_t surve
 static void say_seen(struct node *n, const struct survey_seen *seen)
 {
     uint8_t heard[2 * SURVEY_SPREAD];
-    if (is_self(n, &n->survey_part.asker)) {
-        take_seen(n, &n->survey_part.asker, n->survey_part.survey, seen);
+    if (is_self(n, &n->surveys->part.asker)) {
+        take_seen(n, &n->surveys->part.asker, n->surveys->part.survey, seen);
         return;
     }
     for (size_t i = 0; i < SURVEY_SPREAD; i++) {
         heard[2 * i] = (uint8_t)(seen->heard[i] >> 8);
         heard[2 * i + 1] = (uint8_t)seen->heard[i];
     }
-    net_send(n, node_member(n, &n->survey_part.asker), MSG_SURVEY_TELL, SEND_UINT(n->survey_part.survey),
+    net_send(n, node_member(n, &n->surveys->part.asker), MSG_SURVEY_TELL, SEND_UINT(n->surveys->part.survey),
              SEND_BIN(seen->tcp, sizeof seen->tcp), SEND_BIN(heard, sizeof heard));
 }
 
 void survey_yield(struct node *n)
 {
-    if (n->survey_part.survey == 0)
+    if (n->surveys->part.survey == 0)
         return;
-    struct survey_part was = n->survey_part;
+    struct survey_part was = n->surveys->part;
     end_part(n);
     say_ready(n, node_member(n, &was.asker), was.survey, true);
 }
@@ -155,13 +155,13 @@ void survey_yield(struct node *n)
 /* Of two who ask at once, the one with the lower id goes first; who has begun to try goes on. */
 static bool gives_way(struct node *n, const struct peer_id *asker)
 {
-    if (n->survey_part.survey == 0)
+    if (n->surveys->part.survey == 0)
         return true;
-    if (n->survey_part.trying || peer_id_compare(asker, &n->survey_part.asker) > 0)
+    if (n->surveys->part.trying || peer_id_compare(asker, &n->surveys->part.asker) > 0)
         return false;
-    if (n->asking && n->asking->survey == n->survey_part.survey) {
-        n->asking->stage = STAGE_WAITING;
-        n->asking->until_ms = n->now_ms + AFTER_MS + node_random(n) % 1000;
+    if (n->surveys->asking && n->surveys->asking->survey == n->surveys->part.survey) {
+        n->surveys->asking->stage = STAGE_WAITING;
+        n->surveys->asking->until_ms = n->now_ms + AFTER_MS + node_random(n) % 1000;
     }
     end_part(n);
     return true;
@@ -170,7 +170,7 @@ static bool gives_way(struct node *n, const struct peer_id *asker)
 static void take_ask(struct node *n, const struct member *asker, uint64_t survey,
                      const uint8_t key[static SURVEY_KEY_BYTES])
 {
-    struct survey_part *p = &n->survey_part;
+    struct survey_part *p = &n->surveys->part;
     if (p->survey == survey && peer_id_equal(&p->asker, &asker->id)) {
         if (p->opened)
             say_ready(n, asker, survey, false);
@@ -178,7 +178,7 @@ static void take_ask(struct node *n, const struct member *asker, uint64_t survey
     }
     bool too_soon = asker->surveyed_ms && n->now_ms < asker->surveyed_ms + GAP_TAKEN_MS;
     /* Other steps may need the ports, or look whether they are free. */
-    bool works = n->work.main_step && n->work.main_kind != STEP_PROVE && n->work.main_kind != STEP_JOIN;
+    bool works = work_running(n) && work_running(n) != STEP_PROVE && work_running(n) != STEP_JOIN;
     if (works || too_soon || !gives_way(n, &asker->id)) {
         say_ready(n, asker, survey, true);
         return;
@@ -203,7 +203,7 @@ static void fill_host(struct node *n, struct reach_host *h, const struct reach_h
 static void take_go(struct node *n, struct member *asker, uint64_t survey, const struct reach_host *ring,
                     size_t count)
 {
-    struct survey_part *p = &n->survey_part;
+    struct survey_part *p = &n->surveys->part;
     size_t me = 0;
     if (p->survey != survey || !peer_id_equal(&p->asker, &asker->id) || !p->opened || p->trying)
         return;
@@ -224,7 +224,7 @@ static void take_go(struct node *n, struct member *asker, uint64_t survey, const
 
 void survey_reach(struct node *n, const struct reach_report *r)
 {
-    struct survey_part *p = &n->survey_part;
+    struct survey_part *p = &n->surveys->part;
     if (p->survey == 0 || r->survey != p->survey)
         return;
     if (r->what == REACH_OPEN && !p->opened) {
@@ -241,24 +241,24 @@ void survey_reach(struct node *n, const struct reach_report *r)
 
 void survey_request(struct node *n, uint64_t request)
 {
-    if (n->asking || n->work.leaving) {
+    if (n->surveys->asking || work_leaving(n)) {
         out_reply(n, request, KPEER_ESTATE,
-                  n->asking ? "the group is already being checked" : "this host is leaving",
-                  n->asking ? "wait for that to finish, and try again" : "");
+                  n->surveys->asking ? "the group is already being checked" : "this host is leaving",
+                  n->surveys->asking ? "wait for that to finish, and try again" : "");
         return;
     }
     struct asking *a = node_alloc(n, sizeof *a);
     if (!a)
         return;
     a->request = request;
-    a->until_ms = n->surveyed_ms ? n->surveyed_ms + GAP_MS : n->now_ms;
-    n->asking = a;
+    a->until_ms = n->surveys->surveyed_ms ? n->surveys->surveyed_ms + GAP_MS : n->now_ms;
+    n->surveys->asking = a;
 }
 
 static void survey_free(struct node *n)
 {
-    free(n->asking);
-    n->asking = NULL;
+    free(n->surveys->asking);
+    n->surveys->asking = NULL;
 }
 
 static void ask_one(struct node *n, const struct asking *a, size_t i)
@@ -324,14 +324,14 @@ static void begin_trying(struct node *n, struct asking *a)
     }
     a->stage = STAGE_TRYING;
     a->until_ms = n->now_ms + TELL_MS;
-    n->surveyed_ms = n->now_ms;
+    n->surveys->surveyed_ms = n->now_ms;
     for (size_t i = 0; i < a->ring_count; i++)
         say_go(n, a, &ring[i].id, ring);
 }
 
 static void take_ready(struct node *n, const struct peer_id *from, uint64_t survey, const struct ready *r)
 {
-    struct asking *a = n->asking;
+    struct asking *a = n->surveys->asking;
     struct survey_host *h = find_asked(n, survey, from);
     if (!h)
         return;
@@ -353,7 +353,7 @@ static void take_ready(struct node *n, const struct peer_id *from, uint64_t surv
 static void take_seen(struct node *n, const struct peer_id *from, uint64_t survey,
                       const struct survey_seen *seen)
 {
-    struct asking *a = n->asking;
+    struct asking *a = n->surveys->asking;
     struct survey_host *h = find_asked(n, survey, from);
     if (!h || a->stage != STAGE_TRYING || !a->ready[h - a->host] || h->answer != ANSWER_NONE)
         return;
@@ -402,11 +402,11 @@ static void answer_user(struct node *n, const struct asking *a)
 
 static void finish_survey(struct node *n)
 {
-    struct asking *a = n->asking;
+    struct asking *a = n->surveys->asking;
     for (size_t i = 0; i < a->count; i++)
         if (a->ready[i] && !is_self(n, &a->id[i]))
             net_send(n, node_member(n, &a->id[i]), MSG_SURVEY_END, SEND_UINT(a->survey));
-    if (n->survey_part.survey == a->survey)
+    if (n->surveys->part.survey == a->survey)
         end_part(n);
     answer_user(n, a);
     survey_free(n);
@@ -415,9 +415,9 @@ static void finish_survey(struct node *n)
 /* Its listeners close everywhere, and whoever asks next is not sent away. */
 void survey_gone(struct node *n, uint64_t request)
 {
-    if (!n->asking || n->asking->request != request)
+    if (!n->surveys->asking || n->surveys->asking->request != request)
         return;
-    n->asking->request = 0;
+    n->surveys->asking->request = 0;
     finish_survey(n);
 }
 
@@ -431,14 +431,14 @@ static bool have_all_answered(const struct asking *a)
 
 static void survey_tick(struct node *n)
 {
-    struct asking *a = n->asking;
+    struct asking *a = n->surveys->asking;
     if (n->stopped)
         return;
-    if (n->survey_part.survey && (n->now_ms >= n->survey_part.until_ms || n->work.leaving))
+    if (n->surveys->part.survey && (n->now_ms >= n->surveys->part.until_ms || work_leaving(n)))
         end_part(n);
     if (!a)
         return;
-    if (a->stage == STAGE_WAITING && n->now_ms >= a->until_ms && !n->survey_part.survey)
+    if (a->stage == STAGE_WAITING && n->now_ms >= a->until_ms && !n->surveys->part.survey)
         begin_asking(n, a);
     if (a->stage == STAGE_GATHERING && !have_all_answered(a) && n->now_ms >= a->again_ms &&
         n->now_ms < a->until_ms)
@@ -451,8 +451,8 @@ static void survey_tick(struct node *n)
 
 static uint64_t survey_wake(struct node *n)
 {
-    const struct asking *a = n->asking;
-    uint64_t at = n->survey_part.survey ? n->survey_part.until_ms : UINT64_MAX;
+    const struct asking *a = n->surveys->asking;
+    uint64_t at = n->surveys->part.survey ? n->surveys->part.until_ms : UINT64_MAX;
     if (!a)
         return at;
     if (a->until_ms > n->now_ms && a->until_ms < at)
@@ -524,10 +524,15 @@ void survey_message(struct node *n, struct member *m, enum message type, struct 
         on_go(n, m, survey, r);
     } else if (type == MSG_SURVEY_TELL) {
         on_tell(n, m, survey, r);
-    } else if (!pack_bad(r) && n->survey_part.survey == survey &&
-               peer_id_equal(&n->survey_part.asker, &m->id)) {
+    } else if (!pack_bad(r) && n->surveys->part.survey == survey &&
+               peer_id_equal(&n->surveys->part.asker, &m->id)) {
         end_part(n);
     }
+}
+
+bool survey_is_running(const struct node *n)
+{
+    return n->surveys->part.survey != 0;
 }
 
 const struct part part_survey = {

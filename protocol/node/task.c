@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "protocol/check/probe.h"
-#include "protocol/node/state.h"
+#include "protocol/node/operations_state.h"
 
 #define START_MS 60000  /* after a start of the agent, how long a check waits for the host to be ready … */
 #define READY_MS 360000 /* … and how long other tasks do */
@@ -23,7 +23,7 @@ bool task_has(enum task_kind kind, enum task_flag flag)
 
 static void send_reply(struct node *n)
 {
-    const struct running_task *t = &n->operation.task;
+    const struct running_task *t = &n->operation->task;
     rpc_answer(n, node_member(n, &t->caller), RPC_TASK, t->number, &t->reply);
 }
 
@@ -41,51 +41,38 @@ static void set_result(struct node *n, struct running_task *t, struct rpc_reply 
 static struct rpc_reply check_health(const struct node *n)
 {
     struct node_status now = {.error = ""};
-    status_own_error(n, &now);
-    bool of_apps = now.wrong == MATTER_HEALTH && health_spares_node(&n->health); /* an upgrade may fix it */
+    operation_show_errors(n, &now);
+    bool of_apps = now.wrong == MATTER_HEALTH && health_spares_node(n); /* an upgrade may fix it */
     if (now.error[0] && now.wrong != MATTER_UPGRADE && !of_apps)
         return rpc_done(KPEER_EPREFLIGHT, now.error, now.hint);
-    if (!n->work.ready_told || n->work.leaving)
+    if (!work_is_ready(n) || work_leaving(n))
         return rpc_done(KPEER_ESTATE, "it is not ready", "on that host: `sudo kpeer why`");
     return rpc_done(0, "", "");
-}
-
-static bool restart_may_help(const char *check)
-{
-    enum probe_id id = probe_id_of(check);
-    return id >= PROBE_STOPPED && (id < PROBE_DISK || id > PROBE_PROCESSES) && id != PROBE_MTU &&
-           id != PROBE_NAME_SERVER;
 }
 
 /* Only a check that began after the last task counts. */
 static struct rpc_reply check_repaired(struct node *n)
 {
-    struct health *h = &n->health;
-    if (n->cfg.health_ms && h->judged_ms < n->operation.repaired_ms) {
-        h->look_ms = n->now_ms;
-        return rpc_done(KPEER_ETIMEOUT, "its health check has not finished", "`sudo kpeer status`");
-    }
-    if (health_is_lost(h))
-        return rpc_done(restart_may_help(h->check) ? KPEER_EPREFLIGHT : KPEER_ESTATE, h->error, h->hint);
-    if (h->damage.count)
-        return rpc_done(h->damage.item[0].confirmed ? KPEER_ESTATE : KPEER_ETIMEOUT,
-                        h->damage.item[0].finding.detail, h->damage.item[0].finding.next);
-    if (n->work.phase == PHASE_READY && !h->check[0]) {
-        if (!n->operation.repeats_check)
+    struct rpc_reply health = health_verdict(n, n->operation->repaired_ms);
+    if (health.done && health.code)
+        return health;
+    if (health.done) {
+        if (!n->operation->repeats_check)
             return rpc_done(0, "", "");
-        n->operation.repeats_check = false;
-        n->operation.repaired_ms = h->look_ms = n->now_ms;
+        n->operation->repeats_check = false;
+        n->operation->repaired_ms = n->now_ms;
+        health_check_now(n);
     }
     struct rpc_reply fault = check_health(n);
-    if (fault.code == KPEER_EPREFLIGHT && work_failed(&n->work))
+    if (fault.code == KPEER_EPREFLIGHT && work_failed(n))
         return fault;
-    return rpc_done(KPEER_ETIMEOUT, h->check[0] ? h->error : "it is not ready yet", "`sudo kpeer why`");
+    return rpc_done(KPEER_ETIMEOUT, health.text[0] ? health.text : "it is not ready yet", "`sudo kpeer why`");
 }
 
 /* Done with code 0: the task may start. Not done: it has to wait. */
 static struct rpc_reply check_start(const struct node *n, const struct task_order *order)
 {
-    const struct operation_plan *p = order->at.term ? n->operation.plan : NULL;
+    const struct operation_plan *p = order->at.term ? n->operation->plan : NULL;
     const struct operation_type *type = p ? operation_type_of(p->kind) : NULL;
     bool checks = p ? !p->checked : order->kind != TASK_PROGRAM_TAKE;
     bool starting = n->now_ms < n->start_ms + (checks ? START_MS : READY_MS);
@@ -94,22 +81,18 @@ static struct rpc_reply check_start(const struct node *n, const struct task_orde
 
     if (order->kind >= TASK_KIND_COUNT)
         return rpc_done(KPEER_EVERSION, "its kpeer is too old", "`sudo kpeer upgrade --kpeer`");
-    if (type && type->expires && p->state == OPERATION_RUNNING && n->operation.expired == p->id)
+    if (type && type->expires && p->state == OPERATION_RUNNING && n->operation->expired == p->id)
         return rpc_done(KPEER_ETIMEOUT, OPERATION_EXPIRED, "");
-    for (size_t i = 0;
-         p && p->kind == OPERATION_REBOOT && checks && !order->force && i < n->health.damage.count; i++) {
-        const struct finding *f = &n->health.damage.item[i].finding; /* it would not come back */
-        if (probe_is(f->check, PROBE_FILES) || probe_is(f->check, PROBE_PROGRAMS))
-            return rpc_done(KPEER_EREFUSED, f->detail, "on that host: " PROBE_REPAIR);
-    }
-    if (!n->work.joined[0] || n->work.leaving)
+    if (p && p->kind == OPERATION_REBOOT && checks && !order->force && health_boot_obstacle(n))
+        return rpc_done(KPEER_EREFUSED, health_boot_obstacle(n), "on that host: " PROBE_REPAIR);
+    if (!work_is_member(n))
         return rpc_done(KPEER_ESTATE, "it is not part of the cluster", "on that host: `sudo kpeer why`");
     const struct member *source = p && order->kind == TASK_PROGRAM_TAKE ? node_member(n, &p->origin) : NULL;
     if (source && !node_lives(source)) /* a new agent that reaches no other host must not keep itself */
         return starting ? rpc_progress("waiting for the other hosts")
                         : rpc_done(KPEER_ETIMEOUT, "the host with the new kpeer does not respond", "");
     if (!n->address[0] || (starting && verdict.code) ||
-        (starting && task_has(order->kind, TASK_NEEDS_API) && !n->work.ready_told))
+        (starting && task_has(order->kind, TASK_NEEDS_API) && !work_is_ready(n)))
         return rpc_progress("waiting until it is ready");
     return verdict;
 }
@@ -131,7 +114,7 @@ static void list_members(struct node *n, struct step *s)
 
 static void run_step(struct node *n, const struct task_order *order, const struct member *about)
 {
-    struct running_task *t = &n->operation.task;
+    struct running_task *t = &n->operation->task;
     struct step s = work_step(n, tasks[order->kind].step);
     s.task = order->kind;
     s.force = order->force;
@@ -154,14 +137,14 @@ static void run_step(struct node *n, const struct task_order *order, const struc
 
 static void start_task(struct node *n, const struct task_order *order)
 {
-    struct running_task *t = &n->operation.task;
+    struct running_task *t = &n->operation->task;
     const struct member *about = peer_id_is_zero(&order->host) ? n->self : node_member(n, &order->host);
     uint8_t result[TASK_RESULT_BYTES];
 
     t->reply = about ? check_start(n, order) : rpc_done(KPEER_ENOTFOUND, "there is no such member", "");
     if (!about || !t->reply.done || t->reply.code)
         return;
-    if (order->kind == TASK_REPAIR_JOIN && !n->work.have_ticket) {
+    if (order->kind == TASK_REPAIR_JOIN && !work_has_ticket(n)) {
         certify_ask(n);
         t->reply = rpc_progress("waiting for a token from the master");
     } else if (order->kind == TASK_REPAIR_KEYS) {
@@ -181,8 +164,8 @@ static void start_task(struct node *n, const struct task_order *order)
         const struct task_result can = {.can_align = true};
         set_result(n, t, check_health(n), result,
                    schema_encode_into(&task_result_schema, &can, result, sizeof result));
-    } else if (order->kind == TASK_CONFIG_AVOID && strcmp(about->profile.address, n->way.led) == 0) {
-        masters_way_avoid(n);
+    } else if (order->kind == TASK_CONFIG_AVOID) {
+        masters_way_avoid(n, about->profile.address);
     }
 }
 
@@ -200,10 +183,10 @@ static void swap_parked(struct operation *o)
 
 void task_serve(struct node *n, struct member *from, const struct rpc *rpc)
 {
-    struct running_task *t = &n->operation.task;
-    const struct operation_plan *p = n->operation.plan;
+    struct running_task *t = &n->operation->task;
+    const struct operation_plan *p = n->operation->plan;
     const struct task_order *order = &rpc->task;
-    swap_parked(&n->operation);
+    swap_parked(n->operation);
     bool repeated = t->number == rpc->number && peer_id_equal(&t->caller, &from->id);
 
     if (order->at.term && (!p || plan_version_compare(p->at, order->at) != 0 || from != operation_driver(n)))
@@ -229,7 +212,7 @@ void task_serve(struct node *n, struct member *from, const struct rpc *rpc)
 
 static void cancel_outdated(struct node *n, struct running_task *t)
 {
-    const struct operation_plan *p = n->operation.plan;
+    const struct operation_plan *p = n->operation->plan;
     if (!t->step || !t->term || !task_has(t->kind, TASK_CANCELABLE))
         return;
     bool wanted = p->id == t->plan ? p->state == t->state : t->yields && operation_only_checks(p);
@@ -241,21 +224,21 @@ static void cancel_outdated(struct node *n, struct running_task *t)
 
 static void task_tick(struct node *n)
 {
-    cancel_outdated(n, &n->operation.task);
-    cancel_outdated(n, &n->operation.parked_task);
+    cancel_outdated(n, &n->operation->task);
+    cancel_outdated(n, &n->operation->parked_task);
 }
 
 static void task_progress(struct node *n, uint32_t step, const char *text)
 {
-    if (step == n->operation.parked_task.step)
+    if (step == n->operation->parked_task.step)
         return;
-    n->operation.task.reply = rpc_progress(text);
+    n->operation->task.reply = rpc_progress(text);
     send_reply(n);
 }
 
 static void task_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct operation *o = &n->operation;
+    struct operation *o = n->operation;
     if (step_family(r->kind) == STEP_FAMILY_HOST &&
         r->host.have_facts) /* others learn which version is here */
         memcpy(n->facts.kubernetes_version, r->host.facts.kubernetes_version,
@@ -266,7 +249,7 @@ static void task_result(struct node *n, const struct running *run, const struct 
         o->repaired_ms = n->now_ms;
     if (run->kind == STEP_REPAIR_TASK && o->task.kind == TASK_REPAIR_PODS) {
         o->repeats_check = true;
-        work_retry(n);
+        health_retry(n);
     }
     set_result(n, run->id == o->parked_task.step ? &o->parked_task : &o->task,
                rpc_done(r->code, r->text, r->hint), r->blob, r->blob_bytes);
@@ -276,17 +259,30 @@ static void task_result(struct node *n, const struct running *run, const struct 
 static void backup_done(struct node *n, int code, const char *text, const char *hint)
 {
     struct err err = {0};
-    err_set(&err, code, "%s%s", n->operation.task.kind == TASK_BACKUP ? "the backup failed: " : "", text);
+    err_set(&err, code, "%s%s", n->operation->task.kind == TASK_BACKUP ? "the backup failed: " : "", text);
     /* With another backup running, the driver repeats the task. */
-    set_result(n, &n->operation.task, rpc_done(code == KPEER_ESTATE ? KPEER_ECANCELED : code, err.text, hint),
-               NULL, 0);
+    set_result(n, &n->operation->task,
+               rpc_done(code == KPEER_ESTATE ? KPEER_ECANCELED : code, err.text, hint), NULL, 0);
     send_reply(n);
 }
 
 static void task_free(struct node *n)
 {
-    free(n->operation.task.blob);
-    free(n->operation.parked_task.blob);
+    free(n->operation->task.blob);
+    free(n->operation->parked_task.blob);
+}
+
+const struct peer_id *task_source(const struct node *n)
+{
+    const struct running_task *t = &n->operation->task;
+    if (t->kind != TASK_PROGRAM_TAKE || t->reply.done)
+        return &n->acting.id;
+    return t->term ? &n->operation->plan->origin : &t->caller;
+}
+
+enum task_kind task_current(const struct node *n)
+{
+    return n->operation->task.kind;
 }
 
 const struct part part_task = {.tick = task_tick,

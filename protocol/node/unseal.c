@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/backup_state.h"
 
 #define LIMIT_MS 15000
 /* The master may be starting again, or be upgraded: a share is given two minutes after it was heard last.
@@ -16,7 +16,7 @@
 
 static void forget_request(struct node *n)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     secret_release(o->share);
     free(o->list);
     o->share = NULL;
@@ -28,19 +28,19 @@ static void forget_request(struct node *n)
 
 static struct action *end_request(struct node *n, int code, const char *text, const char *hint)
 {
-    struct action *a = out_reply(n, n->unseal.ask.request, code, text, hint);
+    struct action *a = out_reply(n, n->unseal->ask.request, code, text, hint);
     forget_request(n);
     return a;
 }
 
 bool unseal_is_busy(const struct node *n)
 {
-    return n->unseal.ask.request != 0;
+    return n->unseal->ask.request != 0;
 }
 
 static void run_step(struct node *n, enum step_kind kind, const uint8_t *key)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     struct step s = work_step(n, kind);
     s.backup = o->backup;
     if (key)
@@ -53,14 +53,14 @@ static void run_step(struct node *n, enum step_kind kind, const uint8_t *key)
 void unseal_request(struct node *n, uint64_t request, const struct step_backup *which, bool restores,
                     const uint8_t *key)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     char hint[ERR_HINT_BYTES];
     const char *why = succeed_why_not(n, hint);
     if (why) {
         out_reply(n, request, KPEER_EREFUSED, why, hint);
         return;
     }
-    if (o->ask.request || n->backup.step || n->master.step) {
+    if (o->ask.request || n->backup->step || succeed_is_busy(n)) {
         out_reply(n, request, KPEER_ESTATE, "a backup is being read", "run the command again in a moment");
         return;
     }
@@ -80,7 +80,7 @@ void unseal_recover_keys(struct node *n, uint64_t request)
         out_reply(n, request, KPEER_ESTATE, "a backup is being read", "");
         return;
     }
-    n->unseal = (struct unseal){.ask.request = request, .recovers_keys = true};
+    *n->unseal = (struct unseal){.ask.request = request, .recovers_keys = true};
     run_step(n, STEP_BACKUP_LOOK, NULL);
 }
 
@@ -88,7 +88,7 @@ void unseal_recover_keys(struct node *n, uint64_t request)
 
 static void go_on(struct node *n)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     uint8_t *key = secret_alloc(SHARES_KEY_BYTES);
     n->no_memory |= !key;
     if (!key)
@@ -110,7 +110,7 @@ static void go_on(struct node *n)
 
 static void take_share(struct node *n, const uint8_t share[static SHARES_SHARE_BYTES], size_t holder)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     o->gave[holder] = true;
     memcpy(o->share[o->have++], share, SHARES_SHARE_BYTES);
     if (o->have == o->list->needed)
@@ -119,7 +119,7 @@ static void take_share(struct node *n, const uint8_t share[static SHARES_SHARE_B
 
 static void ask_holders(struct node *n)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     for (size_t i = 0; i < o->list->count; i++) {
         struct member *m = node_member(n, &o->list->holder[i].id);
         memcpy(o->ask.rpc.box, o->list->holder[i].box, SHARES_BOX_BYTES);
@@ -130,7 +130,7 @@ static void ask_holders(struct node *n)
 
 static void take_list(struct node *n, const struct step_result *r)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     uint8_t own[SHARES_SHARE_BYTES];
     o->backup = r->backup;
     o->list = calloc(1, sizeof *o->list);
@@ -171,7 +171,7 @@ static void tell_keeper(struct node *n, const struct step_result *r)
 
 static void unseal_result(struct node *n, const struct running *ran, const struct step_result *r)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     if (ran->id != o->step)
         return;
     o->step = 0;
@@ -201,7 +201,7 @@ static int may_give(const struct node *n, const struct member *m)
         return KPEER_EREFUSED;
     if (rival && rival != m)
         return KPEER_ESTATE;
-    return n->now_ms < n->master.heard_ms + SILENT_MS ? KPEER_ETIMEOUT : 0;
+    return n->now_ms < succeed_master_seen_ms(n) + SILENT_MS ? KPEER_ETIMEOUT : 0;
 }
 
 void unseal_serve(struct node *n, struct member *m, const struct rpc *rpc)
@@ -232,7 +232,7 @@ static size_t holder_of(const struct shares_list *list, const struct peer_id *id
 
 static void give_up(struct node *n)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     char text[ERR_TEXT_BYTES];
     snprintf(text, sizeof text, "%u of %zu members have to agree to open this backup, and %zu did%s%s",
              o->list->needed, o->list->count, o->have, o->why[0] ? ": " : "", o->why);
@@ -243,8 +243,8 @@ static void give_up(struct node *n)
 /* The user who waits learns for what, and how long that may take. */
 static void tell_wait(struct node *n)
 {
-    struct unseal *o = &n->unseal;
-    uint64_t end = n->master.heard_ms + SILENT_MS;
+    struct unseal *o = n->unseal;
+    uint64_t end = succeed_master_seen_ms(n) + SILENT_MS;
     uint32_t left_ms = end > n->now_ms ? (uint32_t)(end - n->now_ms) : SILENT_MS;
     if (o->waits)
         return;
@@ -257,7 +257,7 @@ static void tell_wait(struct node *n)
 
 void unseal_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     uint8_t share[SHARES_SHARE_BYTES];
     int code = reply->code;
     size_t i = o->list ? holder_of(o->list, &m->id) : 0;
@@ -282,7 +282,7 @@ void unseal_reply(struct node *n, struct member *m, uint64_t number, const struc
 
 static void unseal_tick(struct node *n)
 {
-    struct unseal *o = &n->unseal;
+    struct unseal *o = n->unseal;
     if (!o->list)
         return;
     if (n->now_ms >= o->ask.until_ms)
@@ -293,7 +293,7 @@ static void unseal_tick(struct node *n)
 
 static uint64_t unseal_wake(struct node *n)
 {
-    return n->unseal.list ? rpc_wake(&n->unseal.ask) : UINT64_MAX;
+    return n->unseal->list ? rpc_wake(&n->unseal->ask) : UINT64_MAX;
 }
 
 const struct part part_unseal = {.tick = unseal_tick,

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/health_state.h"
 
 #define FIRST_MS 20000 /* not while a host is busy with its start */
 #define LOOK_MS  ((uint64_t)6 * 3600 * 1000)
@@ -14,20 +14,19 @@
 
 static bool is_due(const struct node *n)
 {
-    const struct upkeep *u = &n->upkeep;
+    const struct upkeep *u = n->upkeep;
     return u->renew_s && n->wall_ms > 0 && (uint64_t)n->wall_ms / 1000 >= u->renew_s;
 }
 
 static bool is_able(const struct node *n)
 {
-    return n->cfg.upkeep && n->committed && n->work.joined[0] && n->work.leaving == LEAVE_NONE &&
-           !n->keys.evicted;
+    return n->cfg.upkeep && n->committed && work_is_member(n) && !n->evicted;
 }
 
 /* A look first, since somebody may have renewed them by hand. */
 static void upkeep_tick(struct node *n)
 {
-    struct upkeep *u = &n->upkeep;
+    struct upkeep *u = n->upkeep;
     struct step s = {.kind = STEP_CERTIFICATES};
     if (n->stopped || !is_able(n) || u->step)
         return;
@@ -42,7 +41,7 @@ static void upkeep_tick(struct node *n)
 /* The timer is not exact to the second: the look that finds them due comes just after they are. */
 static void plan_look(struct node *n)
 {
-    struct upkeep *u = &n->upkeep;
+    struct upkeep *u = n->upkeep;
     uint64_t now_s = n->wall_ms > 0 ? (uint64_t)n->wall_ms / 1000 : 0;
     u->look_ms = n->now_ms + LOOK_MS;
     if (u->renew_s > now_s && (u->renew_s - now_s) * 1000 < LOOK_MS)
@@ -51,7 +50,7 @@ static void plan_look(struct node *n)
 
 static void note_failure(struct node *n, int code, const char *text, const char *hint)
 {
-    struct upkeep *u = &n->upkeep;
+    struct upkeep *u = n->upkeep;
     u->code = code;
     u->look_ms = n->now_ms + RETRY_MS;
     mem_clip_text(u->error, sizeof u->error, text);
@@ -60,7 +59,7 @@ static void note_failure(struct node *n, int code, const char *text, const char 
 
 static void renew_certificates(struct node *n)
 {
-    struct upkeep *u = &n->upkeep;
+    struct upkeep *u = n->upkeep;
     struct step s = {.kind = STEP_RENEW};
     if (node_is_master(n)) {
         u->step = out_run(n, &part_upkeep, &s, &n->me->id, 0);
@@ -73,7 +72,7 @@ static void renew_certificates(struct node *n)
 
 void upkeep_kubeconfig(struct node *n, int code, const uint8_t *bytes, size_t bytes_n)
 {
-    struct upkeep *u = &n->upkeep;
+    struct upkeep *u = n->upkeep;
     struct step s = {.kind = STEP_FOLLOW, .blob = bytes, .blob_bytes = bytes_n};
     if (!u->asked_ms || u->step)
         return;
@@ -86,7 +85,7 @@ void upkeep_kubeconfig(struct node *n, int code, const uint8_t *bytes, size_t by
 
 static void upkeep_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct upkeep *u = &n->upkeep;
+    struct upkeep *u = n->upkeep;
     if (run->id != u->step)
         return;
     u->step = 0;
@@ -113,20 +112,20 @@ static void upkeep_result(struct node *n, const struct running *run, const struc
 
 void upkeep_retry(struct node *n)
 {
-    if (n->upkeep.look_ms)
-        n->upkeep.look_ms = n->now_ms;
+    if (n->upkeep->look_ms)
+        n->upkeep->look_ms = n->now_ms;
 }
 
 void upkeep_look_soon(struct node *n)
 {
-    struct upkeep *u = &n->upkeep;
+    struct upkeep *u = n->upkeep;
     if (u->look_ms > n->now_ms + SOON_MS)
         u->look_ms = n->now_ms + SOON_MS;
 }
 
 static uint64_t upkeep_wake(struct node *n)
 {
-    const struct upkeep *u = &n->upkeep;
+    const struct upkeep *u = n->upkeep;
     return is_able(n) && !u->step && u->look_ms ? u->look_ms : UINT64_MAX;
 }
 
@@ -135,7 +134,7 @@ static uint64_t upkeep_wake(struct node *n)
 /* Days are counted, since a date would need the calendar of whoever reads it. */
 void upkeep_show_error(const struct node *n, struct node_status *out)
 {
-    const struct upkeep *u = &n->upkeep;
+    const struct upkeep *u = n->upkeep;
     int64_t left_s = (int64_t)u->until_s - n->wall_ms / 1000;
     if (u->code && u->until_s && left_s > 0)
         status_error(out, MATTER_CERTIFICATES, u->hint,
@@ -148,10 +147,10 @@ void upkeep_show_error(const struct node *n, struct node_status *out)
 
 void upkeep_show(const struct node *n, struct node_status *out)
 {
-    out->certificates_s = n->upkeep.until_s;
-    out->renewal_s = n->upkeep.renew_s;
-    memcpy(out->hand_edits, n->upkeep.edited, sizeof out->hand_edits);
-    memcpy(out->etcd_kept, n->upkeep.kept, sizeof out->etcd_kept);
+    out->certificates_s = n->upkeep->until_s;
+    out->renewal_s = n->upkeep->renew_s;
+    memcpy(out->hand_edits, n->upkeep->edited, sizeof out->hand_edits);
+    memcpy(out->etcd_kept, n->upkeep->kept, sizeof out->etcd_kept);
 }
 
 const struct part part_upkeep = {.tick = upkeep_tick, .wake = upkeep_wake, .result = upkeep_result};

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "protocol/check/probe.h"
-#include "protocol/node/state.h"
+#include "protocol/node/health_state.h"
 
 #define ANSWER_MS      15000 /* the master says at once that it has begun, or why it does not */
 #define GAP_MS         1000  /* from the begin of one for another host to that of its next */
@@ -41,7 +41,7 @@ static void send_findings(struct node *n, struct member *asker, const struct ste
     n->no_memory |= w.code == KPEER_ENOMEM;
     reply.blob = w.bytes;
     reply.blob_bytes = w.used;
-    rpc_answer(n, asker, RPC_VERIFY, n->verify.asked, &reply);
+    rpc_answer(n, asker, RPC_VERIFY, n->verify->asked, &reply);
     pack_writer_fini(&w);
 }
 
@@ -50,13 +50,13 @@ static void send_findings(struct node *n, struct member *asker, const struct ste
 void verify_serve_host(struct node *n, struct member *m, const struct rpc *rpc)
 {
     uint32_t timeout_ms = rpc->timeout_ms;
-    struct verify *v = &n->verify;
+    struct verify *v = n->verify;
     struct step s = {.kind = STEP_VERIFY_HOST, .timeout_ms = limit_timeout(timeout_ms)};
     if (!m->self && !(node_has_joined(n, m) && peer_id_equal(&m->id, &n->acting.id)))
         return;
     if (v->host_step && !timeout_ms)
         out_cancel(n, v->host_step);
-    if (v->host_step || !timeout_ms || !n->work.joined[0] || n->work.leaving || !n->address[0])
+    if (v->host_step || !timeout_ms || !work_is_member(n) || !n->address[0])
         return;
     memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
     memcpy(s.address, n->address, sizeof s.address);
@@ -65,8 +65,8 @@ void verify_serve_host(struct node *n, struct member *m, const struct rpc *rpc)
 
 static void ask_hosts(struct node *n, uint32_t timeout_ms)
 {
-    n->verify.hosts_ms = timeout_ms;
-    n->verify.hosts_asked_ms = n->now_ms;
+    n->verify->hosts_ms = timeout_ms;
+    n->verify->hosts_asked_ms = n->now_ms;
     for (size_t i = 0; i < n->member_count; i++)
         rpc_send(n, n->member[i], &(struct rpc){.kind = RPC_VERIFY_HOST, .timeout_ms = timeout_ms});
 }
@@ -81,8 +81,8 @@ static bool is_away(const struct member *m)
 /* NULL: it is gone, or was started anew and knows of nothing. */
 static struct member *asker_of(struct node *n)
 {
-    struct member *m = node_member(n, &n->verify.asker);
-    return m && m->instance == n->verify.asker_instance ? m : NULL;
+    struct member *m = node_member(n, &n->verify->asker);
+    return m && m->instance == n->verify->asker_instance ? m : NULL;
 }
 
 static bool is_next(const struct verify *v, const struct member *m, uint64_t request)
@@ -93,7 +93,7 @@ static bool is_next(const struct verify *v, const struct member *m, uint64_t req
 /* What was stopped takes away what it made, which is no reason to send the next one away. */
 static bool in_line(struct node *n, struct member *asker, uint64_t request, uint32_t timeout_ms)
 {
-    struct verify *v = &n->verify;
+    struct verify *v = n->verify;
     if (!v->step || !v->stopped || (v->next.request && !is_next(v, asker, request)))
         return false;
     v->next = (struct verify_next){asker->id, asker->instance, request, timeout_ms};
@@ -103,7 +103,7 @@ static bool in_line(struct node *n, struct member *asker, uint64_t request, uint
 
 static void begin_trial(struct node *n, struct member *asker, uint64_t request, uint32_t timeout_ms)
 {
-    struct verify *v = &n->verify;
+    struct verify *v = n->verify;
     struct step s = {.kind = STEP_VERIFY, .timeout_ms = limit_timeout(timeout_ms)};
     char text[sizeof((struct action *)0)->text];
     if (in_line(n, asker, request, timeout_ms))
@@ -113,7 +113,7 @@ static void begin_trial(struct node *n, struct member *asker, uint64_t request, 
         refuse_asker(n, asker, request, KPEER_ESTATE, text, "wait for that to finish, and try again");
         return;
     }
-    if (!n->work.proved) {
+    if (!work_verified_address(n)) {
         refuse_asker(n, asker, request, KPEER_ESTATE, "the master is not ready yet",
                      "to see the progress: `sudo kpeer members`");
         return;
@@ -148,20 +148,20 @@ static void begin_trial(struct node *n, struct member *asker, uint64_t request, 
 /* It takes away what it made before it ends. */
 static void stop_trial(struct node *n)
 {
-    if (n->verify.step && !n->verify.stopped)
-        out_cancel(n, n->verify.step);
-    n->verify.stopped = true;
+    if (n->verify->step && !n->verify->stopped)
+        out_cancel(n, n->verify->step);
+    n->verify->stopped = true;
 }
 
 static void verify_progress(struct node *n, uint32_t step, const char *text)
 {
-    if (step == n->verify.step)
-        tell_asker(n, asker_of(n), n->verify.asked, text);
+    if (step == n->verify->step)
+        tell_asker(n, asker_of(n), n->verify->asked, text);
 }
 
 static void verify_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    struct verify *v = &n->verify;
+    struct verify *v = n->verify;
     struct member *asker = asker_of(n);
     const struct verify_next next = v->next;
     struct member *m = next.request ? node_member(n, &next.asker) : NULL;
@@ -181,7 +181,7 @@ static void verify_result(struct node *n, const struct running *run, const struc
 /* What was asked more than once begins once, and says so each time. */
 static bool is_known(struct node *n, struct member *m, uint64_t request)
 {
-    const struct verify *v = &n->verify;
+    const struct verify *v = n->verify;
     if (asker_of(n) != m || v->asked != request)
         return false;
     if (v->step && !v->stopped)
@@ -191,7 +191,7 @@ static bool is_known(struct node *n, struct member *m, uint64_t request)
 
 void verify_serve(struct node *n, struct member *m, const struct rpc *rpc)
 {
-    struct verify *v = &n->verify;
+    struct verify *v = n->verify;
     uint64_t request = rpc->number;
     uint32_t timeout_ms = rpc->timeout_ms;
     if (request == 0 || !node_has_joined(n, m) || is_away(m) || !node_is_acting(n))
@@ -225,7 +225,7 @@ static void answer_user(struct node *n, uint64_t request, const struct rpc_reply
 /* On the master itself, `number` is the user's request, and the user sees the step's own progress. */
 void verify_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply)
 {
-    struct verify *v = &n->verify;
+    struct verify *v = n->verify;
     if (!m->self && !(rpc_awaits(&v->ask, number) && peer_id_equal(&m->id, &n->acting.id)))
         return;
     if (reply->done) {
@@ -239,7 +239,7 @@ void verify_reply(struct node *n, struct member *m, uint64_t number, const struc
 
 static void ask_master(struct node *n, uint64_t request, uint32_t timeout_ms)
 {
-    struct verify *v = &n->verify;
+    struct verify *v = n->verify;
     const struct member *master = node_member(n, &n->acting.id);
     if (v->ask.request) {
         out_reply(n, request, KPEER_ESTATE, "a test pod is already running, for this host",
@@ -258,7 +258,7 @@ static void ask_master(struct node *n, uint64_t request, uint32_t timeout_ms)
 
 void verify_request(struct node *n, uint64_t request, uint32_t timeout_ms)
 {
-    if (!n->committed || n->work.joined[0] == '\0' || n->work.leaving)
+    if (!n->committed || !work_is_member(n))
         out_reply(n, request, KPEER_ESTATE,
                   n->committed ? "this host is not part of the cluster" : "there is no cluster yet",
                   "to see what it is waiting for: `sudo kpeer status`");
@@ -270,7 +270,7 @@ void verify_request(struct node *n, uint64_t request, uint32_t timeout_ms)
 
 void verify_gone(struct node *n, uint64_t request)
 {
-    struct verify *v = &n->verify;
+    struct verify *v = n->verify;
     const struct rpc stop = {.number = v->ask.rpc.number, .kind = RPC_VERIFY, .timeout_ms = 0};
     if (v->step && v->asked == request && peer_id_equal(&v->asker, &n->me->id))
         stop_trial(n);
@@ -286,14 +286,14 @@ void verify_gone(struct node *n, uint64_t request)
 
 static void await_master(struct node *n)
 {
-    struct verify *v = &n->verify;
+    struct verify *v = n->verify;
     struct member *master = node_member(n, &n->acting.id);
     uint64_t request = v->ask.request;
     bool away = is_away(master) || master->instance != v->instance;
-    if (!away && !n->work.leaving && rpc_repeat(n, &v->ask, master->self ? NULL : master))
+    if (!away && !work_leaving(n) && rpc_repeat(n, &v->ask, master->self ? NULL : master))
         return;
     verify_gone(n, request);
-    if (n->work.leaving)
+    if (work_leaving(n))
         out_reply(n, request, KPEER_ESTATE, "this host is leaving the group", "");
     else if (away)
         out_reply(n, request, KPEER_EIO, "lost the connection to the master",
@@ -305,10 +305,10 @@ static void await_master(struct node *n)
 
 static void verify_tick(struct node *n)
 {
-    const struct verify *v = &n->verify;
+    const struct verify *v = n->verify;
     if (n->stopped)
         return;
-    if (v->step && (n->work.leaving || is_away(asker_of(n))))
+    if (v->step && (work_leaving(n) || is_away(asker_of(n))))
         stop_trial(n);
     if (v->step && n->now_ms >= v->hosts_asked_ms + HOSTS_AGAIN_MS)
         ask_hosts(n, v->hosts_ms);
@@ -318,7 +318,7 @@ static void verify_tick(struct node *n)
 
 static uint64_t verify_wake(struct node *n)
 {
-    const struct verify *v = &n->verify;
+    const struct verify *v = n->verify;
     uint64_t at = rpc_wake(&v->ask), again = v->hosts_asked_ms + HOSTS_AGAIN_MS;
     return v->step && !n->stopped && again < at ? again : at;
 }

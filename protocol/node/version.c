@@ -3,7 +3,7 @@
 
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 #define HEAR_MS  2000   /* after a start: so long the others are heard before packages are chosen */
 #define AGAIN_MS 300000 /* what could not be installed is tried again */
@@ -142,7 +142,7 @@ const struct member *version_awaited(const struct node *n)
 
 bool version_hears(const struct node *n)
 {
-    return n->cfg.fix && !n->cfg.dry_run && !n->work.fixed && !n->facts.kubernetes_version[0] &&
+    return n->cfg.fix && !n->cfg.dry_run && !n->work->fixed && !n->facts.kubernetes_version[0] &&
            n->now_ms < version_heard_ms(n);
 }
 
@@ -153,7 +153,7 @@ uint64_t version_heard_ms(const struct node *n)
 
 bool version_changed(const struct node *n)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     unsigned here = 0, chosen = 0;
     if (!n->cfg.choose_version || !w->chosen_minor || w->ca_hash[0] ||
         !minor_in(n->facts.kubernetes_version, &here))

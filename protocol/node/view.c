@@ -1,9 +1,8 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
+#include "protocol/node/main_state.h"
 #include "protocol/node/note.h"
-#include "protocol/node/disk.h"
-#include "protocol/node/state.h"
 
 static const char *const event_words[EVENT_KIND_COUNT] = {
 #define EVENT(kind, word) [kind] = (word),
@@ -107,12 +106,35 @@ void view_member(const struct node *n, const struct member *m, uint64_t now_ms, 
         mem_copy_text(out->note, sizeof out->note, "evicted");
 }
 
+/* Nobody is forgotten, and a host that left and came back is another member. */
+static void show_full(const struct node *n, struct node_status *out)
+{
+    if (n->member_count == MEMBERS_MAX && n->alive_count < MEMBERS_MAX)
+        status_error(out, MATTER_FULL,
+                     "on all hosts: `sudo systemctl stop kpeer`; then on each: remove agent/members from its "
+                     "state directory (/var/lib/kpeer), `sudo kpeer up`",
+                     "%d members are known, including those that are gone: no more hosts can join",
+                     MEMBERS_MAX);
+}
+
+void status_trouble(const struct node *n, struct node_status *out)
+{
+    health_show(n, out);
+    work_show(n, out);
+    serve_show(n, out);
+    key_show(n, out);
+    former_show(n, out);
+    operation_show_errors(n, out);
+    work_show_blocked(n, out);
+    net_show_conflict(n, out);
+    show_full(n, out);
+}
+
 void node_status_view(const struct node *n, uint64_t now_ms, struct node_status *out)
 {
     const struct formation *f = &n->formation;
     memset(out, 0, sizeof *out);
-    out->disk = n->disk;
-    out->phase = n->work.phase;
+    out->phase = work_phase(n);
     for (size_t i = 0; i < n->member_count; i++)
         if (n->member[i]->self)
             out->role = role_of(n, n->member[i]);
@@ -126,7 +148,7 @@ void node_status_view(const struct node *n, uint64_t now_ms, struct node_status 
     floating_show(n, out);
     backup_show(n, out);
     masters_show(n, out);
-    out->healthy = n->work.phase == PHASE_READY && !out->error[0] && n->address[0];
+    out->healthy = work_phase(n) == PHASE_READY && !out->error[0] && n->address[0];
     out->electorate = f->mine.bound ? f->mine.set.count : 0;
     out->constituted = f->constituted;
     out->expect = n->expected;
@@ -167,17 +189,13 @@ const uint8_t *node_group_id(const struct node *n)
 
 const struct keyring *node_keyring(const struct node *n)
 {
-    return &n->keys.ring;
+    return &n->ring;
 }
 
 const struct peer_id *node_giver(const struct node *n)
 {
-    const struct running_task *t = &n->operation.task;
-    if (n->images.step && !peer_id_is_zero(&n->images.source))
-        return &n->images.source;
-    if (t->kind != TASK_PROGRAM_TAKE || t->reply.done)
-        return &n->acting.id;
-    return t->term ? &n->operation.plan->origin : &t->caller;
+    const struct peer_id *source = images_source(n);
+    return source ? source : task_source(n);
 }
 
 const struct peer_id *node_id(const struct node *n)

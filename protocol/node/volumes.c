@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/apps_state.h"
 #include "protocol/wire/apps.h"
 
 #define ACKNOWLEDGE_MS 5000
@@ -11,22 +11,22 @@
 
 static void set_answer(struct member *m, enum volumes_answer answer)
 {
-    free(m->volumes.note);
-    m->volumes.note = NULL;
-    m->volumes.note_bytes = 0;
-    m->volumes.answer = answer;
+    free(m->volumes->note);
+    m->volumes->note = NULL;
+    m->volumes->note_bytes = 0;
+    m->volumes->answer = answer;
 }
 
 void volumes_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply)
 {
-    if (!rpc_awaits(&n->volumes.call, number) || m->volumes.answer == VOLUMES_LISTED ||
+    if (!rpc_awaits(&n->volumes->call, number) || m->volumes->answer == VOLUMES_LISTED ||
         reply->blob_bytes > APPS_VOLUME_NOTE_BYTES)
         return;
     set_answer(m, VOLUMES_SLOW);
-    m->volumes.note = reply->blob_bytes ? node_copy(n, reply->blob, reply->blob_bytes) : NULL;
-    if (m->volumes.note) {
-        m->volumes.note_bytes = reply->blob_bytes;
-        m->volumes.answer = VOLUMES_LISTED;
+    m->volumes->note = reply->blob_bytes ? node_copy(n, reply->blob, reply->blob_bytes) : NULL;
+    if (m->volumes->note) {
+        m->volumes->note_bytes = reply->blob_bytes;
+        m->volumes->answer = VOLUMES_LISTED;
     }
 }
 
@@ -40,10 +40,10 @@ void volumes_serve(struct node *n, struct member *asker, const struct rpc *rpc)
         return;
     if (rpc->recheck)
         apps_recheck(n, asker);
-    asker->volumes.asked = rpc->number;
-    if (!asker->volumes.step)
-        asker->volumes.step = out_run(n, &part_volumes, &s, &asker->id, 0);
-    if (asker->volumes.step)
+    asker->volumes->asked = rpc->number;
+    if (!asker->volumes->step)
+        asker->volumes->step = out_run(n, &part_volumes, &s, &asker->id, 0);
+    if (asker->volumes->step)
         rpc_answer(n, asker, RPC_VOLUMES, rpc->number, &(struct rpc_reply){.done = false});
 }
 
@@ -52,9 +52,9 @@ static void volumes_result(struct node *n, const struct running *run, const stru
     struct member *asker = node_member(n, &run->subject);
     if (!asker)
         return;
-    asker->volumes.step = 0;
+    asker->volumes->step = 0;
     if (r->code == 0 && r->blob_bytes && r->blob_bytes <= APPS_VOLUME_NOTE_BYTES)
-        rpc_answer(n, asker, RPC_VOLUMES, asker->volumes.asked,
+        rpc_answer(n, asker, RPC_VOLUMES, asker->volumes->asked,
                    &(struct rpc_reply){.done = true, .blob = r->blob, .blob_bytes = r->blob_bytes});
 }
 
@@ -62,7 +62,7 @@ static void volumes_result(struct node *n, const struct running *run, const stru
 
 void volumes_request(struct node *n, uint64_t request, bool recheck)
 {
-    struct volumes *v = &n->volumes;
+    struct volumes *v = n->volumes;
     if (v->waiting_count == VOLUMES_WAITING_MAX) {
         out_reply(n, request, KPEER_ELIMIT, "too many users are listing volumes", "run the command again");
         return;
@@ -77,20 +77,20 @@ void volumes_request(struct node *n, uint64_t request, bool recheck)
 
 static bool is_awaited(const struct node *n, const struct member *m)
 {
-    uint64_t waited_ms = n->now_ms + LIST_MS - n->volumes.call.until_ms;
+    uint64_t waited_ms = n->now_ms + LIST_MS - n->volumes->call.until_ms;
     if (!m->self && !(node_in_cluster(n, m) && node_lives(m)))
         return false;
-    return (m->volumes.answer == VOLUMES_SILENT && waited_ms < ACKNOWLEDGE_MS) ||
-           (m->volumes.answer == VOLUMES_SLOW && waited_ms < LIST_MS);
+    return (m->volumes->answer == VOLUMES_SILENT && waited_ms < ACKNOWLEDGE_MS) ||
+           (m->volumes->answer == VOLUMES_SLOW && waited_ms < LIST_MS);
 }
 
 static struct volumes_host describe_host(struct node *n, const struct member *m)
 {
-    struct volumes_host host = {.answer = m->volumes.answer};
+    struct volumes_host host = {.answer = m->volumes->answer};
     memcpy(host.name, m->self ? n->cfg.name : m->profile.name, sizeof host.name);
-    host.checked = m->apps.checked && node_is_acting(n);
-    host.note = m->volumes.note ? out_copy(n, m->volumes.note, m->volumes.note_bytes) : NULL;
-    host.note_bytes = host.note ? m->volumes.note_bytes : 0;
+    host.checked = m->apps->checked && node_is_acting(n);
+    host.note = m->volumes->note ? out_copy(n, m->volumes->note, m->volumes->note_bytes) : NULL;
+    host.note_bytes = host.note ? m->volumes->note_bytes : 0;
     if (host.answer != VOLUMES_LISTED && !m->self && !node_lives(m))
         host.answer = VOLUMES_DOWN;
     return host;
@@ -117,21 +117,21 @@ static void answer_users(struct node *n)
             report->host[report->count++] = describe_host(n, m);
         set_answer(m, VOLUMES_SILENT);
     }
-    for (size_t i = 0; i < n->volumes.waiting_count; i++)
-        out_reply(n, n->volumes.waiting[i], report ? 0 : KPEER_ENOMEM, report ? "" : "out of memory", "")
+    for (size_t i = 0; i < n->volumes->waiting_count; i++)
+        out_reply(n, n->volumes->waiting[i], report ? 0 : KPEER_ENOMEM, report ? "" : "out of memory", "")
             ->volumes = report;
-    n->volumes.waiting_count = 0;
-    rpc_end(&n->volumes.call);
+    n->volumes->waiting_count = 0;
+    rpc_end(&n->volumes->call);
 }
 
 static void volumes_tick(struct node *n)
 {
-    if (!n->volumes.waiting_count)
+    if (!n->volumes->waiting_count)
         return;
-    bool due = rpc_is_due(n, &n->volumes.call);
+    bool due = rpc_is_due(n, &n->volumes->call);
     for (size_t i = 0; due && i < n->member_count; i++)
-        if (n->member[i]->volumes.answer == VOLUMES_SILENT && is_awaited(n, n->member[i]))
-            rpc_send(n, n->member[i], &n->volumes.call.rpc);
+        if (n->member[i]->volumes->answer == VOLUMES_SILENT && is_awaited(n, n->member[i]))
+            rpc_send(n, n->member[i], &n->volumes->call.rpc);
     for (size_t i = 0; i < n->member_count; i++)
         if (is_awaited(n, n->member[i]))
             return;
@@ -140,7 +140,7 @@ static void volumes_tick(struct node *n)
 
 static uint64_t volumes_wake(struct node *n)
 {
-    return rpc_wake(&n->volumes.call);
+    return rpc_wake(&n->volumes->call);
 }
 
 static void volumes_free(struct node *n)

@@ -1,16 +1,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "protocol/check/check.h"
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/phrases.h"
 #include "protocol/base/wake.h"
+#include "protocol/check/check.h"
+#include "protocol/node/joining_state.h"
 #include "protocol/node/note.h"
-#include "protocol/node/state.h"
 
 bool work_able(const struct node *n)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     return w->preflight == PREFLIGHT_GREEN && w->preflight_role == STEP_ROLE_MASTER && !w->need_reset &&
            n->now_ms >= w->able_ms && w->leaving == LEAVE_NONE && !former_is_undecided(n) &&
            (n->committed || (w->group_digest & ~n->facts.config_digest) == 0);
@@ -18,7 +19,7 @@ bool work_able(const struct node *n)
 
 void work_start(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     w->phase_since_ms = n->now_ms;
     if (w->leaving == LEAVE_REMOVAL)
         work_leave_removal(n);
@@ -55,27 +56,25 @@ static enum step_kind next_leaving(const struct work *w)
 static bool is_proof_old(const struct node *n)
 {
     const struct member *master = node_member(n, &n->acting.id);
-    return n->work.ready_told && !n->cfg.dry_run && !node_is_master(n) && master && node_lives(master) &&
-           work_acting_start(n) > n->work.proof_start;
+    return n->work->ready_told && !n->cfg.dry_run && !node_is_master(n) && master && node_lives(master) &&
+           work_acting_start(n) > n->work->proof_start;
 }
 
-static enum step_kind next_in_cluster(const struct node *n)
+static enum step_kind next_in_cluster(const struct node *n, const struct work_input *in)
 {
-    const struct work *w = &n->work;
-    if (n->master.number && !n->master.steered && !node_is_master(n) && n->masters.list.number == 0)
+    const struct work *w = n->work;
+    if (in->awaits_new_master)
         return STEP_NONE; /* the way to the API is not there yet */
     if (w->joined[0] == '\0' && !node_is_master(n))
-        return w->have_ticket && masters_way_is_there(n) ? STEP_JOIN : STEP_NONE;
-    if (home_has_moved(n))
-        return STEP_MOVE;
-    if (masters_move_next(n) != STEP_NONE)
-        return masters_move_next(n);
+        return w->have_ticket && in->reaches_api ? STEP_JOIN : STEP_NONE;
+    if (in->move != STEP_NONE)
+        return in->move;
     return w->proved && !is_proof_old(n) ? STEP_NONE : STEP_PROVE;
 }
 
 static enum step_kind next_founding(const struct node *n)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     if (!formation_may_found(&n->formation, n->now_ms) || formation_carries(&n->formation))
         return STEP_NONE;
     if (w->ca_hash[0] == '\0' && version_awaited(n))
@@ -87,9 +86,9 @@ static enum step_kind next_founding(const struct node *n)
     return w->applied ? STEP_NONE : STEP_APPLY;
 }
 
-enum step_kind work_next(const struct node *n)
+enum step_kind work_next(const struct node *n, const struct work_input *in)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     bool runs_kubernetes = w->joined[0] || w->inited;
     if (w->leaving != LEAVE_NONE)
         return next_leaving(w);
@@ -102,7 +101,7 @@ enum step_kind work_next(const struct node *n)
     /* Before what may take long or stay red: packages, for one. */
     if (rename_next(n) != STEP_NONE)
         return rename_next(n);
-    if (version_hears(n) || network_listens(n) || settings_are_awaited(n))
+    if (version_hears(n) || network_listens(n) || in->awaits_settings)
         return STEP_NONE;
     if (!runs_kubernetes && w->preflight != PREFLIGHT_GREEN)
         return n->cfg.fix && !w->fixed ? STEP_FIX : STEP_PREFLIGHT;
@@ -118,7 +117,7 @@ enum step_kind work_next(const struct node *n)
         return STEP_PREPARE;
     if (!group_is_set(n))
         return STEP_NONE;
-    return n->committed ? next_in_cluster(n) : next_founding(n);
+    return n->committed ? next_in_cluster(n, in) : next_founding(n);
 }
 
 static enum step_role role_to_check(const struct node *n)
@@ -126,15 +125,15 @@ static enum step_role role_to_check(const struct node *n)
     struct profile p = {.has_facts = true, .role = n->cfg.role, .facts = n->facts};
     if (n->cfg.role == ROLE_MASTER || (n->committed && node_is_master(n)))
         return STEP_ROLE_MASTER;
-    return check_fit_for_master(&p) && !n->work.master_red && !n->committed ? STEP_ROLE_MASTER
-                                                                            : STEP_ROLE_WORKER;
+    return check_fit_for_master(&p) && !n->work->master_red && !n->committed ? STEP_ROLE_MASTER
+                                                                             : STEP_ROLE_WORKER;
 }
 
 static void new_cluster_id(struct node *n)
 {
     uint8_t random[16];
     node_random_bytes(n, random, sizeof random);
-    mem_hex(n->work.founding, random, sizeof random);
+    mem_hex(n->work->founding, random, sizeof random);
     if (!FAULT(FOUNDING_NOT_STORED))
         node_persist_promises(n);
 }
@@ -142,7 +141,7 @@ static void new_cluster_id(struct node *n)
 /* Images and checks are those of the version that is installed. */
 static void choose_version(struct node *n, struct step *s)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (!n->cfg.choose_version || w->joined[0] || w->inited)
         return;
     w->chosen_minor = version_choose(n).minor;
@@ -152,10 +151,9 @@ static void choose_version(struct node *n, struct step *s)
     w->prepared = false;
 }
 
-static void begin_step(struct node *n, enum step_kind kind)
+struct step work_begin(struct node *n, enum step_kind kind)
 {
-    struct work *w = &n->work;
-    survey_yield(n);
+    struct work *w = n->work;
     if (kind == STEP_FIX || kind == STEP_PREFLIGHT)
         w->preflight_role = role_to_check(n);
     if (kind == STEP_INIT && w->founding[0] == '\0')
@@ -174,7 +172,6 @@ static void begin_step(struct node *n, enum step_kind kind)
     }
     if (kind == STEP_JOIN)
         work_use_ticket(n, &s);
-    masters_move_begin(n, &s);
     if (kind == STEP_INIT)
         out_event(n, EVENT_INIT_STARTED, &n->me->id)->term = n->formation.mine.term;
     if (kind == STEP_JOIN)
@@ -188,28 +185,35 @@ static void begin_step(struct node *n, enum step_kind kind)
     }
     w->missing[0] = w->step_line[0] = '\0';
     w->step_since_ms = w->moved_ms = n->now_ms;
-    w->main_kind = kind;
-    w->main_step = out_run(n, &part_work, &s, NULL, 0);
-    backup_yield(n);
+    return s;
+}
+
+void work_run(struct node *n, const struct part *by, struct step *s)
+{
+    n->work->main_kind = s->kind;
+    n->work->main_step = out_run(n, by, s, NULL, 0);
 }
 
 /* ---- the tick, and what the others are told ---- */
 
 /* Only what is new counts as a movement. */
-static void work_progress(struct node *n, uint32_t step, const char *text)
+void work_progress(struct node *n, const struct step_progress *p, const char *text)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     char now[sizeof w->step_line] = "";
-    if (step != w->main_step)
+    if (p->id != w->main_step)
         return;
-    mem_clip_text(now, sizeof now, text);
+    bool is_output = strcmp(p->phase, PHRASE_OUTPUT) == 0; /* it only shows where the step stalls */
+    if (!is_output && p->line[0])
+        mem_clip_text(w->missing, sizeof w->missing, p->line);
+    mem_clip_text(now, sizeof now, is_output ? p->line : text);
     if (mem_put(w->step_line, now, sizeof now))
         w->moved_ms = n->now_ms;
 }
 
 void work_retry(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     w->failures = 0;
     w->retry_ms = w->able_ms = w->master_ms = 0;
     if (w->preflight == PREFLIGHT_RED)
@@ -217,13 +221,11 @@ void work_retry(struct node *n)
     w->old_look = w->main_step && w->main_kind == STEP_PREFLIGHT;
     w->fixed = false;
     w->stale_facts |= w->have_facts && !w->joined[0]; /* the user may have changed this host */
-    upkeep_retry(n);
-    health_retry(n);
 }
 
 void work_prepare_again(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (w->joined[0] || w->inited || (!w->fixed && w->preflight == PREFLIGHT_UNKNOWN && !w->failures))
         return;
     work_retry(n);
@@ -234,7 +236,7 @@ void work_prepare_again(struct node *n)
 /* What kept this host from being the master may be mended by now, and the group may have no other one. */
 static void look_again(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (!w->master_red || n->committed || w->main_step || n->now_ms < w->master_ms)
         return;
     w->master_red = false;
@@ -245,23 +247,23 @@ static void look_again(struct node *n)
 /* Another machine with our address is not heard, only seen by a look at this host. */
 static void look_alone(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (w->preflight == PREFLIGHT_GREEN && !w->main_step && !n->committed && !n->formation.mine.bound &&
         n->alive_count == 1 && n->now_ms >= w->alone_ms)
         w->preflight = PREFLIGHT_UNKNOWN;
 }
 
-static enum phase phase_now(const struct node *n)
+static enum phase phase_now(const struct node *n, bool is_unhealthy, bool awaits_health)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     if (w->leaving == LEAVE_DONE)
         return PHASE_LEFT;
     if (w->leaving)
         return PHASE_LEAVING;
-    if (work_failed(w) || former_is_missed(n) || health_is_lost(&n->health))
+    if (work_failed(n) || former_is_missed(n) || is_unhealthy)
         return PHASE_FAILED;
     bool plane_moves = w->main_step && (w->main_kind == STEP_MOVE_PLANE || w->main_kind == STEP_MOVE_MEMBER);
-    if (w->ready_told && w->proved && !plane_moves && !n->health.asked && !health_is_pending(n))
+    if (w->ready_told && w->proved && !plane_moves && !awaits_health)
         return PHASE_READY;
     if (n->committed) {
         if (node_is_master(n))
@@ -272,15 +274,15 @@ static enum phase phase_now(const struct node *n)
         if (w->main_step || w->inited)
             return PHASE_INITIALISING;
     if (n->formation.constituted)
-        return peer_id_is_zero(&n->formation.mine.vote) || n->work.blocked[0] ? PHASE_ELECTING
-                                                                              : PHASE_PREPARING;
+        return peer_id_is_zero(&n->formation.mine.vote) || n->work->blocked[0] ? PHASE_ELECTING
+                                                                               : PHASE_PREPARING;
     return n->alive_count > 1 && n->address[0] ? PHASE_SETTLING : PHASE_LOOKING;
 }
 
-static void update_phase(struct node *n)
+void work_update_phase(struct node *n, bool is_unhealthy, bool awaits_health)
 {
-    struct work *w = &n->work;
-    enum phase p = phase_now(n);
+    struct work *w = n->work;
+    enum phase p = phase_now(n, is_unhealthy, awaits_health);
     if (p == w->phase)
         return;
     struct action *a = out_event(n, EVENT_PHASE, &n->me->id);
@@ -294,7 +296,7 @@ static void update_phase(struct node *n)
  * there. */
 static void check_ready(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     bool reached = node_is_master(n) || (w->pod_address[0] && strcmp(w->pod_address, w->reached) == 0);
     if (!w->proved || !n->committed || !reached || w->leaving) {
         w->ready_told = false;
@@ -316,7 +318,7 @@ static void check_ready(struct node *n)
 
 static void founder_joins(struct node *n)
 {
-    struct work *w = &n->work;
+    struct work *w = n->work;
     if (!node_is_master(n) || w->joined[0] || strcmp(w->founding, n->record.cluster_id) != 0)
         return;
     memcpy(w->joined, n->record.cluster_id, sizeof w->joined);
@@ -325,13 +327,9 @@ static void founder_joins(struct node *n)
 
 /* Cleaning up does not wait for the pause that follows a failure, and is tried for as long as it takes. Facts
  * and names do not wait after a failure of something else. */
-static bool may_begin(const struct node *n, enum step_kind kind)
+bool work_may_begin(const struct node *n, enum step_kind kind)
 {
-    const struct work *w = &n->work;
-    if (n->master.step && n->master.request)
-        return false; /* a restore is under way */
-    if (n->masters_task.step || n->masters_task.demote_step)
-        return false;
+    const struct work *w = n->work;
     if (kind == STEP_RESET || w->leaving)
         return n->now_ms >= w->reset_ms;
     if ((kind == STEP_INSPECT || kind == STEP_RENAME || kind == STEP_MACHINE_ID) && w->told_kind != kind)
@@ -339,54 +337,44 @@ static bool may_begin(const struct node *n, enum step_kind kind)
     return n->now_ms >= w->retry_ms;
 }
 
-void work_tick(struct node *n)
+bool work_advance(struct node *n, bool in_survey)
 {
-    struct work *w = &n->work;
-    if (n->stopped)
-        return;
     work_leave_tick(n);
-    if (n->stopped || (n->keys.evicted && w->leaving == LEAVE_NONE))
-        return;
+    if (n->stopped || (n->evicted && n->work->leaving == LEAVE_NONE))
+        return false;
     work_drop_other_founding(n);
     founder_joins(n);
     work_propose(n);
     check_ready(n);
     work_ask_ticket(n);
-    rename_tick(n);
+    rename_tick(n, in_survey);
     look_again(n);
     look_alone(n);
-    if (!w->main_step) {
-        enum step_kind next = work_next(n);
-        if (next != STEP_NONE && may_begin(n, next))
-            begin_step(n, next);
-    }
-    update_phase(n);
+    return true;
 }
 
-static bool put_note(const struct node *n, struct profile *p)
+static bool put_note(const struct node *n, const struct node_status *now, struct profile *p)
 {
-    const struct work *w = &n->work;
-    struct node_status now = {.error = ""};
+    const struct work *w = n->work;
     struct note own = {.step = STEP_NONE};
     char note[sizeof p->note] = "";
-    status_own_error(n, &now);
-    if (now.wrong == MATTER_STEP && w->told_code) {
+    if (now->wrong == MATTER_STEP && w->told_code) {
         own.step = w->told_kind;
         own.code = w->told_code;
     }
-    mem_clip_text(own.text, sizeof own.text, work_failed(w) || !w->blocked[0] ? now.error : w->blocked);
+    mem_clip_text(own.text, sizeof own.text, work_failed(n) || !w->blocked[0] ? now->error : w->blocked);
     note_write(&own, note, sizeof note);
     return mem_put(p->note, note, sizeof note);
 }
 
-bool work_put_profile(struct node *n, struct profile *p)
+bool work_put_profile(struct node *n, const struct node_status *own, struct profile *p)
 {
     static const char no_pod[STEP_ADDRESS_BYTES];
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     bool able = work_able(n) && check_fit_for_master(p);
     uint64_t leave_nonce = w->leaving == LEAVE_REMOVAL ? w->leave_nonce : 0;
     uint32_t start = leave_nonce ? work_acting_start(n) : w->ticket_nonce ? w->ticket_start : 0;
-    bool changed = put_note(n, p);
+    bool changed = put_note(n, own, p);
     changed |= mem_put(&p->phase, &w->phase, sizeof p->phase);
     changed |= mem_put(&p->able, &able, sizeof p->able);
     changed |= mem_put(p->cluster_id, w->joined, sizeof p->cluster_id);
@@ -397,11 +385,11 @@ bool work_put_profile(struct node *n, struct profile *p)
     return changed;
 }
 
-static uint64_t work_wake(struct node *n)
+uint64_t work_wake(struct node *n)
 {
-    const struct work *w = &n->work;
+    const struct work *w = n->work;
     uint64_t at = UINT64_MAX;
-    if (n->keys.evicted && w->leaving == LEAVE_NONE)
+    if (n->evicted && w->leaving == LEAVE_NONE)
         return at;
     if (w->leaving == LEAVE_REMOVAL || w->leaving == LEAVE_DONE)
         at = w->leave_until_ms;
@@ -418,11 +406,3 @@ static uint64_t work_wake(struct node *n)
         at = n->now_ms + 1000;
     return at;
 }
-
-const struct part part_work = {
-    .tick = work_tick,
-    .wake = work_wake,
-    .evicted = true, /* it leaves */
-    .progress = work_progress,
-    .result = work_result,
-};

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/joining_state.h"
 
 #define API_PORT 6443 /* of the API server: kubeadm's own default */
 
@@ -20,8 +20,8 @@ struct step work_step(const struct node *n, enum step_kind kind)
     memcpy(s.node_name, n->cfg.name, sizeof s.node_name);
     memcpy(s.address, n->address, sizeof s.address);
     memcpy(s.interface, n->interface, sizeof s.interface);
-    memcpy(s.cluster_id, r ? r->cluster_id : n->work.founding, sizeof s.cluster_id);
-    memcpy(s.ca_hash, r ? r->ca_hash : n->work.ca_hash, sizeof s.ca_hash);
+    memcpy(s.cluster_id, r ? r->cluster_id : n->work->founding, sizeof s.cluster_id);
+    memcpy(s.ca_hash, r ? r->ca_hash : n->work->ca_hash, sizeof s.ca_hash);
     memcpy(s.pod_cidr, r ? r->pod_cidr : n->cfg.pod_cidr, sizeof s.pod_cidr);
     memcpy(s.service_cidr, r ? r->service_cidr : n->cfg.service_cidr, sizeof s.service_cidr);
     mem_copy_text(s.kubernetes_version, sizeof s.kubernetes_version,

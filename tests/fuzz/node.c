@@ -2,8 +2,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "protocol/node/state.h"
 #include "protocol/formation/statement.h"
+#include "protocol/node/health_state.h"
+#include "protocol/node/membership_state.h"
+#include "protocol/node/state.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/node_world.h"
 
@@ -243,8 +245,8 @@ static void reach(struct talk *t, const uint8_t *at, size_t n)
 /* The fuzzer could not guess a call's random number. */
 static void renumber_calls(struct node *n)
 {
-    n->verify.ask.rpc.number = n->verify.ask.request;
-    n->pending[0].rpc.number = n->pending[0].request;
+    n->verify->ask.rpc.number = n->verify->ask.request;
+    n->forward->pending[0].rpc.number = n->forward->pending[0].request;
 }
 
 static void piece(struct talk *t, unsigned kind, const uint8_t *at, size_t n)

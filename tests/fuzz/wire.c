@@ -7,20 +7,20 @@
 
 #include <sodium.h>
 
-#include "protocol/base/address.h"
 #include "discovery/beacon.h"
 #include "discovery/nic.h"
 #include "discovery/pulse.h"
+#include "protocol/base/address.h"
 #include "protocol/check/check.h"
-#include "protocol/wire/field.h"
-#include "protocol/formation/gossip.h"
-#include "protocol/node/health.h"
-#include "protocol/trust/invite.h"
-#include "protocol/formation/record.h"
-#include "protocol/trust/seal.h"
-#include "protocol/formation/statement.h"
 #include "protocol/check/survey.h"
+#include "protocol/formation/gossip.h"
+#include "protocol/formation/record.h"
+#include "protocol/formation/statement.h"
+#include "protocol/node/membership.h"
+#include "protocol/trust/invite.h"
+#include "protocol/trust/seal.h"
 #include "protocol/trust/ticket.h"
+#include "protocol/wire/field.h"
 #include "tests/fuzz/fuzz.h"
 
 static struct secret *key;

@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
+#include "protocol/node/joining_state.h"
 #include "protocol/node/state.h"
+#include "protocol/node/work.h"
 #include "protocol/trust/keyring.h"
 #include "tests/sim/world.h"
 
@@ -93,7 +95,7 @@ void copy_return(struct world *w, struct host *h)
 /* Invariant 9: whoever takes its identity for a copy's does not take the control plane away that it has. */
 void copy_reset(struct world *w, const struct host *h)
 {
-    bool leaves = h->node && h->node->work.leaving != LEAVE_NONE;
+    bool leaves = h->node && h->node->work->leaving != LEAVE_NONE;
     if (!peer_id_is_zero(&h->own) && h->kube.serves && !leaves)
         broken(w, 9, "%s takes its own control plane away", h->name);
 }

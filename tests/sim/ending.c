@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "protocol/check/check.h"
+#include "protocol/node/joining_state.h"
 #include "protocol/node/state.h"
 #include "tests/sim/promises.h"
 
@@ -150,7 +151,7 @@ static void tell_who_is_not(struct world *w)
         const struct host *h = &w->host[i];
         if (h->exists && h->fate == FATE_COMES && !h->ready)
             snprintf(who + strlen(who), sizeof who - strlen(who), " %s (%s)", h->name,
-                     h->up ? phase_word(h->node->work.phase) : "off");
+                     h->up ? phase_word(h->node->work->phase) : "off");
     }
     broken(w, 8, "not ready after %u s:%s", (unsigned)(w->now_ms / 1000), who);
 }

@@ -2,7 +2,9 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
+#include "protocol/node/joining_state.h"
 #include "protocol/node/state.h"
+#include "protocol/node/work.h"
 #include "tests/sim/world.h"
 
 #define CANCEL_MS 50
@@ -194,7 +196,7 @@ static int delete_node(struct world *w, const struct host *h, const struct task 
 {
     for (uint32_t i = 0; i < w->slots; i++) {
         const struct host *v = &w->host[i];
-        if (v != h && v->up && v->kube.told && v->node->work.leaving == LEAVE_NONE &&
+        if (v != h && v->up && v->kube.told && v->node->work->leaving == LEAVE_NONE &&
             strcmp(v->kube.joined, h->kube.built) == 0 && strcmp(v->name, t->node_name) == 0)
             broken(w, 7, "%s deletes the Node of %s, which has joined", h->name, v->name);
     }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "protocol/check/upgrade.h"
+#include "protocol/node/operations_state.h"
 #include "protocol/node/state.h"
 #include "tests/sim/world.h"
 
@@ -44,7 +45,7 @@ static bool plan_knows(const struct operation_plan *p, const struct host *h, enu
 
 static void make_change(struct world *w, const struct host *by, struct host *on, enum change change)
 {
-    const struct operation_plan *p = by->node->operation.plan;
+    const struct operation_plan *p = by->node->operation->plan;
     for (uint32_t i = 0; i < w->slots; i++)
         for (enum change c = 0; c < CHANGE_COUNT; c++) {
             const struct host *h = &w->host[i];
@@ -157,7 +158,7 @@ static void cut_power(struct world *w, struct host *h)
 
 static void give_order(struct world *w, struct host *h, enum operation_verb verb)
 {
-    const struct operation_plan *p = h->node->operation.plan;
+    const struct operation_plan *p = h->node->operation->plan;
     struct operation_order order = {verb, verb != ORDER_START && p ? p->id : (uint32_t)draw(&w->host_rng) | 1,
                                     .data = (const uint8_t *)"order", .data_bytes = 5};
     order.kind = (enum operation_kind)(1 + pick(w, OPERATION_POWEROFF));
@@ -177,7 +178,7 @@ static void disturb(struct world *w)
     struct host *h = &w->host[pick(w, w->slots)];
     uint64_t what = pick(w, 14);
     for (uint32_t i = 0; what % 2 && i < w->slots; i++) /* half of it happens on the driver */
-        h = w->host[i].up && w->host[i].node->operation.term ? &w->host[i] : h;
+        h = w->host[i].up && w->host[i].node->operation->term ? &w->host[i] : h;
     if (!h->up || w->now_ms < h->paused_until_ms)
         return;
     if (what < 2) {
@@ -207,8 +208,8 @@ void operations_tick(struct world *w)
         disturb(w);
     w->disturb_ms = w->now_ms + 1 + pick(w, GAP_MS);
     struct host *h = &w->host[pick(w, w->slots)];
-    if (h->up && w->now_ms >= h->paused_until_ms && h->node->operation.plan &&
-        h->node->operation.plan->state == OPERATION_WAITING)
+    if (h->up && w->now_ms >= h->paused_until_ms && h->node->operation->plan &&
+        h->node->operation->plan->state == OPERATION_WAITING)
         give_order(w, h, ORDER_CONFIRM);
 }
 
@@ -217,7 +218,7 @@ void operations_tick(struct world *w)
 bool operations_are_over(const struct world *w)
 {
     for (uint32_t i = 0; i < w->slots; i++) {
-        const struct operation *o = w->host[i].up ? &w->host[i].node->operation : NULL;
+        const struct operation *o = w->host[i].up ? w->host[i].node->operation : NULL;
         if (!o || o->task.busy || o->order.rpc.number || (o->plan && o->plan->state != OPERATION_ENDED))
             return false;
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
+#include "protocol/node/membership.h"
 #include "protocol/node/state.h"
 #include "tests/sim/promises.h"
 

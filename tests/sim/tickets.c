@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "protocol/node/acting_state.h"
 #include "protocol/node/state.h"
 #include "tests/sim/world.h"
 
@@ -14,12 +15,13 @@ void ticket_issued(struct world *w, struct host *h, const struct peer_id *joiner
     uint8_t plain[TICKET_BOX_MAX];
     const struct member *m = node_member(h->node, joiner);
     int64_t holder = watch_holder(w, joiner);
-    if (!m || m->job.grant.ticket_bytes == 0)
+    if (!m || m->job->grant.ticket_bytes == 0)
         return;
-    const struct grant *g = &m->job.grant;
+    const struct grant *g = &m->job->grant;
     for (size_t i = 0; i < h->node->member_count; i++) {
         const struct member *o = h->node->member[i];
-        if (o != m && o->job.grant.ticket_bytes && memcmp(o->job.grant.ticket, g->ticket, BOX_PK_BYTES) == 0)
+        if (o != m && o->job->grant.ticket_bytes &&
+            memcmp(o->job->grant.ticket, g->ticket, BOX_PK_BYTES) == 0)
             broken(w, 6, "%s seals two tickets with one key", h->name);
     }
     if (holder >= 0 && seal_box_open(w->host[holder].identity, g->ticket, g->ticket_bytes, plain) != 0)

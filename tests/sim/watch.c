@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "protocol/node/joining_state.h"
 #include "protocol/node/state.h"
 #include "tests/sim/promises.h"
 
@@ -269,7 +270,7 @@ static void check_candidacy(struct world *w, const struct host *h)
 {
     const struct formation *f = &h->node->formation;
     uint64_t took = w->now_ms - f->stand_ms;
-    if (f->standing && !f->leading && !h->node->committed && !h->node->work.leaving &&
+    if (f->standing && !f->leading && !h->node->committed && !h->node->work->leaving &&
         (took > f->votes * VOTE_MS || took > h->node->cfg.lease_ms))
         broken(w, 8, "%s stands for election for %" PRIu64 " ms", h->name, took);
 }
@@ -281,7 +282,7 @@ void watch_after(struct world *w, struct host *h)
     promises_leased(w, h);
     heard_after(w, h);
     masters_after(w, h);
-    bool ready = h->node->work.phase == PHASE_READY;
+    bool ready = h->node->work->phase == PHASE_READY;
     if (ready && !h->ready)
         h->ready_ms = w->now_ms;
     w->ready += ready;

@@ -11,7 +11,14 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h" /* its inside: to see that nothing changed, and to speak in a peer's name */
+#include "protocol/node/acting.h"
+#include "protocol/node/acting_state.h"
+#include "protocol/node/joining_state.h"
+#include "protocol/node/main_state.h"
+#include "protocol/node/membership.h"
+#include "protocol/node/membership_state.h"
+#include "protocol/node/state.h"
+#include "protocol/node/work.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000
@@ -38,7 +45,7 @@ static uint64_t face_of(const struct node *n)
     uint64_t h[2];
     crypto_generichash_init(&st, NULL, 0, sizeof h);
     add(&st, &n->formation, sizeof n->formation);
-    add(&st, &n->work, sizeof n->work);
+    add(&st, n->work, sizeof *n->work);
     add(&st, &n->record, sizeof n->record);
     add(&st, &n->acting, sizeof n->acting);
     add(&st, &n->committed, sizeof n->committed);
@@ -46,9 +53,9 @@ static uint64_t face_of(const struct node *n)
     add(&st, &n->gossip.count, sizeof n->gossip.count);
     add(&st, &n->member_count, sizeof n->member_count);
     for (size_t i = 0; i < n->member_count; i++)
-        add(&st, n->member[i], sizeof *n->member[i]);
+        add(&st, n->member[i], layout_member_bytes);
     add(&st, n->running, sizeof n->running);
-    add(&st, n->pending, sizeof n->pending);
+    add(&st, n->forward->pending, sizeof n->forward->pending);
     crypto_generichash_final(&st, (uint8_t *)h, sizeof h);
     return h[0];
 }
@@ -465,7 +472,7 @@ static void test_beacons_replayed_stale_and_forged(void **state)
     struct world *w = in_mode(FORMING);
     struct node *n = w->peer[0].node;
     const struct member *m = node_member(n, &w->peer[1].me->id);
-    struct hello good = w->peer[1].node->hello;
+    struct hello good = w->peer[1].node->alive->hello;
     good.counter = m->hello_counter;
     struct hello h[4] = {good, good, good, good};
     enum drop why[4] = {DROP_REPLAYED, DROP_STALE, DROP_STALE, DROP_FORGED};
@@ -509,7 +516,8 @@ static void test_a_newcomer_has_a_name_at_once(void **state)
     w->on_action = note_met;
     world_start(w, 0);
     world_start(w, 1);
-    struct node_event ev = {.kind = EV_HELLO, .hello = &w->peer[1].node->hello, .address = "192.168.56.12"};
+    struct node_event ev = {
+        .kind = EV_HELLO, .hello = &w->peer[1].node->alive->hello, .address = "192.168.56.12"};
     world_feed(w, 0, &ev);
     assert_int_equal(met, 1);
     assert_int_equal(node_member_count(w->peer[0].node), 2);
@@ -519,7 +527,7 @@ static void test_a_newcomer_has_a_name_at_once(void **state)
     assert_true(world_run_ready(w, READY_MS));
     assert_int_equal(met, 1);
     world_run(w, 20000);
-    assert_string_equal(w->peer[1].node->hello.name, ""); /* at rest nobody needs it */
+    assert_string_equal(w->peer[1].node->alive->hello.name, ""); /* at rest nobody needs it */
     world_free(w);
 }
 
@@ -543,7 +551,7 @@ static void test_own_earlier_beacons_renew_nothing(void **state)
     struct world *w = in_mode(FORMING);
     w->hold = false;
     world_run(w, 60000);
-    struct hello before = w->peer[0].node->hello;
+    struct hello before = w->peer[0].node->alive->hello;
     world_stop(w, 0);
     world_run(w, 1000);
     world_start(w, 0);
@@ -566,9 +574,9 @@ static void test_a_renewed_host_stops_its_steps(void **state)
     world_start(w, 0);
     world_feed(w, 0, &(struct node_event){.kind = EV_TICK});
     const struct node *n = w->peer[0].node;
-    uint32_t running = n->work.main_step;
+    uint32_t running = n->work->main_step;
     assert_true(running != 0);
-    struct hello clone = n->hello;
+    struct hello clone = n->alive->hello;
     clone.instance++;
     clone.age_ms = 1000000;
     clone.wall_ms = n->wall_ms;
@@ -578,7 +586,7 @@ static void test_a_renewed_host_stops_its_steps(void **state)
     world_stop(w, 0);
     w->now_ms++;
     world_start(w, 0); /* its next life gives other numbers */
-    assert_true(w->peer[0].node->work.main_step != running);
+    assert_true(w->peer[0].node->work->main_step != running);
     world_free(w);
 }
 
@@ -606,7 +614,7 @@ static void test_a_founder_that_moves_founds_anew(void **state)
         world_run(w, 1);
     assert_int_not_equal(moved, 0);
     const struct node *n = w->peer[moved - 1].node;
-    struct step_result stopped = {.id = n->work.main_step, .kind = STEP_INIT, .code = KPEER_ECANCELED};
+    struct step_result stopped = {.id = n->work->main_step, .kind = STEP_INIT, .code = KPEER_ECANCELED};
     w->hold = false;
     world_feed(w, moved - 1, &ev);
     assert_int_equal(count_actions(n, ACT_CANCEL), 1);
@@ -624,7 +632,7 @@ static void test_a_host_outbid_by_a_copy_is_heard_again(void **state)
 {
     struct world *w = formed(2);
     const struct node *outbid = w->peer[0].node, *other = w->peer[1].node;
-    struct hello copy = outbid->hello;
+    struct hello copy = outbid->alive->hello;
     copy.boot++;
     copy.instance++;
     copy.counter = 1;
@@ -704,7 +712,7 @@ static void test_a_request_from_before_the_masters_restart_is_not_served(void **
     world_start(w, founder);
     world_run(w, 20000);
     assert_int_equal(past.served, 0);
-    assert_string_equal(w->peer[1 - founder].node->work.joined, w->peer[founder].node->record.cluster_id);
+    assert_string_equal(w->peer[1 - founder].node->work->joined, w->peer[founder].node->record.cluster_id);
     free(past.members[1 - founder]);
     world_free(w);
 }
@@ -786,8 +794,8 @@ static void test_nobody_but_the_master_grants(void **state)
     struct node *liar = w->peer[other].node, *n = w->peer[to].node;
     size_t before = n->gossip.count;
     uint64_t drops = n->dropped[DROP_STATE];
-    struct member m = {.id = {{7}}};
-    m.job.grant.subject = m.id;
+    struct member m = {.id = {{7}}, .job = &(struct job){0}};
+    m.job->grant.subject = m.id;
     w->hold = true;
     serve_publish_grant(liar, &m);
     const struct gossip_item *item = gossip_find(&liar->gossip, &liar->me->id, STATEMENT_GRANT, &m.id);

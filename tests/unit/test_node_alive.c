@@ -9,6 +9,8 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/node/membership.h"
+#include "protocol/node/membership_state.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -277,8 +279,8 @@ static void test_a_large_group_keeps_a_ring(void **state)
         far = (far + 1) % LARGE;
     feed(w, far, EV_LINK_DOWN, dead); /* one that was idle */
     assert_false(s.knocked[dead][far]);
-    w->peer[far].node->late_ms = 400; /* it was held up lately, which is no reason not to ask */
-    w->peer[far].node->late_until_ms = w->now_ms + 5000;
+    w->peer[far].node->alive->late_ms = 400; /* it was held up lately, which is no reason not to ask */
+    w->peer[far].node->alive->late_until_ms = w->now_ms + 5000;
     feed(w, near, EV_LINK_DOWN, dead);
     feed(w, near, EV_REFUSED, dead);
     assert_int_equal(s.failed[near], 1);
@@ -305,9 +307,9 @@ static void test_a_word_fails_nobody(void **state)
     struct seen s;
     struct world *w = group(LARGE, &s);
     struct node *liar = w->peer[1].node;
-    liar->hello.failed = w->peer[2].me->id;
-    liar->hello.failed_instance = w->peer[2].node->instance;
-    liar->missed_ms = w->now_ms;
+    liar->alive->hello.failed = w->peer[2].me->id;
+    liar->alive->hello.failed_instance = w->peer[2].node->instance;
+    liar->alive->missed_ms = w->now_ms;
     liar->beacon_ms = w->now_ms;
     world_feed(w, 1, &(struct node_event){.kind = EV_TICK});
     world_run(w, 50);
@@ -457,7 +459,7 @@ static void test_a_watcher_that_goes_deaf(void **state)
     struct world *w = group(LARGE, &s);
     size_t watcher = watcher_of(w, 5, LARGE);
     assert_true(watcher < LARGE && watcher_of(w, 5, watcher) == LARGE);
-    struct hello h = w->peer[watcher].node->hello;
+    struct hello h = w->peer[watcher].node->alive->hello;
     h.members = 1;
     h.counter = w->peer[watcher].node->hello_counter += 10;
     struct node_event ev = {.kind = EV_HELLO, .hello = &h};
@@ -481,12 +483,12 @@ static void test_profiles_that_come_late(void **state)
         as_seen(w, 0, i)->has_profile = false;
     pulse_soon(n);
     world_run(w, 500);
-    assert_true(n->pulse_ms == UINT64_MAX);
+    assert_true(n->alive->pulse_ms == UINT64_MAX);
     struct node_event ev = {.kind = EV_ADDRESS, .interface = "eth1", .address = "192.168.56.99"};
     for (size_t i = 1; i < LARGE; i++)
         world_feed(w, i, &ev);
     world_run(w, 1000);
-    assert_true(n->pulse_ms != UINT64_MAX);
+    assert_true(n->alive->pulse_ms != UINT64_MAX);
     world_free(w);
 }
 

@@ -10,7 +10,8 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/state.h" /* its inside: who the master is */
+#include "protocol/node/apps_state.h"
+#include "protocol/node/state.h"
 #include "protocol/wire/apps.h"
 #include "tests/unit/node_world.h"
 
@@ -185,7 +186,7 @@ static void test_hosts_get_orders_and_report(void **state)
     assert_int_equal(s.looks[master], looks + 2);
     assert_int_equal(s.reports, 3);
     for (size_t i = 0; i < 3; i++)
-        assert_string_equal(w->peer[master].node->member[i]->apps.claims, "default/data-0");
+        assert_string_equal(w->peer[master].node->member[i]->apps->claims, "default/data-0");
     world_run(w, HOUR_MS / 4);
     assert_int_equal(s.reports, 0); /* they are used once */
     assert_int_equal(s.due, 0);

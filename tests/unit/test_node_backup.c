@@ -14,7 +14,11 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h" /* its inside: who the master is */
+#include "protocol/node/backup.h"
+#include "protocol/node/backup_state.h"
+#include "protocol/node/joining_state.h"
+#include "protocol/node/masters_state.h"
+#include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS  60000
@@ -491,7 +495,7 @@ static void test_no_share_while_the_master_is_heard(void **state)
     struct seen s;
     struct world *w = formed(&s, 3);
     size_t master = master_of(w), thief = (master + 1) % 3, other = (master + 2) % 3;
-    struct unseal *o = &w->peer[thief].node->unseal;
+    struct unseal *o = w->peer[thief].node->unseal;
     split(w, (const size_t[]){master, other}, 2, 1);
     *o = (struct unseal){.list = calloc(1, sizeof *o->list)};
     rpc_begin(w->peer[thief].node, &o->ask, &(struct rpc){.kind = RPC_SHARE}, 5, 15000);
@@ -542,7 +546,7 @@ static void test_a_worker_takes_over(void **state)
     /* It is remembered, and the way is set again at a start. */
     world_stop(w, heir);
     world_start(w, heir);
-    assert_int_equal(w->peer[heir].node->masters.plane, PLANE_MADE);
+    assert_int_equal(w->peer[heir].node->control->plane, PLANE_MADE);
     world_stop(w, other);
     world_start(w, other);
     world_run(w, 20000);
@@ -581,8 +585,8 @@ static void test_invented_members_get_no_share(void **state)
         world_start(w, i);
     world_run(w, 2000);
     for (size_t i = 3; i < 6; i++)
-        memcpy(w->peer[i].node->work.joined, w->peer[master].node->record.cluster_id,
-               sizeof w->peer[i].node->work.joined);
+        memcpy(w->peer[i].node->work->joined, w->peer[master].node->record.cluster_id,
+               sizeof w->peer[i].node->work->joined);
     w->slow = STEP_BACKUP;
     world_run(w, 310000);
     struct shares_list list = holders(&s);
@@ -660,8 +664,8 @@ static void test_two_restores_in_the_same_moment(void **state)
         assert_int_equal(s.runs[STEP_RESTORE][one] + s.runs[STEP_RESTORE][two], 2);
         bool first = peer_id_compare(&w->peer[one].me->id, &w->peer[two].me->id) < 0;
         size_t stays = first ? one : two, yields = first ? two : one;
-        assert_string_equal(w->peer[yields].node->master.yields, w->peer[stays].cfg.name);
-        assert_string_equal(w->peer[stays].node->master.yields, "");
+        assert_string_equal(w->peer[yields].node->master->yields, w->peer[stays].cfg.name);
+        assert_string_equal(w->peer[stays].node->master->yields, "");
         feed_end(w, yields, both ? 0 : KPEER_ECANCELED, NULL);
         feed_end(w, stays, 0, NULL);
         w->slow = STEP_NONE;
@@ -689,8 +693,8 @@ static void test_a_false_master(void **state)
     memcpy(lie.cluster_id, worker->record.cluster_id, sizeof lie.cluster_id);
     assert_int_equal(succession_encode(&lie, &blob, &n, NULL), 0);
     w->slow = STEP_LEAD_TO_SUCCESSOR;
-    worker->master.next = blob;
-    worker->master.next_bytes = n;
+    worker->master->next = blob;
+    worker->master->next_bytes = n;
     world_run(w, 20000);
     assert_int_equal(s.runs[STEP_LEAD_TO_SUCCESSOR][!master], 1);
     end(w, !master, KPEER_EAUTH, NULL);

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/node/joining_state.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -102,8 +103,8 @@ static void note_statement(struct seen *s, const struct statement *said, const s
     static struct ballot b;
     bool own = peer_id_equal(&from->me->id, &said->owner);
     s->grants += own && said->kind == STATEMENT_GRANT && peer_id_equal(to, &said->subject);
-    s->requests += own && said->kind == STATEMENT_PROFILE && from->work.ticket_nonce &&
-                   !from->work.have_ticket && peer_id_equal(to, &from->acting.id);
+    s->requests += own && said->kind == STATEMENT_PROFILE && from->work->ticket_nonce &&
+                   !from->work->have_ticket && peer_id_equal(to, &from->acting.id);
     if (said->kind != STATEMENT_BALLOT)
         return;
     assert_int_equal(ballot_decode(said->payload, said->payload_bytes, &b), 0);

@@ -11,7 +11,8 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/state.h" /* its inside: what is kept */
+#include "protocol/node/membership.h"
+#include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000

@@ -11,7 +11,8 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h" /* its inside: who the master is */
+#include "protocol/node/membership.h"
+#include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS  60000

@@ -9,6 +9,8 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/node/joining.h"
+#include "protocol/node/membership_state.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -56,7 +58,7 @@ static void restart(struct world *w, const char *address, uint8_t mac)
 static void meet(struct world *w, uint64_t claim)
 {
     const struct node *n = w->peer[1].node;
-    struct hello twin = n->hello;
+    struct hello twin = n->alive->hello;
     twin.instance++;
     twin.boot++;
     twin.age_ms = claim;
@@ -152,7 +154,7 @@ static void test_two_of_one_moment_come_to_an_end(void **state)
     struct world *w = members();
     w->peer[1].node->instance |= UINT64_C(1) << 63;
     for (int i = 0; i < 50 && !renewed; i++) {
-        struct hello twin = w->peer[1].node->hello;
+        struct hello twin = w->peer[1].node->alive->hello;
         twin.instance = 1;
         twin.boot = w->peer[1].node->boot + 1;
         twin.age_ms = home_claim(w->peer[1].node) - 3;
@@ -168,7 +170,7 @@ static void test_a_copy_with_the_same_address_hears_of_it(void **state)
 {
     struct world *w = members();
     restart(w, "192.168.56.12", 9);
-    struct hello other = w->peer[0].node->hello;
+    struct hello other = w->peer[0].node->alive->hello;
     for (int i = 0; i < 2; i++) {
         other.counter += 1000;
         other.outbid = w->peer[1].me->id;
@@ -186,7 +188,7 @@ static void test_a_copy_that_is_alike_in_everything_is_told(void **state)
     struct world *w = members();
     struct node_status st;
     restart(w, "192.168.56.12", 2);
-    struct hello other = w->peer[0].node->hello;
+    struct hello other = w->peer[0].node->alive->hello;
     for (int i = 0; i < 6; i++) {
         node_status_view(w->peer[1].node, w->now_ms, &st);
         assert_string_equal(st.error, i < 5 ? ""

@@ -10,6 +10,9 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/node/acting_state.h"
+#include "protocol/node/operations_state.h"
+#include "protocol/node/repository.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -52,7 +55,7 @@ static void ask(struct world *w, size_t who, enum node_event_kind kind, const ch
 
 static uint32_t newest(const struct world *w, size_t who)
 {
-    return keyring_newest(&w->peer[who].node->keys.ring);
+    return keyring_newest(&w->peer[who].node->ring);
 }
 
 static void all_settled(const struct world *w, uint32_t epoch)
@@ -61,7 +64,7 @@ static void all_settled(const struct world *w, uint32_t epoch)
         if (!w->peer[i].node)
             continue;
         assert_int_equal(newest(w, i), epoch);
-        assert_true(keyring_settled(&w->peer[i].node->keys.ring));
+        assert_true(keyring_settled(&w->peer[i].node->ring));
         for (size_t k = 0; k < w->count; k++)
             if (w->peer[k].node)
                 assert_int_equal(seen(w, i, k)->state, STATE_ALIVE);
@@ -124,7 +127,7 @@ static void test_a_worker_has_the_master_do_it(void **state)
     assert_non_null(strstr(w->peer[other].reply, "backed up on "));
     assert_false(node_repository(w->peer[other].node).configured);
     w->peer[m].node->cfg.repository = true;
-    w->peer[m].node->repository.start_ms = UINT64_MAX; /* before the first scheduled backup */
+    w->peer[m].node->operation->start_ms = UINT64_MAX; /* before the first scheduled backup */
     ask(w, other, EV_BACKUP, NULL);
     world_run(w, 5000);
     assert_true(node_repository(w->peer[other].node).configured);
@@ -200,10 +203,10 @@ static void test_the_overlap_ends(void **state)
     world_run(w, 10000);
     ask(w, m, EV_ROTATE, NULL);
     world_run(w, 10000);
-    assert_int_equal(w->peer[m].node->keys.ring.count, 2);
+    assert_int_equal(w->peer[m].node->ring.count, 2);
     w->now_ms += 7ull * DAY_MS + 60000;
     world_run(w, 120000);
-    assert_int_equal(w->peer[m].node->keys.ring.count, 1);
+    assert_int_equal(w->peer[m].node->ring.count, 1);
     world_start(w, away);
     world_run(w, 20000);
     assert_int_equal(newest(w, away), 0);
@@ -223,7 +226,7 @@ static void test_the_key_file_brings_back_who_was_away_too_long(void **state)
     world_run(w, 70000);
     w->now_ms += 8 * DAY_MS;
     world_run(w, 120000);
-    const struct secret *newer = w->peer[m].node->keys.ring.key[0].secret;
+    const struct secret *newer = w->peer[m].node->ring.key[0].secret;
     secret_group_id(newer, group);
     w->key = secret_later(secret_bytes(newer), group, secret_epoch(newer));
     assert_non_null(w->key);
@@ -252,7 +255,7 @@ static void test_the_key_file_stands_in_for_the_stored_keys(void **state)
     free(w->peer[hurt].disk[STORE_KEYS]);
     w->peer[hurt].disk[STORE_KEYS] = NULL;
     w->peer[hurt].disk_bytes[STORE_KEYS] = 0;
-    const struct secret *newer = w->peer[m].node->keys.ring.key[0].secret;
+    const struct secret *newer = w->peer[m].node->ring.key[0].secret;
     secret_group_id(newer, group);
     w->key = secret_later(secret_bytes(newer), group, secret_epoch(newer));
     assert_non_null(w->key);
@@ -344,7 +347,7 @@ static void test_an_evicted_host(void **state)
     ask(w, m, EV_EVICT, name);
     world_run(w, 20000);
     assert_int_equal(w->peer[m].reply_code, 0);
-    assert_true(seen(w, m, bad)->job.gone);
+    assert_true(seen(w, m, bad)->job->gone);
     node_status_view(w->peer[bad].node, w->now_ms, &st);
     assert_non_null(strstr(st.error, "was evicted"));
     assert_false(st.healthy);

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/node/joining_state.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -63,7 +64,7 @@ static void until_begun(struct world *w)
 
 static const struct work *work_of(const struct world *w, size_t who)
 {
-    return &w->peer[who].node->work;
+    return w->peer[who].node->work;
 }
 
 /* kubelet may have made a Node of it before kubeadm was stopped, or do so yet with the token that it has. */

@@ -11,7 +11,13 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/state.h" /* its inside: the list and who acts */
+#include "protocol/node/acting_state.h"
+#include "protocol/node/backup_state.h"
+#include "protocol/node/joining_state.h"
+#include "protocol/node/masters_state.h"
+#include "protocol/node/operation.h"
+#include "protocol/node/operations_state.h"
+#include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000
@@ -88,7 +94,7 @@ static void fill(struct world *w, size_t who, struct step_result *r)
         r->code = s->down_code;
     if (r->kind == STEP_MOVE_PLANE)
         s->tidy_code = 0;
-    if (r->kind == STEP_HEALTH && strcmp(w->peer[who].node->way.led, s->silent) == 0)
+    if (r->kind == STEP_HEALTH && strcmp(w->peer[who].node->way->led, s->silent) == 0)
         r->findings[r->finding_count++] =
             (struct finding){.level = FINDING_RED, .check = "api", .detail = "refused", .next = "wait"};
 }
@@ -319,12 +325,12 @@ static void test_any_master_rotates_the_key(void **state)
     world_feed(w, who, &(struct node_event){.kind = EV_ROTATE, .request = 7});
     world_run(w, 90000);
     assert_int_equal(w->peer[who].reply_code, 0);
-    uint32_t epoch = keyring_newest(&w->peer[who].node->keys.ring);
+    uint32_t epoch = keyring_newest(&w->peer[who].node->ring);
     assert_true(epoch > 1);
     world_start(w, first);
     world_run(w, 20000);
     for (size_t i = 0; i < HOSTS; i++)
-        assert_int_equal(keyring_newest(&w->peer[i].node->keys.ring), epoch);
+        assert_int_equal(keyring_newest(&w->peer[i].node->ring), epoch);
     assert_agreed(w, 3);
     free(w->holders);
     world_free(w);
@@ -516,7 +522,7 @@ static void assert_led(const struct world *w)
     for (size_t i = 0; i < w->count; i++) {
         const struct node *n = w->peer[i].node;
         size_t to = 0;
-        while (to < w->count && strcmp(w->peer[to].address, n->way.led) != 0)
+        while (to < w->count && strcmp(w->peer[to].address, n->way->led) != 0)
             to++;
         assert_in_range(to, 0, w->count - 1);
         assert_true(is_master(w, to));
@@ -532,10 +538,10 @@ static void test_a_master_that_is_upgraded_uses_another_one(void **state)
     world_run(w, 30000);
     size_t who = acting(w);
     struct node *n = w->peer[who].node;
-    n->operation.task = (struct running_task){.step = UINT32_MAX, .kind = TASK_UPGRADE_HOST};
+    n->running[RUNNING_MAX - 1] = (struct running){.id = UINT32_MAX, .task = TASK_UPGRADE_HOST};
     world_run(w, 3000);
-    assert_string_not_equal(n->way.led, w->peer[who].address);
-    n->operation.task.step = 0;
+    assert_string_not_equal(n->way->led, w->peer[who].address);
+    n->running[RUNNING_MAX - 1].id = 0;
     world_run(w, 3000);
     assert_led(w);
     free(w->holders);
@@ -552,13 +558,13 @@ static void test_a_worker_avoids_a_master_that_is_reconfigured(void **state)
     while (is_master(w, who))
         who++;
     const struct node *n = w->peer[who].node;
-    memcpy(before, n->way.led, sizeof before);
+    memcpy(before, n->way->led, sizeof before);
     for (int own = 0; own <= 1; own++) {
         const struct rpc avoid = {8 + (uint64_t)own, RPC_TASK,
-                                  .task = {TASK_CONFIG_AVOID, .host = own ? n->way.to : n->me->id}};
+                                  .task = {TASK_CONFIG_AVOID, .host = own ? n->way->to : n->me->id}};
         task_serve(w->peer[who].node, n->self, &avoid);
         world_run(w, 3000);
-        assert_int_equal(strcmp(n->way.led, before) != 0, own);
+        assert_int_equal(strcmp(n->way->led, before) != 0, own);
     }
     free(w->holders);
     world_free(w);
@@ -575,9 +581,9 @@ static void test_a_worker_leaves_a_master_whose_api_is_silent(void **state)
     const struct node *n = w->peer[who].node;
     w->peer[who].node->cfg.health_ms = 20000;
     for (size_t i = 0; i < 3; i++) {
-        memcpy(s.silent, n->way.led, sizeof s.silent);
+        memcpy(s.silent, n->way->led, sizeof s.silent);
         world_run(w, 25000);
-        assert_string_not_equal(n->way.led, s.silent);
+        assert_string_not_equal(n->way->led, s.silent);
         assert_led(w);
     }
     free(w->holders);
@@ -651,7 +657,7 @@ static void test_a_master_learns_of_one_that_moves_later(void **state)
     w->slow = STEP_ETCD_REJOIN;
     readdress(w, first, "192.168.99");
     world_run(w, 10000);
-    w->peer[later].node->work.retry_ms = w->now_ms + 60000; /* the world has one slow step at a time */
+    w->peer[later].node->work->retry_ms = w->now_ms + 60000; /* the world has one slow step at a time */
     readdress(w, later, "192.168.99");
     world_run(w, 3000);
     assert_string_equal(planes_find(&s.rejoined[first], w->peer[later].cfg.name)->address,
@@ -688,7 +694,7 @@ static void test_no_backup_starts_during_a_move(void **state)
         world_run(w, 30000);
         size_t who = acting(w), before = runs_of(&s, STEP_BACKUP);
         w->peer[who].node->cfg.backup_ms = 3600000;
-        w->peer[who].node->backup.due_ms = w->now_ms + 1000;
+        w->peer[who].node->backup->due_ms = w->now_ms + 1000;
         w->slow = kinds[i];
         readdress(w, who, "192.168.99");
         world_run(w, 10000);
@@ -836,15 +842,15 @@ static void test_a_worker_stays_with_a_master_that_is_only_suspect(void **state)
     while (is_master(w, who))
         who++;
     const struct node *n = w->peer[who].node;
-    while (strcmp(w->peer[master].address, n->way.led) != 0)
+    while (strcmp(w->peer[master].address, n->way->led) != 0)
         master++;
     w->peer[master].cut = true;
     for (int i = 0; i < 1000 && node_member(n, &w->peer[master].me->id)->state == STATE_ALIVE; i++)
         world_run(w, 10);
     assert_int_equal(node_member(n, &w->peer[master].me->id)->state, STATE_SUSPECT);
-    assert_string_equal(n->way.led, w->peer[master].address);
+    assert_string_equal(n->way->led, w->peer[master].address);
     world_run(w, 1000);
-    assert_string_not_equal(n->way.led, w->peer[master].address);
+    assert_string_not_equal(n->way->led, w->peer[master].address);
     free(w->holders);
     world_free(w);
 }
@@ -857,7 +863,7 @@ static void test_a_promotion_survives_a_brief_silence(void **state)
     w->slow = STEP_PROMOTE;
     want(w, 0, 3, 0);
     world_run(w, 10000);
-    const struct plan *p = &w->peer[acting(w)].node->plan;
+    const struct plan *p = w->peer[acting(w)].node->plan;
     uint64_t order = p->order.number;
     size_t who = 0;
     while (!s.runs[STEP_PROMOTE][who])
@@ -901,10 +907,10 @@ static void test_a_promotion_that_never_ends_is_given_up(void **state)
     w->slow = STEP_PROMOTE;
     want(w, 0, 3, 0);
     world_run(w, 25 * 60000);
-    assert_int_equal(w->peer[acting(w)].node->plan.failures, 0);
+    assert_int_equal(w->peer[acting(w)].node->plan->failures, 0);
     world_run(w, 10 * 60000);
-    assert_int_equal(w->peer[acting(w)].node->plan.failures, 1);
-    assert_non_null(strstr(w->peer[acting(w)].node->plan.error, "it takes more than 30 minutes"));
+    assert_int_equal(w->peer[acting(w)].node->plan->failures, 1);
+    assert_non_null(strstr(w->peer[acting(w)].node->plan->error, "it takes more than 30 minutes"));
     free(w->holders);
     world_free(w);
 }
@@ -918,11 +924,11 @@ static void test_a_promotion_that_nobody_wants_any_more_ends(void **state)
     want(w, 0, 3, 0);
     world_run(w, 60000);
     for (size_t i = 0; i < HOSTS; i++)
-        under_way += w->peer[i].node->masters_task.step != 0;
+        under_way += w->peer[i].node->masters_task->step != 0;
     assert_int_equal(under_way, 1);
     want(w, 0, 1, 0);
     for (size_t i = 0; i < HOSTS; i++)
-        assert_int_equal(w->peer[i].node->masters_task.step, 0);
+        assert_int_equal(w->peer[i].node->masters_task->step, 0);
     world_run(w, 600000);
     assert_agreed(w, 1);
     free(w->holders);
@@ -939,12 +945,12 @@ static void test_a_promotion_begins_when_the_copy_is_there(void **state)
     want(w, 0, 3, 0);
     world_run(w, 5000);
     for (size_t i = 0; i < HOSTS; i++)
-        who = w->peer[i].node->masters_task.order.number ? i : who;
+        who = w->peer[i].node->masters_task->order.number ? i : who;
     assert_true(who < HOSTS);
     assert_int_equal(s.runs[STEP_PROMOTE][who], 0);
     const struct node *n = w->peer[who].node;
     const struct step_result copied = {
-        .id = n->backup.step, .kind = STEP_BACKUP_COPY, .backup = n->masters_task.order.promote.backup};
+        .id = n->backup->step, .kind = STEP_BACKUP_COPY, .backup = n->masters_task->order.promote.backup};
     world_feed(w, who, &(struct node_event){.kind = EV_STEP_DONE, .result = &copied});
     assert_int_equal(s.runs[STEP_PROMOTE][who], 1);
     free(w->holders);
@@ -1020,15 +1026,15 @@ static void test_an_upgrade_and_a_new_master_wait_for_each_other(void **state)
     world_feed(w, first, &operate);
     world_run(w, 5000);
     want(w, first, 3, KPEER_ESTATE);
-    n->operation.dismissed = order.id; /* as if an older member asked */
+    n->operation->dismissed = order.id; /* as if an older member asked */
     want(w, first, 3, 0);
     world_run(w, 60000);
     assert_agreed(w, 1);
     order.verb = ORDER_CANCEL;
     world_feed(w, first, &operate);
-    for (int i = 0; i < 1000 && !n->plan.order.number; i++)
+    for (int i = 0; i < 1000 && !n->plan->order.number; i++)
         world_run(w, 10);
-    assert_true(n->plan.order.number != 0);
+    assert_true(n->plan->order.number != 0);
     order = (struct operation_order){ORDER_START, 2, .kind = OPERATION_UPGRADE};
     world_feed(w, first, &operate);
     world_run(w, 10);

@@ -10,6 +10,9 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
+#include "protocol/node/acting_state.h"
+#include "protocol/node/joining.h"
+#include "protocol/node/joining_state.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -109,7 +112,7 @@ static void test_one_host_with_cni_none_is_enough(void **state)
     form(w);
     assert_true(cluster.without_flannel[0][STEP_INIT] && cluster.without_flannel[0][STEP_APPLY]);
     for (size_t i = 0; i < 2; i++) {
-        assert_int_equal(w->peer[i].node->work.phase, PHASE_READY);
+        assert_int_equal(w->peer[i].node->work->phase, PHASE_READY);
         assert_string_equal(condition_of(w, i).name, "pod-network");
     }
     cluster.network = STEP_NETWORK_OTHER;
@@ -118,7 +121,7 @@ static void test_one_host_with_cni_none_is_enough(void **state)
         assert_true(status_of(w, i).healthy);
         assert_string_equal(condition_of(w, i).name, "");
     }
-    assert_string_equal(w->peer[1].node->work.reached, "10.244.1.2");
+    assert_string_equal(w->peer[1].node->work->reached, "10.244.1.2");
     world_free(w);
 }
 
@@ -147,7 +150,7 @@ static void test_an_old_host_does_not_create_the_cluster(void **state)
     cluster.old = w->peer[0].me;
     form(w);
     assert_false(cluster.ran[0][STEP_INIT] || cluster.ran[1][STEP_INIT]);
-    assert_string_equal(w->peer[1].node->work.blocked, "cni: none needs a newer kpeer on node1");
+    assert_string_equal(w->peer[1].node->work->blocked, "cni: none needs a newer kpeer on node1");
     world_free(w);
 }
 
@@ -160,7 +163,7 @@ static void test_an_old_host_does_not_join(void **state)
     world_start(w, 2);
     world_run(w, READY_MS);
     assert_false(cluster.ran[2][STEP_JOIN]);
-    assert_non_null(strstr(node_member(w->peer[0].node, &cluster.old->id)->job.grant.refused,
+    assert_non_null(strstr(node_member(w->peer[0].node, &cluster.old->id)->job->grant.refused,
                            "needs a newer kpeer on node3"));
     world_free(w);
 }

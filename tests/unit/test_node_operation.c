@@ -7,7 +7,11 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/node/joining_state.h"
+#include "protocol/node/operation.h"
+#include "protocol/node/operations_state.h"
 #include "protocol/node/state.h"
+#include "protocol/node/work.h"
 #include "tests/unit/node_world.h"
 
 #define HOSTS     3
@@ -99,7 +103,7 @@ static int order(struct lab *l, enum operation_verb verb, enum operation_kind ki
 
 static const struct operation_plan *plan_of(const struct lab *l)
 {
-    return l->w->peer[1].node->operation.plan;
+    return l->w->peer[1].node->operation->plan;
 }
 
 static void assert_end(struct lab *l, int code, const char *log)
@@ -225,7 +229,7 @@ static void test_the_host_refuses_an_old_plan_if_the_masters_clock_stood_still(v
     stop_master_in_drain(&l);
     world_run(l.w, 16 * MINUTE_MS);
     world_start(l.w, 0);
-    l.w->peer[0].node->operation.plan->written_s += 16 * MINUTE_MS / 1000;
+    l.w->peer[0].node->operation->plan->written_s += 16 * MINUTE_MS / 1000;
     world_run(l.w, MINUTE_MS);
     assert_end(&l, KPEER_ETIMEOUT, "drain3 drain3 release3 ");
 }
@@ -267,7 +271,7 @@ static void test_a_host_leaves_only_after_its_drain(void **state)
     struct lab l = {.fails = TASK_POWER_DRAIN}, m = {0};
     form(&l, HOSTS);
     order(&l, ORDER_START, OPERATION_LEAVE, 0);
-    assert_int_equal(l.w->peer[1].node->work.leaving, LEAVE_NONE);
+    assert_int_equal(l.w->peer[1].node->work->leaving, LEAVE_NONE);
     assert_end(&l, KPEER_EREFUSED, "drain2 release2 ");
 
     form(&m, HOSTS);

@@ -12,6 +12,7 @@
 
 #include "protocol/base/mem.h"
 #include "protocol/node/image_name.h"
+#include "protocol/node/joining_state.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -39,7 +40,7 @@ static void ask_anew(struct world *w, size_t who, const struct action *a)
     if (a->step->kind != STEP_TOKEN_MINT || minted++ > 0)
         return;
     strcpy(w->peer[1 - who].node->cfg.name, "renamed");
-    w->peer[1 - who].node->work.ticket_nonce += 2;
+    w->peer[1 - who].node->work->ticket_nonce += 2;
     world_feed(w, 1 - who, &(struct node_event){.kind = EV_TICK}); /* tells it before the token is there */
 }
 
@@ -349,7 +350,7 @@ static void test_who_founds_keeps_its_name(void **state)
     world_start(w, order[1]);
     world_run(w, 5000);
     struct step_result r = {.id = w->slow_step, .kind = STEP_INIT};
-    size_t founder = w->peer[order[2]].node->work.main_kind == STEP_INIT ? order[2] : order[3];
+    size_t founder = w->peer[order[2]].node->work->main_kind == STEP_INIT ? order[2] : order[3];
     w->slow = STEP_NONE;
     world_feed(w, founder, &(struct node_event){.kind = EV_STEP_DONE, .result = &r});
     world_run(w, 120000);
@@ -403,7 +404,7 @@ static void test_once_on_request(void **state)
     assert_int_equal(w->peer[1].reply_code, 0);
     assert_string_equal(name_of(w, 0), "ubuntu");
     assert_string_equal(name_of(w, 1), "ubuntu-12");
-    assert_false(w->peer[1].node->work.rename_once);
+    assert_false(w->peer[1].node->work->rename_once);
     world_free(w);
 }
 
@@ -434,13 +435,13 @@ static void test_new_names(void **state)
     struct node *n = w->peer[0].node;
     rename_new_name(n, name);
     assert_string_equal(name, "ubuntu-11");
-    n->work.renames = 1;
+    n->work->renames = 1;
     rename_new_name(n, name);
     assert_string_equal(name, "ubuntu-56-11");
-    n->work.renames = 9;
+    n->work->renames = 9;
     rename_new_name(n, name);
     assert_string_equal(name, "ubuntu-192-168-56-11");
-    n->work.renames = 0;
+    n->work->renames = 0;
     strcpy(n->nets.net[0], "192.168.0.0/16");
     rename_new_name(n, name);
     assert_string_equal(name, "ubuntu-56-11");

@@ -7,6 +7,7 @@
 #include <sodium.h>
 
 #include "peer/base/text.h"
+#include "protocol/node/operations_state.h"
 #include "protocol/node/state.h"
 #include "protocol/wire/repair.h"
 #include "tests/unit/node_world.h"
@@ -65,7 +66,7 @@ static const struct operation_plan *send_order(const char *host, enum operation_
         .data_bytes = schema_encode_into(&repair_order_schema, &asked, data, sizeof data)};
     world_feed(world, WORKER, &(struct node_event){.kind = EV_OPERATE, .request = 1, .operation = &order});
     world_run(world, MINUTE_MS);
-    return world->peer[MASTER].node->operation.plan;
+    return world->peer[MASTER].node->operation->plan;
 }
 
 static int form_cluster(void **state)

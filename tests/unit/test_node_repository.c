@@ -6,6 +6,10 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/node/backup.h"
+#include "protocol/node/backup_state.h"
+#include "protocol/node/operations_state.h"
+#include "protocol/node/repository.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -35,8 +39,8 @@ static void answer_step(struct world *w, size_t who, struct step_result *r)
                                                    : NULL;
     if (r->kind == STEP_BACKUP && (r->code = etcd_failure) != 0)
         strcpy(r->text, "no snapshot");
-    if (w->peer[who].node->operation.task.kind == TASK_POWER_CHECK &&
-        w->peer[who].node->operation.task.step == r->id) {
+    if (w->peer[who].node->operation->task.kind == TASK_POWER_CHECK &&
+        w->peer[who].node->operation->task.step == r->id) {
         static uint8_t checked[TASK_RESULT_BYTES];
         r->blob = checked;
         r->blob_bytes =
@@ -106,7 +110,7 @@ static void test_a_scheduled_backup_gives_way(void **state)
 
     world->slow = STEP_REPOSITORY_SAVE;
     world_run(world, 6 * MINUTE_MS);
-    assert_int_equal(master->operation.plan->state, OPERATION_RUNNING);
+    assert_int_equal(master->operation->plan->state, OPERATION_RUNNING);
     assert_null(operation_active(master));
     cancels = 0;
     world_feed(world, 2, &(struct node_event){.kind = EV_OPERATE, .request = 1, .operation = &order});
@@ -122,7 +126,7 @@ static const struct operation_plan *start_operation(enum operation_kind kind, ui
 
     world_feed(world, 2, &(struct node_event){.kind = EV_OPERATE, .request = 1, .operation = &order});
     world_run(world, 4000);
-    const struct operation_plan *plan = world->peer[2].node->operation.plan;
+    const struct operation_plan *plan = world->peer[2].node->operation->plan;
     assert_int_equal(plan->id, id);
     return plan;
 }
@@ -211,7 +215,7 @@ static void test_nothing_waits_for_the_backup_of_etcd(void **state)
     world->peer[0].node->cfg.backup_ms = 60 * MINUTE_MS;
     world_run(world, 90 * MINUTE_MS);
     assert_int_equal(runs[STEP_REPOSITORY_END], 2);
-    assert_string_equal(world->peer[0].node->backup.error, "no snapshot");
+    assert_string_equal(world->peer[0].node->backup->error, "no snapshot");
 
     const struct operation_plan *plan = start_operation(OPERATION_POWEROFF, 0);
     assert_string_equal(plan->notes, "node1: the backup failed: no snapshot");

@@ -11,6 +11,7 @@
 #include <sodium.h>
 
 #include "protocol/base/phrases.h"
+#include "protocol/node/joining_state.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
@@ -68,7 +69,7 @@ static void test_an_init_that_always_fails(void **state)
 static size_t whose_slow(const struct world *w)
 {
     size_t i = 0;
-    while (i < w->count && w->peer[i].node->work.main_step != w->slow_step)
+    while (i < w->count && w->peer[i].node->work->main_step != w->slow_step)
         i++;
     assert_true(i < w->count);
     return i;
@@ -121,7 +122,7 @@ static void test_another_one_founds(void **state)
     w->slow = STEP_INIT;
     world_start(w, 0);
     world_start(w, 1);
-    while (w->peer[0].node->work.failures < 4 || w->peer[1].node->work.failures < 4) {
+    while (w->peer[0].node->work->failures < 4 || w->peer[1].node->work->failures < 4) {
         until_begun(w);
         end_then(w, KPEER_EIO, STEP_INIT);
     }
@@ -173,12 +174,12 @@ static void test_a_join_that_was_stopped(void **state)
     until_begun(w);
     memcpy(w->peer[1].address, ev.address, sizeof ev.address);
     w->slow_step = 0;
-    uint32_t id = w->peer[1].node->work.main_step;
+    uint32_t id = w->peer[1].node->work->main_step;
     world_feed(w, 1, &ev);
     struct step_result r = {.id = id, .kind = STEP_JOIN, .code = KPEER_ECANCELED, .text = "stopped"};
     world_feed(w, 1, &(struct node_event){.kind = EV_STEP_DONE, .result = &r});
     assert_string_equal(status_of(w, 1).error, "");
-    assert_int_equal(w->peer[1].node->work.failures, 0);
+    assert_int_equal(w->peer[1].node->work->failures, 0);
     world_free(w);
 }
 

@@ -17,7 +17,9 @@
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
 #include "protocol/check/upgrade.h"
-#include "protocol/node/state.h" /* its inside: who the master is */
+#include "protocol/node/health_state.h"
+#include "protocol/node/operations_state.h"
+#include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000
@@ -64,7 +66,7 @@ static void watch(struct world *w, size_t who, const struct action *a)
     }
     if (a->kind == ACT_EVENT && a->event == EVENT_STEP_PROGRESS && strcmp(a->name, "upgrade") == 0)
         memcpy(c->progress[who], a->text, sizeof a->text);
-    const struct operation_plan *p = w->peer[who].node ? w->peer[who].node->operation.plan : NULL;
+    const struct operation_plan *p = w->peer[who].node ? w->peer[who].node->operation->plan : NULL;
     bool refused = a->kind == ACT_REPLY && a->code;
     if (a->kind == ACT_REPLY && !refused && c->awaits[who]) /* the command reads the plan next */
         assert_true(p && p->id == c->awaits[who]);
@@ -85,7 +87,7 @@ static void watch(struct world *w, size_t who, const struct action *a)
 
 static struct operation_host *host_in_plan(struct world *w, size_t who, const char *name)
 {
-    struct operation_host *h = w->peer[who].node->operation.plan->host;
+    struct operation_host *h = w->peer[who].node->operation->plan->host;
     while (strcmp(h->name, name) != 0)
         h++;
     return h;
@@ -294,7 +296,7 @@ static void test_a_plan_changes_nothing(void **state)
     for (size_t who = 0; who < 3; who++) {
         type(w, who, "v1.22.2", true);
         world_run(w, SOON_MS);
-        assert_non_null(strstr(w->peer[who].node->operation.plan->notes, "node2: claim"));
+        assert_non_null(strstr(w->peer[who].node->operation->plan->notes, "node2: claim"));
         assert_int_equal(c->replies[who], 1);
         assert_int_equal(c->code[who], 0);
         assert_int_equal(c->way[who], 2);
@@ -383,7 +385,7 @@ static void test_a_broken_dns_does_not_block_it(void **state)
     struct world *w = formed(&c, 2);
     for (size_t i = 0; i < w->count; i++) {
         w->peer[i].node->cfg.health_ms = SOON_MS;
-        w->peer[i].node->health =
+        *w->peer[i].node->health =
             (struct health){.check = "cluster-dns", .error = "no", .seen = 2, .step = UINT32_MAX};
     }
     type(w, 0, "v1.21.2", false);

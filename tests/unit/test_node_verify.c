@@ -11,7 +11,8 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h" /* its inside: who the master is */
+#include "protocol/node/health_state.h"
+#include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS  60000
@@ -468,17 +469,17 @@ static void test_asked_more_than_once(void **state)
     size_t master = master_of(w), other = 1 - master;
     struct member *m = node_member(w->peer[master].node, &w->peer[other].me->id);
     ask(w, other);
-    w->peer[other].node->verify.ask.again_ms = w->now_ms; /* as if it had not been told */
+    w->peer[other].node->verify->ask.again_ms = w->now_ms; /* as if it had not been told */
     world_run(w, 1000);
     assert_true(s.runs == 1 && s.answers[other] == 0 && s.cancels == 0);
-    assert_int_equal(w->peer[other].node->verify.ask.again_ms, UINT64_MAX);
-    const struct verify waiting = w->peer[other].node->verify;
-    w->peer[other].node->verify.ask.again_ms = w->now_ms;
+    assert_int_equal(w->peer[other].node->verify->ask.again_ms, UINT64_MAX);
+    const struct verify waiting = *w->peer[other].node->verify;
+    w->peer[other].node->verify->ask.again_ms = w->now_ms;
     end(w, 0, 1);
     assert_true(s.runs == 1 && s.answers[other] == 1);
     m->verified_ms = 0; /* nor does one that comes when it is over begin it anew */
-    w->peer[other].node->verify = waiting;
-    w->peer[other].node->verify.ask.again_ms = w->now_ms;
+    *w->peer[other].node->verify = waiting;
+    w->peer[other].node->verify->ask.again_ms = w->now_ms;
     world_run(w, 1000);
     assert_int_equal(s.runs, 1);
     world_free(w);

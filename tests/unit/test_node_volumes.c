@@ -8,6 +8,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/node/apps_state.h"
 #include "protocol/node/state.h"
 #include "tests/unit/node_world.h"
 

@@ -6,6 +6,8 @@
 #include <cmocka.h>
 
 #include "peer/base/text.h"
+#include "protocol/node/operation.h"
+#include "protocol/node/operation_type.h"
 #include "protocol/node/state.h"
 
 /* By operation, the steps and the cleanup, as "SCOPE.TASK+MAKES-CLEARS". Never change a released row. */
