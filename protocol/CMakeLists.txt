@@ -1,5 +1,6 @@
 # The pure core: no socket, no file, no clock.
-file(GLOB sources CONFIGURE_DEPENDS base/*.c wire/*.c trust/*.c share/*.c formation/*.c check/*.c node/*.c)
+file(GLOB sources CONFIGURE_DEPENDS base/*.c wire/*.c trust/*.c share/*.c formation/*.c check/*.c node/*.c
+     node/*/*.c)
 add_library(kpeer_protocol STATIC ${sources})
 target_link_libraries(kpeer_protocol PUBLIC kpeer_options PkgConfig::SODIUM kpeer::msgpack)
 

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "protocol/node/repository.h"
+#include "protocol/node/backup/repository.h"
 
 /* {location, made, made_s, age_s, overdue, password_shown, error, hint, claims}, or null if backups are off.
  * Each claim has claim, made, made_s, age_s, bytes, pause_ms, warning and error. */

@@ -13,7 +13,7 @@
  * Under the first list, of one, that one acts, and nobody votes until it proposes another list. A cluster
  * with one master has none of this.
  *
- * `mine` is a promise: stored before it is told. Pure; owned by protocol/node/masters.c.
+ * `mine` is a promise: stored before it is told. Pure; owned by protocol/node/masters/masters.c.
  */
 #ifndef KPEER_ACTING_H
 #define KPEER_ACTING_H

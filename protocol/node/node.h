@@ -135,7 +135,7 @@ enum store_key {
     STORE_KEYS = 3,
     STORE_HOME = 4,
     STORE_MASTER = 5,  /* protocol/formation/succession.h */
-    STORE_MASTERS = 6, /* protocol/node/masters.c; none where there never was more than one */
+    STORE_MASTERS = 6, /* protocol/node/masters/masters.c; none where there never was more than one */
     STORE_OPERATION = 7,
     STORE_REPOSITORY = 8,
     STORE_ALERTS = 9,

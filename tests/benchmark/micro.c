@@ -21,7 +21,7 @@
 #endif
 
 #include "discovery/beacon.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "protocol/formation/record.h"
 #include "protocol/formation/statement.h"
 #include "protocol/trust/ticket.h"

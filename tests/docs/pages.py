@@ -187,7 +187,7 @@ def check_key_examples(tables, page, there, faults):
 
 def check_messages(tree, faults):
     """The numbers and names of the messages between members: in the source and in docs/dev/protocol.md."""
-    source = (tree / "protocol/node/messages.def").read_text(encoding="utf-8")
+    source = (tree / "protocol/node/base/messages.def").read_text(encoding="utf-8")
     wanted = {f"{number} {name.lower().replace('_', '-')}" for number, name in re.findall(r"(\d+), MSG_(\w+)", source)}
     text = (tree / "docs/dev/protocol.md").read_text(encoding="utf-8").partition("\n## Messages")[2].partition("\n## ")[0]
     there = {" ".join(row) for row in re.findall(r"^\| (\d+) \| (\S+) ", text, flags=re.M)}

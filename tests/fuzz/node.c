@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "protocol/formation/statement.h"
-#include "protocol/node/health_state.h"
-#include "protocol/node/membership_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/health/health_state.h"
+#include "protocol/node/membership/membership_state.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/node_world.h"
 

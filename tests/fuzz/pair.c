@@ -2,7 +2,7 @@
  * says to the other before it is sealed, keeps it back, or says it again. */
 #include <stdlib.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "protocol/formation/record.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/node_world.h"

@@ -16,7 +16,7 @@
 #include "protocol/formation/gossip.h"
 #include "protocol/formation/record.h"
 #include "protocol/formation/statement.h"
-#include "protocol/node/membership.h"
+#include "protocol/node/membership/membership.h"
 #include "protocol/trust/invite.h"
 #include "protocol/trust/seal.h"
 #include "protocol/trust/ticket.h"

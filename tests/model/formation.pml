@@ -1,6 +1,6 @@
 /*
  * Formation: how a group decides one cluster, as protocol/formation/settle.c, protocol/formation/formation.c and the founding in
- * protocol/node/work.c have it. docs/dev/model.md tells what each part stands for and why the abstraction is sound.
+ * protocol/node/joining/work.c have it. docs/dev/model.md tells what each part stands for and why the abstraction is sound.
  *
  * One step of spin is one rule of one peer: it changes its promises, stores them and tells them. What was told
  * stays known for ever and may be acted upon by anybody at any later time, or never: loss, delay, doubling and

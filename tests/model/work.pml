@@ -1,5 +1,5 @@
 /*
- * Founding, and what becomes of it: protocol/node/work.c, protocol/node/result.c. A control plane is being made or
+ * Founding, and what becomes of it: protocol/node/joining/work.c, protocol/node/joining/result.c. A control plane is being made or
  * stands on host x while founding[x] is not 0.
  */
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "protocol/check/check.h"
-#include "protocol/node/joining_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining_state.h"
 #include "tests/sim/promises.h"
 
 const char *excuse_word(enum excuse excuse)

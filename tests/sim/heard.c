@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "tests/sim/world.h"
 
 #define HOSTS_HEARD 64 /* in a larger world the looking on would be most of the work */

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "tests/sim/world.h"
 
 #define MASTER_AWAY_MS 60000

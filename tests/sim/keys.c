@@ -4,7 +4,7 @@
 
 #include "protocol/trust/keytext.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "tests/sim/world.h"
 
 #define AGAIN_MS 20000 /* a rotation that could not be asked for, or was refused */

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/joining_state.h"
-#include "protocol/node/state.h"
-#include "protocol/node/work.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining_state.h"
+#include "protocol/node/joining/work.h"
 #include "tests/sim/world.h"
 
 #define CANCEL_MS 50

@@ -13,7 +13,7 @@
 
 #include "discovery/beacon.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "tests/sim/world.h"
 
 #define LIES_PER_MILLE 60

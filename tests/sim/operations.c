@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include "protocol/check/upgrade.h"
-#include "protocol/node/operations_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/operations/operations_state.h"
 #include "tests/sim/world.h"
 
 #define GAP_MS    6000

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/membership.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/membership/membership.h"
 #include "tests/sim/promises.h"
 
 static uint64_t set_hash(const struct electorate *set)

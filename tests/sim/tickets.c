@@ -3,8 +3,8 @@
  */
 #include <string.h>
 
-#include "protocol/node/acting_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/acting/acting_state.h"
+#include "protocol/node/base/state.h"
 #include "tests/sim/world.h"
 
 #define REVOKE_MS 30000 /* after its joiner is ready a token is revoked by then, failures included */

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/node/joining_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining_state.h"
 #include "tests/sim/promises.h"
 
 #define VOTE_MS 1500 /* so much longer each vote lets a candidate stand */

@@ -4,7 +4,7 @@
 #include "discovery/beacon.h"
 #include "discovery/pulse.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "tests/sim/world.h"
 
 bool chance(struct world *w, uint32_t per_mille)

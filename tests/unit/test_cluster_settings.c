@@ -8,7 +8,7 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "tests/unit/node_world.h"
 
 enum { READY_MS = 60000, SOON_MS = 15000, HOSTS = 4 };

@@ -14,7 +14,7 @@
 #include "peer/report/conditions.h"
 #include "peer/report/report.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/health.h"
+#include "protocol/node/health/health.h"
 #include "tests/unit/node_world.h"
 
 enum { HOSTS = 3, SICK = 2, SECOND_MS = 1000, HEALTH_MS = 20000, MINUTE_MS = 60000, RECHECK_MS = 310000 };

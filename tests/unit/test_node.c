@@ -11,14 +11,14 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/acting.h"
-#include "protocol/node/acting_state.h"
-#include "protocol/node/joining_state.h"
-#include "protocol/node/main_state.h"
-#include "protocol/node/membership.h"
-#include "protocol/node/membership_state.h"
-#include "protocol/node/state.h"
-#include "protocol/node/work.h"
+#include "protocol/node/acting/acting.h"
+#include "protocol/node/acting/acting_state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining_state.h"
+#include "protocol/node/joining/work.h"
+#include "protocol/node/main/main_state.h"
+#include "protocol/node/membership/membership.h"
+#include "protocol/node/membership/membership_state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000

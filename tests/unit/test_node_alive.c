@@ -9,9 +9,9 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/membership.h"
-#include "protocol/node/membership_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/membership/membership.h"
+#include "protocol/node/membership/membership_state.h"
 #include "tests/unit/node_world.h"
 
 #define SMALL 3

@@ -14,11 +14,11 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/backup.h"
-#include "protocol/node/backup_state.h"
-#include "protocol/node/joining_state.h"
-#include "protocol/node/masters_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/backup/backup.h"
+#include "protocol/node/backup/backup_state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining_state.h"
+#include "protocol/node/masters/masters_state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS  60000

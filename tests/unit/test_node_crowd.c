@@ -9,8 +9,8 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/joining_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining_state.h"
 #include "tests/unit/node_world.h"
 
 #define LARGE WORLD_PEERS

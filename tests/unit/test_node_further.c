@@ -11,8 +11,8 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/membership.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/membership/membership.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "tests/unit/node_world.h"
 
 #define HOSTS     3

@@ -10,10 +10,10 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/acting_state.h"
-#include "protocol/node/operations_state.h"
-#include "protocol/node/repository.h"
-#include "protocol/node/state.h"
+#include "protocol/node/acting/acting_state.h"
+#include "protocol/node/backup/repository.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/operations/operations_state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000

@@ -11,13 +11,13 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/acting_state.h"
-#include "protocol/node/backup_state.h"
-#include "protocol/node/joining_state.h"
-#include "protocol/node/masters_state.h"
-#include "protocol/node/operation.h"
-#include "protocol/node/operations_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/acting/acting_state.h"
+#include "protocol/node/backup/backup_state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining_state.h"
+#include "protocol/node/masters/masters_state.h"
+#include "protocol/node/operations/operation.h"
+#include "protocol/node/operations/operations_state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000

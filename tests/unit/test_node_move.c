@@ -7,7 +7,7 @@
 #include <sodium.h>
 
 #include "peer/base/text.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "protocol/wire/migration.h"
 #include "tests/unit/node_world.h"
 

@@ -10,10 +10,10 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/acting_state.h"
-#include "protocol/node/joining.h"
-#include "protocol/node/joining_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/acting/acting_state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining.h"
+#include "protocol/node/joining/joining_state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS  60000

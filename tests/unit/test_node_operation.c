@@ -7,11 +7,11 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/joining_state.h"
-#include "protocol/node/operation.h"
-#include "protocol/node/operations_state.h"
-#include "protocol/node/state.h"
-#include "protocol/node/work.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining_state.h"
+#include "protocol/node/joining/work.h"
+#include "protocol/node/operations/operation.h"
+#include "protocol/node/operations/operations_state.h"
 #include "tests/unit/node_world.h"
 
 #define HOSTS     3

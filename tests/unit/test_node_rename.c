@@ -11,9 +11,9 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/image_name.h"
-#include "protocol/node/joining_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/image_name.h"
+#include "protocol/node/joining/joining_state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000

@@ -7,8 +7,8 @@
 #include <sodium.h>
 
 #include "peer/base/text.h"
-#include "protocol/node/operations_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/operations/operations_state.h"
 #include "protocol/wire/repair.h"
 #include "tests/unit/node_world.h"
 

@@ -6,11 +6,11 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/backup.h"
-#include "protocol/node/backup_state.h"
-#include "protocol/node/operations_state.h"
-#include "protocol/node/repository.h"
-#include "protocol/node/state.h"
+#include "protocol/node/backup/backup.h"
+#include "protocol/node/backup/backup_state.h"
+#include "protocol/node/backup/repository.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/operations/operations_state.h"
 #include "tests/unit/node_world.h"
 
 #define MINUTE_MS UINT64_C(60000)

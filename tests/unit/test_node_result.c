@@ -11,8 +11,8 @@
 #include <sodium.h>
 
 #include "protocol/base/phrases.h"
-#include "protocol/node/joining_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/joining/joining_state.h"
 #include "tests/unit/node_world.h"
 
 #define MOST_MS 600000

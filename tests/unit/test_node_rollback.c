@@ -7,7 +7,7 @@
 #include <sodium.h>
 
 #include "peer/base/text.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "tests/unit/node_world.h"
 
 #define MINUTE_MS UINT64_C(60000)

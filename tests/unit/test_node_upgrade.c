@@ -17,9 +17,9 @@
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
 #include "protocol/check/upgrade.h"
-#include "protocol/node/health_state.h"
-#include "protocol/node/operations_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/health/health_state.h"
+#include "protocol/node/operations/operations_state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000

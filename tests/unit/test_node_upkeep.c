@@ -11,7 +11,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000

@@ -11,8 +11,8 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/health_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/health/health_state.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS  60000

@@ -10,7 +10,7 @@
 
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
-#include "protocol/node/joining.h"
+#include "protocol/node/joining/joining.h"
 #include "tests/unit/node_world.h"
 
 #define MOST_MS 600000

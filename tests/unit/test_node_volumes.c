@@ -8,8 +8,8 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/node/apps_state.h"
-#include "protocol/node/state.h"
+#include "protocol/node/apps/apps_state.h"
+#include "protocol/node/base/state.h"
 #include "tests/unit/node_world.h"
 
 enum { HOSTS = 3, READY_MS = 60000, MOMENT_MS = 500, ACKNOWLEDGE_MS = 6000, LIST_MS = 31000 };

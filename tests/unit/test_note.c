@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "protocol/node/note.h"
+#include "protocol/node/base/note.h"
 
 static void test_there_and_back(void **state)
 {

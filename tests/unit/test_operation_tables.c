@@ -6,9 +6,9 @@
 #include <cmocka.h>
 
 #include "peer/base/text.h"
-#include "protocol/node/operation.h"
-#include "protocol/node/operation_type.h"
-#include "protocol/node/state.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/operations/operation.h"
+#include "protocol/node/operations/operation_type.h"
 
 /* By operation, the steps and the cleanup, as "SCOPE.TASK+MAKES-CLEARS". Never change a released row. */
 static const char *const released[OPERATION_KIND_COUNT][2] = {

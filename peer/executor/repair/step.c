@@ -1,4 +1,4 @@
-/* The tasks of a repair, as lists of parts. protocol/node/operation_repair.c has their order. */
+/* The tasks of a repair, as lists of parts. protocol/node/operations/operation_repair.c has their order. */
 #include <sys/statvfs.h>
 
 #include "peer/executor/api/api.h"

@@ -149,7 +149,7 @@ def unpack(data, at=0):
 
 
 def promises(host, name="promises"):
-    """What a host has promised, as node_persist_promises (protocol/node/promises.c) writes it."""
+    """What a host has promised, as node_persist_promises (protocol/node/joining/promises.c) writes it."""
     try:
         data = host.path(f"{STATE}/agent/{name}").read_bytes()
     except FileNotFoundError:

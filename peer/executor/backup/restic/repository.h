@@ -25,7 +25,7 @@
 
 #define REPOSITORY_ANSWER_BYTES (STEP_BLOB_MAX - 1024)
 
-/* The tasks of protocol/node/operation_backup.c, in their order. */
+/* The tasks of protocol/node/operations/operation_backup.c, in their order. */
 step_function repository_install_restic, repository_begin, repository_save, repository_end, repository_prune;
 
 /* kpeer backup --check */

@@ -1,5 +1,5 @@
 /*
- * The tasks of `kpeer volumes move`, in their order. Each may be repeated. protocol/node/operation_move.c
+ * The tasks of `kpeer volumes move`, in their order. Each may be repeated. protocol/node/operations/operation_move.c
  * hands them out.
  */
 #ifndef KPEER_MIGRATE_H

@@ -1,0 +1,45 @@
+/* Backups, and their copies on other members. */
+#ifndef KPEER_NODE_BACKUP_H
+#define KPEER_NODE_BACKUP_H
+
+#include "protocol/node/base/net.h"
+#include "protocol/node/base/part.h"
+#include "protocol/node/base/rpc.h"
+#include "protocol/trust/shares.h"
+
+extern const struct part part_backup;
+
+/* `with_key`: the user gets its key as well. */
+void backup_request(struct node *n, uint64_t request, bool with_key);
+#define BACKUP_ALONE_MS (3 * 3600000)
+void backup_show_error(const struct node *n, struct node_status *out);
+void backup_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+void backup_show(const struct node *n, struct node_status *out);
+bool backup_is_kept_by(const struct node *n, const struct member *m); /* as far as it was heard */
+
+/* Cancels a running backup or copy if the main step that has just begun moves the control plane. */
+void backup_yield(struct node *n);
+
+/* Takes one now, unless one is under way. A fresh one is of this hour and opens with the present key. */
+void backup_now(struct node *n);
+const uint8_t *backup_fresh_key(const struct node *n); /* of the last one; NULL: take another first */
+
+const struct step_backup *backup_latest(const struct node *n);
+/* The error of the last one, or an empty text. NULL: one is being taken. */
+const char *backup_outcome(const struct node *n);
+void backup_copy(struct node *n, const struct step_backup *which); /* from the master, soon */
+
+/* ---- unseal.c. The key of a backup, which other members have. */
+
+extern const struct part part_unseal;
+/* `restores`: and then succeed_begin; else the user is told whether the backup is good, and of when. */
+/* `key`: the user has it; NULL: the members who share it are asked. */
+void unseal_request(struct node *n, uint64_t request, const struct step_backup *which, bool restores,
+                    const uint8_t *key);
+/* On a master: STEP_REPAIR_KEYS with the newest backup. */
+void unseal_recover_keys(struct node *n, uint64_t request);
+void unseal_serve(struct node *n, struct member *m, const struct rpc *rpc);
+void unseal_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply);
+bool unseal_is_busy(const struct node *n);
+
+#endif

@@ -1,0 +1,107 @@
+#include "protocol/base/phrases.h"
+#include "protocol/node/backup/backup_state.h"
+
+#define STORED_MAX ((size_t)STEP_BLOB_MAX + 2048)
+
+static const struct schema_field status_fields[] = {
+    SCHEMA_VERSION(1),
+    SCHEMA_BLOB(repository_status, report, report_bytes, STEP_BLOB_MAX, .optional = true),
+    SCHEMA_FIELD(repository_status, error),
+    SCHEMA_FIELD(repository_status, hint),
+    SCHEMA_FIELD(repository_status, verdict),
+};
+static const struct schema status_schema =
+    SCHEMA(repository_status, status_fields, .fields_min = 4, .fields_max = 16);
+
+void repository_load(struct node *n, const struct stored *s)
+{
+    struct repository *r = n->repository;
+    free(r->stored);
+    r->stored = s->bytes ? node_copy(n, s->bytes, s->n) : NULL;
+    r->stored_bytes = r->stored ? s->n : 0;
+    r->status = (struct repository_status){0};
+    if (r->stored)
+        (void)schema_decode(&status_schema, r->stored, r->stored_bytes, &r->status, NULL);
+}
+
+struct repository_status node_repository(const struct node *n)
+{
+    struct repository_status status = n->repository->status;
+    status.configured = n->cfg.repository || n->repository->on_master;
+    return status;
+}
+
+/* False if the plan has no result yet. An empty report says that backups are off. */
+static bool update_status(struct repository_status *s, const struct operation_plan *p)
+{
+    bool has_report = p->checked && p->data[0] == '{', has_verdict = p->notes[0] == '{';
+    if (has_report) {
+        s->report = p->data_bytes > 2 ? p->data : NULL;
+        s->report_bytes = s->report ? p->data_bytes : 0;
+    }
+    if (has_verdict || (has_report && !s->report))
+        mem_clip_text(s->verdict, sizeof s->verdict, p->notes);
+    if (p->kind == OPERATION_BACKUP || (has_verdict && strstr(s->error, PHRASE_DAMAGED))) {
+        memcpy(s->error, p->error, sizeof s->error);
+        memcpy(s->hint, p->hint, sizeof s->hint);
+    }
+    return has_report || p->state == OPERATION_ENDED;
+}
+
+void repository_keep_status(struct node *n, const struct operation_plan *p)
+{
+    struct repository *r = n->repository;
+    struct repository_status next = r->status;
+    cleanup_free uint8_t *bytes = NULL;
+    size_t size = 0;
+    if ((p->kind != OPERATION_BACKUP && p->kind != OPERATION_CHECK_BACKUPS) ||
+        !mem_put(&r->seen, &p->at, sizeof r->seen) || !update_status(&next, p))
+        return;
+    r->on_master = false;
+    if (schema_encode(&status_schema, &next, STORED_MAX, &bytes, &size, NULL) ||
+        (size == r->stored_bytes && memcmp(bytes, r->stored, size) == 0))
+        return;
+    repository_load(n, &(struct stored){bytes, size});
+    struct action *a = out_action(n, ACT_PERSIST);
+    a->store = STORE_REPOSITORY;
+    a->bytes = out_copy(n, bytes, size);
+    a->n = size;
+}
+
+/* A master without the setting continues with the cluster's Secret. */
+static bool is_in_use(const struct node *n)
+{
+    const struct repository_status *s = &n->repository->status;
+    return n->cfg.repository || s->report || s->error[0];
+}
+
+void repository_mark_reply(const struct node *n, struct rpc_reply *reply)
+{
+    static const uint8_t mark = 1;
+    reply->blob = is_in_use(n) ? &mark : NULL;
+    reply->blob_bytes = reply->blob ? sizeof mark : 0;
+}
+
+void repository_take_reply(struct node *n, struct member *from, uint64_t number,
+                           const struct rpc_reply *reply)
+{
+    uint64_t request = forward_take(n, from, number, reply);
+    if (request)
+        n->repository->on_master = reply->blob_bytes > 0;
+    out_reply(n, request, reply->code, reply->text, reply->hint);
+}
+
+void repository_schedule(struct node *n, bool is_due)
+{
+    n->backup->unsent = is_due;
+}
+
+bool repository_is_due(const struct node *n)
+{
+    return n->backup->unsent && is_in_use(n) && !n->stopped && node_is_acting(n);
+}
+
+void repository_free(struct node *n)
+{
+    free(n->repository->stored);
+}

@@ -1,0 +1,41 @@
+/*
+ * The backup repository. The acting master starts a backup to it after each automatic backup of the cluster,
+ * and serves it while hosts need it. Every member keeps the last report, for its status and metrics.
+ */
+#ifndef KPEER_NODE_REPOSITORY_H
+#define KPEER_NODE_REPOSITORY_H
+
+#include "protocol/node/base/part.h"
+#include "protocol/node/operation_plan.h"
+
+#define REPOSITORY_DAMAGE_HINT                                                                               \
+    "confirm it: `sudo kpeer backup --check`; then move the repository aside or change backup.repository, "  \
+    "and start a new one: `sudo kpeer backup --init`"
+
+struct member;
+struct rpc_reply;
+
+struct repository_status {
+    const uint8_t *report; /* JSON, of the last backup that was completed; NULL: none */
+    size_t report_bytes;
+    char error[OPERATION_TEXT_BYTES], hint[ERR_HINT_BYTES]; /* of the last attempt */
+    char verdict[ERR_TEXT_BYTES];                           /* JSON, of the last verification */
+    bool configured;                                        /* on this host */
+};
+
+/* A status that cannot be read is dropped: the next backup replaces it. */
+void repository_load(struct node *n, const struct stored *s);
+
+/* The reply to RPC_BACKUP has a blob if the cluster has a repository. */
+void repository_mark_reply(const struct node *n, struct rpc_reply *reply);
+void repository_take_reply(struct node *n, struct member *from, uint64_t number,
+                           const struct rpc_reply *reply);
+
+struct repository_status node_repository(const struct node *n);
+
+void repository_keep_status(struct node *n, const struct operation_plan *p);
+void repository_schedule(struct node *n, bool is_due);
+bool repository_is_due(const struct node *n);
+void repository_free(struct node *n);
+
+#endif

@@ -1,0 +1,25 @@
+/* Queries about the latest operation's plan, for all parts. */
+
+#include "protocol/node/base/state.h"
+
+uint64_t node_operation_idle_ms(const struct node *n, uint64_t now_ms)
+{
+    uint64_t since_ms = n->plan_stored_ms > n->start_ms ? n->plan_stored_ms : n->start_ms;
+    return now_ms > since_ms ? now_ms - since_ms : 0;
+}
+
+const struct operation_plan *operation_active(const struct node *n)
+{
+    const struct operation_plan *p = n->latest_plan;
+    return p && p->state != OPERATION_ENDED && !p->stuck && !operation_yields(p) &&
+                   node_operation_idle_ms(n, n->now_ms) <= operation_idle_limit_ms(p)
+               ? p
+               : NULL;
+}
+
+bool operation_suspends(const struct node *n)
+{
+    const struct operation_plan *p = n->latest_plan;
+    return p && p->state != OPERATION_ENDED && p->succession == n->masters.base.succession &&
+           p->cluster.changes & OPERATION_SUSPENDED;
+}

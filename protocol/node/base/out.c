@@ -1,0 +1,254 @@
+#include <sodium.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "protocol/base/mem.h"
+#include "protocol/node/base/state.h"
+
+/* What the last step's actions pointed to may have held secrets. */
+void out_begin(struct node *n)
+{
+    for (size_t i = 0; i < n->owned_count; i++)
+        mem_free_secret(n->owned[i].p, n->owned[i].n);
+    n->owned_count = 0;
+    n->action_count = 0;
+}
+
+void out_free(struct node *n)
+{
+    out_begin(n);
+    free(n->owned);
+    free(n->action);
+}
+
+struct action *out_action(struct node *n, enum action_kind kind)
+{
+    /* Without memory the caller writes to a spare and the step fails as a whole. */
+    struct action *list = mem_grow(n->action, n->action_count, &n->action_room, sizeof *list);
+    if (!list) {
+        n->no_memory = true;
+        return &n->spare;
+    }
+    n->action = list;
+    struct action *a = &n->action[n->action_count++];
+    memset(a, 0, sizeof *a);
+    a->kind = kind;
+    return a;
+}
+
+bool out_own(struct node *n, void *p, size_t bytes_n)
+{
+    void *owned = mem_grow(n->owned, n->owned_count, &n->owned_room, sizeof *n->owned);
+    if (!owned) {
+        n->no_memory = true;
+        mem_free_secret(p, bytes_n);
+        return false;
+    }
+    n->owned = owned;
+    n->owned[n->owned_count].p = p;
+    n->owned[n->owned_count++].n = bytes_n;
+    return true;
+}
+
+void *node_alloc(struct node *n, size_t bytes_n)
+{
+    void *p = calloc(1, bytes_n ? bytes_n : 1);
+    n->no_memory |= !p;
+    return p;
+}
+
+void *node_copy(struct node *n, const void *bytes, size_t bytes_n)
+{
+    void *p = node_alloc(n, bytes_n);
+    if (p && bytes_n)
+        memcpy(p, bytes, bytes_n);
+    return p;
+}
+
+void *out_alloc(struct node *n, size_t bytes_n)
+{
+    void *p = node_alloc(n, bytes_n);
+    return p && out_own(n, p, bytes_n) ? p : NULL;
+}
+
+void *out_copy(struct node *n, const void *bytes, size_t bytes_n)
+{
+    void *p = out_alloc(n, bytes_n);
+    if (p && bytes_n)
+        memcpy(p, bytes, bytes_n);
+    return p;
+}
+
+struct action *out_event(struct node *n, enum event_kind kind, const struct peer_id *member)
+{
+    struct action *a = out_action(n, ACT_EVENT);
+    a->event = kind;
+    if (member) {
+        a->peer = *member;
+        mem_copy_text(a->name, sizeof a->name, node_name_of(n, member));
+    }
+    return a;
+}
+
+void out_text(struct action *a, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(a->text, sizeof a->text, fmt, ap);
+    va_end(ap);
+}
+
+struct action *out_progress(struct node *n, const char *name, const char *text)
+{
+    struct action *a = out_event(n, EVENT_STEP_PROGRESS, NULL);
+    mem_copy_text(a->name, sizeof a->name, name);
+    out_text(a, "%s", text);
+    return a;
+}
+
+uint64_t out_request(const struct node *n, const struct part *by)
+{
+    for (size_t i = 0; i < n->part_count; i++)
+        if (n->parts[i] == by)
+            return UINT64_MAX - 1 - i;
+    return 0;
+}
+
+const struct part *out_requester(const struct node *n, uint64_t request)
+{
+    uint64_t i = UINT64_MAX - 1 - request;
+    return i < n->part_count ? n->parts[i] : NULL;
+}
+
+struct action *out_reply(struct node *n, uint64_t request, int code, const char *text, const char *hint)
+{
+    const struct part *by = out_requester(n, request);
+    if (by && by->reply)
+        by->reply(n, code, text, hint);
+    if (request == 0 || by)
+        return &n->spare;
+    struct action *a = out_action(n, ACT_REPLY);
+    a->request = request;
+    a->code = code;
+    mem_clip_text(a->text, sizeof a->text, text);
+    mem_clip_text(a->hint, sizeof a->hint, hint);
+    return a;
+}
+
+void out_no_master(struct node *n, uint64_t request)
+{
+    char text[160];
+    snprintf(text, sizeof text, "the master %s is unreachable", n->acting.name);
+    out_reply(n, request, KPEER_EIO, text,
+              "check that it is running: `sudo kpeer members`; if it is permanently lost, on a worker: `sudo "
+              "kpeer restore`");
+}
+
+static struct running *free_slot(struct node *n)
+{
+    for (size_t i = 0; i < RUNNING_MAX; i++)
+        if (n->running[i].id == 0)
+            return &n->running[i];
+    return NULL;
+}
+
+uint32_t out_run(struct node *n, const struct part *by, struct step *step, const struct peer_id *subject,
+                 uint64_t request)
+{
+    struct running *run = free_slot(n);
+    struct step *copy = run ? out_copy(n, step, sizeof *step) : NULL;
+    sodium_memzero(step->token, sizeof step->token);
+    sodium_memzero(step->group_key, sizeof step->group_key);
+    sodium_memzero(step->backup_key, sizeof step->backup_key);
+    if (!copy)
+        return 0;
+    n->last_step_id = n->last_step_id >= 0x7fffffffu ? 1 : n->last_step_id + 1;
+    copy->id = step->id = n->last_step_id;
+    PARTS_CALL(n, prepare, n, copy);
+    if (step->record_bytes > 0)
+        copy->record = out_copy(n, step->record, step->record_bytes);
+    if (step->blob_bytes > 0)
+        copy->blob = out_copy(n, step->blob, step->blob_bytes);
+    *run = (struct running){.id = step->id,
+                            .kind = step->kind,
+                            .task = step->task,
+                            .by = by,
+                            .started_ms = n->now_ms,
+                            .request = request};
+    if (subject)
+        run->subject = *subject;
+    if (!step_has(step->kind, STEP_BACKGROUND)) {
+        struct action *e = out_event(n, EVENT_STEP_STARTED, subject);
+        mem_copy_text(e->name, sizeof e->name, step_word(step->kind));
+    }
+    struct action *a = out_action(n, ACT_RUN);
+    a->step = copy;
+    return step->id;
+}
+
+void out_cancel(struct node *n, uint32_t id)
+{
+    struct step step = {.id = id};
+    const struct step *copy = out_copy(n, &step, sizeof step);
+    if (copy)
+        out_action(n, ACT_CANCEL)->step = copy;
+}
+
+void net_drop_statement(struct node *n, int rc)
+{
+    if (rc == KPEER_ENOMEM)
+        n->no_memory = true;
+    n->dropped[rc == KPEER_EAUTH ? DROP_FORGED : rc == KPEER_EINVAL ? DROP_MALFORMED : DROP_LIMIT]++;
+}
+
+/* An error of the health check is missing here: it is named after its probe. */
+static struct condition_type error_type(enum matter matter)
+{
+    const struct condition_type types[MATTER_COUNT] = {
+        [MATTER_STEP] = HOST_CONDITION("step-failed", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_CHECK] = CLUSTER_CONDITION("group-check", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_ADDRESS] = HOST_CONDITION("address-lost", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_MASTER] = CLUSTER_CONDITION("masters-down", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_TICKET] = HOST_CONDITION("join-token", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_EVICTED] = HOST_CONDITION("evicted", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_FORMER] = HOST_CONDITION("former-member", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_CLUSTERS] = CLUSTER_CONDITION("two-clusters", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_MOVED] = HOST_CONDITION("address-changed", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_FULL] = CLUSTER_CONDITION("member-limit", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_TWIN] = HOST_CONDITION("cloned-host", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_CERTIFICATES] = HOST_CONDITION("certificates", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_UPGRADE] = HOST_CONDITION("upgrade-stopped", CONDITION_OPERATION, SEVERITY_ERROR),
+        [MATTER_BACKUP] = HOST_CONDITION("backup-not-copied", CONDITION_BACKUP, SEVERITY_ERROR),
+        [MATTER_REPLACED] = HOST_CONDITION("master-replaced", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_FIREWALL] = HOST_CONDITION("firewall", CONDITION_AGENT, SEVERITY_ERROR),
+        [MATTER_DEMOTION] = HOST_CONDITION("former-master", CONDITION_AGENT, SEVERITY_ERROR),
+    };
+    return types[matter];
+}
+
+void status_error(struct node_status *out, enum matter matter, const char *hint, const char *fmt, ...)
+{
+    char text[sizeof out->error];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    if (out->conditions && error_type(matter).name)
+        conditions_add(out->conditions, error_type(matter), hint, "%s", text);
+    if (out->error[0])
+        return;
+    mem_copy_text(out->error, sizeof out->error, text);
+    mem_copy_text(out->hint, sizeof out->hint, hint);
+    out->wrong = matter;
+}
+
+void status_waiting(struct node_status *out, enum matter matter, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(out->waiting, sizeof out->waiting, fmt, ap);
+    va_end(ap);
+    out->waiting_for = matter;
+}

@@ -1,0 +1,141 @@
+/* The private state of protocol/node/health. */
+#ifndef KPEER_NODE_HEALTH_STATE_H
+#define KPEER_NODE_HEALTH_STATE_H
+
+#include "protocol/check/survey.h"
+#include "protocol/node/backup/backup.h"
+#include "protocol/node/base/state.h"
+#include "protocol/node/health/health.h"
+#include "protocol/node/joining/joining.h"
+#include "protocol/node/joining/work.h"
+#include "protocol/node/masters/masters.h"
+#include "protocol/node/membership/membership.h"
+
+#define HEALTH_WARNINGS_MAX 8
+
+struct health_warning {
+    struct finding finding;
+    bool confirmed; /* by the checks before it */
+    uint64_t since_ms;
+};
+
+struct health_warnings {
+    struct health_warning item[HEALTH_WARNINGS_MAX];
+    size_t count;
+};
+
+/* How this host's Node, and what it stands on, were when last looked at. */
+struct health {
+    uint32_t step;    /* that looks or repairs; 0: none runs */
+    uint64_t look_ms; /* look again then; 0: not settled */
+    char check[32];   /* what is wrong; empty: nothing … */
+    char error[160];  /* … in words … */
+    char hint[ERR_HINT_BYTES];
+    char cause[400];   /* the system pod behind it; may be empty */
+    char told[160];    /* the words of its event: those of `error` may change with its course */
+    uint32_t seen;     /* … and in how many looks in a row */
+    uint64_t since_ms; /* … of which the first ended then */
+    bool tolerated;    /* … and that is not long enough yet for this kind of fault */
+    bool of_proven;    /* the check that runs includes the probes in the pod */
+    bool passed;       /* such a check has passed since the Node was verified */
+    uint64_t began_ms; /* the last check */
+    struct health_warnings warnings;
+    uint64_t judged_ms;            /* the start of the last check that counted */
+    struct health_warnings damage; /* errors of probes with PROBE_DAMAGE */
+    struct health_report report;   /* as last published */
+    bool asked;                    /* the user wants what was told to be mended, and to know how it is then */
+    bool repair_asked;             /* … which has not begun */
+    uint32_t repairs;              /* in a row, of one fault: … */
+    char repaired[64];             /* … the beginning of its words, */
+    bool recovered;                /* … and whether all was well since */
+    uint64_t repair_ms;            /* none before */
+    uint32_t certified;            /* how often the kubelet was to get another certificate … */
+    uint64_t certify_ms;           /* … and not before then once more */
+    uint32_t updates;              /* of the registries, in a row … */
+    uint64_t update_ms;            /* … and when the next one is allowed */
+    bool named;                    /* a name server has answered in this run */
+    int64_t wall_offset_ms;        /* our wall clock, less the other one */
+    char pod_address[STEP_ADDRESS_BYTES]; /* of the probe pod, if it was started anew since the proof */
+};
+
+/* Something is wrong, and told; or was, and a repair that the user asked for is under way. */
+bool health_is_lost(const struct health *h);
+
+struct health_disk {
+    struct disk_usage usage;
+};
+
+struct recheck {
+    struct finding findings[RECHECK_FINDINGS_MAX]; /* those of the last run that did not pass */
+    size_t count;                                  /* may be more than are kept */
+    uint64_t due_ms;
+    uint32_t step;    /* 0: none runs */
+    uint64_t request; /* waits for the next run */
+};
+
+/* The certificates of this host: a control plane's, and those in kubeconfigs that were installed. */
+struct upkeep {
+    uint32_t step;     /* 0: none runs */
+    uint64_t look_ms;  /* look again then */
+    uint64_t until_s;  /* as last seen: when the first ends; 0: there is none, or it is not known yet … */
+    uint64_t renew_s;  /* … and from when on it is to be renewed; 0: never */
+    uint64_t asked_ms; /* when the master was last asked for its kubeconfig; 0: it has answered */
+    int code;          /* of a renewal that failed; 0: none did */
+    char error[200];
+    char hint[ERR_HINT_BYTES];
+    char edited[96]; /* static pod manifests with hand edits */
+    char kept[160];  /* of etcd's data, that this host needs no more; empty: nothing */
+};
+
+struct images {
+    uint32_t step;
+    bool due;
+    bool canceled;
+    uint32_t attempts; /* since the health check last found no work */
+    uint64_t retry_ms;
+    struct peer_id source; /* the member that announced the last change */
+};
+
+/* Who has the next turn when the one at work was stopped and tidies up. */
+struct verify_next {
+    struct peer_id asker;
+    uint64_t instance;
+    uint64_t request; /* 0: nobody */
+    uint32_t timeout_ms;
+};
+
+/* `kpeer verify`: the one that runs here, on the control plane, and the one that our user waits for. */
+struct verify {
+    uint32_t step; /* 0: none runs here */
+    struct peer_id asker;
+    uint64_t asker_instance; /* only that start of it knows of it */
+    uint64_t asked;          /* the asker's own number for it */
+    bool stopped;            /* it was told to end */
+    struct verify_next next;
+    uint32_t hosts_ms;       /* the timeout with which all hosts were asked to take part … */
+    uint64_t hosts_asked_ms; /* … and when they last were */
+    uint32_t host_step;      /* this host's part; 0: none runs */
+    struct rpc_call ask;     /* of our user, to the master … */
+    uint64_t instance;       /* … to this start of it */
+    uint64_t last_ms;        /* when to wait no longer for its last word */
+};
+
+/* A survey that this host takes part in, as its asker told it. */
+struct survey_part {
+    uint64_t survey; /* 0: none */
+    struct peer_id asker;
+    uint8_t key[SURVEY_KEY_BYTES];
+    bool opened;
+    bool trying;
+    uint16_t mtu;
+    uint8_t listen[SURVEY_PORTS];
+    uint64_t until_ms;
+};
+
+struct surveys {
+    struct survey_part part;
+    struct asking *asking; /* a survey that our user asked for; NULL: none (survey.c) */
+    uint64_t surveyed_ms;  /* when we asked for one last; 0: never */
+};
+
+#endif

@@ -1,0 +1,98 @@
+/* What is wrong with this host, for its status and for operations. */
+
+#include "protocol/check/probe.h"
+#include "protocol/node/health/health_state.h"
+
+static void show_health(const struct node *n, struct node_status *out)
+{
+    const struct health *h = n->health;
+    if (health_is_lost(h))
+        status_error(out, MATTER_HEALTH, h->hint, "%s", h->error);
+    if (health_is_lost(h) || h->asked)
+        conditions_add(out->conditions, HOST_CONDITION(h->check, CONDITION_HEALTH, SEVERITY_ERROR), h->hint,
+                       "%s", h->cause[0] ? h->cause : h->error);
+}
+
+static void show_damage(const struct node *n, struct node_status *out)
+{
+    for (size_t i = 0; i < n->health->damage.count; i++) {
+        const struct finding *f = &n->health->damage.item[i].finding;
+        if (!n->health->damage.item[i].confirmed)
+            continue;
+        status_error(out, MATTER_HEALTH, f->next, "%s", f->detail);
+        conditions_add(out->conditions, HOST_CONDITION(f->check, CONDITION_HEALTH, SEVERITY_ERROR), f->next,
+                       "%s", f->detail);
+    }
+}
+
+void status_own_error(const struct node *n, const struct rpc_reply *upgrade, struct node_status *out)
+{
+    /* Why a Node is not well any more is also why it cannot be proven. */
+    if (!health_is_lost(n->health) || (work_is_ready(n) && health_spares_node(n)))
+        work_show_step_error(n, out);
+    home_show_twin(n, out);
+    masters_show_errors(n, out);
+    work_show_address_errors(n, out);
+    succeed_show_error(n, out);
+    if (!health_spares_node(n))
+        show_health(n, out);
+    upkeep_show_error(n, out);
+    if (upgrade->code)
+        status_error(out, MATTER_UPGRADE, upgrade->hint, "the upgrade stopped: %s", upgrade->text);
+    backup_show_error(n, out);
+    show_health(n, out); /* a fault of Services or DNS comes last, so that it hides no other */
+    show_damage(n, out);
+}
+
+void health_show(const struct node *n, struct node_status *out)
+{
+    const struct health *h = n->health;
+    out->disk = n->disk->usage;
+    if (h->asked)
+        status_waiting(out, MATTER_HEALTH, "this host to become healthy again: %s", h->error);
+    else if (work_is_ready(n) && health_is_pending(n) && !health_is_lost(h))
+        status_waiting(out, MATTER_APPS, "Services and DNS to work on this host%s%s", h->error[0] ? ": " : "",
+                       h->error);
+}
+
+void health_update_phase(struct node *n)
+{
+    work_update_phase(n, health_is_lost(n->health), n->health->asked || health_is_pending(n));
+}
+
+static bool restart_may_help(const char *check)
+{
+    enum probe_id id = probe_id_of(check);
+    return id >= PROBE_STOPPED && (id < PROBE_DISK || id > PROBE_PROCESSES) && id != PROBE_MTU &&
+           id != PROBE_NAME_SERVER;
+}
+
+void health_check_now(struct node *n)
+{
+    n->health->look_ms = n->now_ms;
+}
+
+struct rpc_reply health_verdict(struct node *n, uint64_t since_ms)
+{
+    const struct health *h = n->health;
+    if (n->cfg.health_ms && h->judged_ms < since_ms) {
+        health_check_now(n);
+        return rpc_done(KPEER_ETIMEOUT, "its health check has not finished", "`sudo kpeer status`");
+    }
+    if (health_is_lost(h))
+        return rpc_done(restart_may_help(h->check) ? KPEER_EPREFLIGHT : KPEER_ESTATE, h->error, h->hint);
+    if (h->damage.count)
+        return rpc_done(h->damage.item[0].confirmed ? KPEER_ESTATE : KPEER_ETIMEOUT,
+                        h->damage.item[0].finding.detail, h->damage.item[0].finding.next);
+    return work_phase(n) == PHASE_READY && !h->check[0] ? rpc_done(0, "", "") : rpc_progress(h->error);
+}
+
+const char *health_boot_obstacle(const struct node *n)
+{
+    for (size_t i = 0; i < n->health->damage.count; i++) {
+        const struct finding *f = &n->health->damage.item[i].finding;
+        if (probe_is(f->check, PROBE_FILES) || probe_is(f->check, PROBE_PROGRAMS))
+            return f->detail;
+    }
+    return NULL;
+}

@@ -1,0 +1,93 @@
+#include "protocol/node/health/health_state.h"
+
+#define RETRY_MS      10000
+#define DOUBLINGS_MAX 5
+
+static bool is_able(const struct node *n)
+{
+    return !n->cfg.dry_run && !n->stopped && !n->evicted && work_is_member(n);
+}
+
+static void run_sync(struct node *n, const uint8_t *kubeconfig, size_t size)
+{
+    struct step s = work_step(n, STEP_IMAGES_SYNC);
+
+    s.blob = size ? kubeconfig : (const uint8_t *)"-";
+    s.blob_bytes = size ? size : 1;
+    n->images->due = n->images->canceled = false;
+    n->images->step = out_run(n, &part_images, &s, &n->me->id, 0);
+}
+
+/* A host that misses this finds the change in its next health check. */
+void images_announce(struct node *n, uint64_t request)
+{
+    for (size_t i = 0; i < n->member_count; i++)
+        if (member_can(n->member[i], CAN_LOAD_IMAGES))
+            rpc_send(n, n->member[i], &(struct rpc){.kind = RPC_IMAGES});
+    out_reply(n, request, 0, "", "");
+}
+
+void images_serve(struct node *n, struct member *from, const struct rpc *rpc)
+{
+    (void)rpc;
+    if (!from->self && !node_in_cluster(n, from))
+        return;
+    n->images->due = true;
+    n->images->attempts = 0;
+    n->images->source = from->id;
+}
+
+void images_note(struct node *n, const struct step_result *r)
+{
+    struct images *im = n->images;
+
+    if (im->step)
+        return;
+    if (r->health.images != STEP_IMAGES_DUE)
+        im->retry_ms = im->attempts = 0;
+    else if (n->now_ms >= im->retry_ms)
+        im->due = true;
+}
+
+void images_kubeconfig(struct node *n, const uint8_t *bytes, size_t size)
+{
+    if (size && !n->images->step && is_able(n))
+        run_sync(n, bytes, size);
+}
+
+/* A long download must not delay a repair or a reset, which would wait for it. */
+static void images_tick(struct node *n)
+{
+    struct images *im = n->images;
+
+    if (!im->step && !im->due)
+        return;
+    bool may_run = is_able(n) && !health_is_disturbed(n);
+    if (!im->step && may_run && work_is_ready(n)) {
+        run_sync(n, NULL, 0);
+    } else if (im->step && !may_run && !im->canceled) {
+        im->canceled = im->due = true;
+        out_cancel(n, im->step);
+    }
+}
+
+static void images_result(struct node *n, const struct running *run, const struct step_result *r)
+{
+    struct images *im = n->images;
+
+    (void)run;
+    im->step = 0;
+    im->retry_ms = n->now_ms + ((uint64_t)RETRY_MS << im->attempts);
+    im->attempts += im->attempts < DOUBLINGS_MAX;
+    if (r->health.images == STEP_IMAGES_NEED_ADMIN)
+        forward_kubeconfig(n, out_request(n, &part_images));
+    else if (r->health.images == STEP_IMAGES_ADDED)
+        images_announce(n, 0);
+}
+
+const struct peer_id *images_source(const struct node *n)
+{
+    return n->images->step && !peer_id_is_zero(&n->images->source) ? &n->images->source : NULL;
+}
+
+const struct part part_images = {.tick = images_tick, .result = images_result};

@@ -1,0 +1,163 @@
+#include <sodium.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "protocol/base/fault.h"
+#include "protocol/check/check.h"
+#include "protocol/node/joining/joining_state.h"
+
+static bool may_found(const struct ballot *b)
+{
+    return b && b->bound && b->floor < b->set.number;
+}
+
+/* Of two that are to join, those who founded the cluster keep what they share with others, whoever came
+ * later. */
+static bool comes_before(const struct node *n, const struct member *m)
+{
+    bool theirs = may_found(m->ballot), mine = may_found(&n->formation.mine);
+    return theirs != mine ? theirs : peer_id_compare(&m->id, &n->me->id) < 0;
+}
+
+/* False: it is no news. */
+static bool work_block(struct node *n, const struct check_fault *fault, bool green)
+{
+    if (strcmp(fault->text, n->work->blocked) == 0)
+        return false;
+    memcpy(n->work->blocked, fault->text, sizeof n->work->blocked);
+    memcpy(n->work->blocked_hint, fault->hint, sizeof n->work->blocked_hint);
+    if (!green) {
+        struct action *a = out_event(n, EVENT_BLOCKED, NULL);
+        out_text(a, "%s", fault->text);
+        memcpy(a->hint, fault->hint, sizeof a->hint);
+    }
+    return true;
+}
+
+void work_take_group_check(struct node *n, const struct check_fault *fault, bool green,
+                           const struct peer_id *const *hosts, uint32_t config_digest)
+{
+    struct work *w = n->work;
+    w->group_digest = config_digest;
+    if (!work_block(n, fault, green))
+        return;
+    n->formation_stale = true;
+    w->blocked_count = 0;
+    for (size_t i = 0; i < fault->host_count && i < CHECK_NAMED_MAX && i < STATUS_HOSTS_MAX; i++)
+        w->blocked_host[w->blocked_count++] = *hosts[fault->host[i]];
+}
+
+/* Checks ourselves against the cluster that is there, before we ask to be let in. */
+static bool may_join(struct node *n)
+{
+    struct check_host host[MEMBERS_MAX];
+    struct check_fault fault;
+    const struct member *self = n->self;
+    size_t count = 0;
+    if (!self->has_profile)
+        return false;
+    host[count++] = (struct check_host){&self->profile, 0, true, false};
+    for (size_t i = 0; i < n->member_count; i++) {
+        const struct member *m = n->member[i];
+        if (!m->self && m->has_profile && m->state != STATE_FAILED && m->state != STATE_LEFT &&
+            (m->profile.cluster_id[0] || comes_before(n, m)))
+            host[count++] = (struct check_host){&m->profile, m->clock_offset_ms, m->heard,
+                                                peer_id_equal(&m->id, &n->acting.id)};
+    }
+    bool green = check_newcomer(host, count, &n->record, &fault) && network_check(n, &fault);
+    if (work_block(n, &fault, green)) {
+        n->work->blocked_host[0] = n->me->id;
+        n->work->blocked_count = 1;
+    }
+    return green && !n->network->unanswered;
+}
+
+/* Which of its starts the acting master speaks in, as far as it was heard; 0: not at all. A request is made
+ * to one start: another one may know it from memory, or from others' memory, when it was served long ago. */
+uint32_t work_acting_start(const struct node *n)
+{
+    const struct gossip_item *said = gossip_find(&n->gossip, &n->acting.id, STATEMENT_PROFILE, NULL);
+    return said ? (uint32_t)(said->version >> 32) : 0;
+}
+
+void work_ask_ticket(struct node *n)
+{
+    struct work *w = n->work;
+    if (!n->committed || node_is_acting(n) || w->joined[0] || !w->prepared || w->have_ticket ||
+        w->main_step || w->need_reset || n->now_ms < w->retry_ms || w->leaving ||
+        rename_next(n) != STEP_NONE) /* a token is made for the name that joins */
+        return;
+    uint32_t start = work_acting_start(n);
+    bool asked = w->ticket_nonce && start == w->ticket_start;
+    if (!start || (asked && n->now_ms < w->ticket_asked_ms + WORK_TICKET_WAIT_MS))
+        return;
+    if (!may_join(n))
+        return;
+    w->ticket_nonce = node_random(n) | 1;
+    w->ticket_start = start;
+    w->ticket_asked_ms = n->now_ms;
+}
+
+/* It goes on by itself; who wonders meanwhile is to know. */
+static void ticket_expired(struct node *n)
+{
+    struct work *w = n->work;
+    snprintf(w->error, sizeof w->error, "the join token from the master %s had expired when it arrived",
+             n->acting.name);
+    snprintf(w->hint, sizeof w->hint, "wait: kpeer requests a new one within a minute");
+    w->told_code = KPEER_ETIMEOUT;
+    w->told_ms = n->now_ms;
+}
+
+static void open_ticket(struct node *n, const struct grant *g)
+{
+    struct work *w = n->work;
+    struct ticket t;
+    if (g->ticket_bytes == 0 || g->ticket_nonce == 0 || g->ticket_nonce != w->ticket_nonce ||
+        w->have_ticket || g->ticket_nonce == w->ticket_used_nonce)
+        return;
+    if (ticket_open(n->me, g->ticket, g->ticket_bytes, &t) != 0) {
+        n->dropped[DROP_FORGED]++;
+        return;
+    }
+    bool fits = t.nonce == w->ticket_nonce && peer_id_equal(&t.issuer, &n->acting.id) &&
+                strcmp(t.cluster_id, n->record.cluster_id) == 0 &&
+                strcmp(t.ca_hash, n->record.ca_hash) == 0 && strcmp(t.endpoint, n->record.endpoint) == 0;
+    if (fits && (n->now_ms < w->ticket_asked_ms + t.ttl_ms || FAULT(TICKET_AGE_IGNORED))) {
+        w->ticket = t;
+        w->have_ticket = true;
+        out_event(n, EVENT_TICKET_OPENED, &n->acting.id);
+    } else {
+        n->dropped[fits ? DROP_STALE : DROP_FORGED]++;
+        if (fits)
+            ticket_expired(n);
+    }
+    sodium_memzero(&t, sizeof t);
+}
+
+void work_grant(struct node *n, const struct grant *g)
+{
+    struct work *w = n->work;
+    open_ticket(n, g);
+    memcpy(w->reached, g->reached, sizeof w->reached);
+    if (g->refused[0] && w->ticket_nonce && g->ticket_nonce == w->ticket_nonce) {
+        snprintf(w->blocked, sizeof w->blocked, "the master refuses: %s", g->refused);
+        w->ticket_nonce = 0;
+        w->retry_ms = n->now_ms + WORK_RECHECK_MS;
+    }
+    if (w->leaving == LEAVE_REMOVAL && g->leave_nonce == w->leave_nonce)
+        work_leave_reset(n);
+}
+
+/* The ticket is used once, whatever comes of it. */
+void work_use_ticket(struct node *n, struct step *s)
+{
+    struct work *w = n->work;
+    memcpy(s->token, w->ticket.token, sizeof s->token);
+    if (FAULT(TICKET_KEPT))
+        return;
+    w->ticket_used_nonce = w->ticket.nonce;
+    w->have_ticket = false;
+    w->ticket_nonce = 0;
+    sodium_memzero(&w->ticket, sizeof w->ticket);
+}

@@ -1,0 +1,162 @@
+#include <stdio.h>
+#include <string.h>
+
+#include "protocol/base/mem.h"
+#include "protocol/base/wake.h"
+#include "protocol/node/joining/joining_state.h"
+
+#define LISTEN_MS  3000
+#define ANSWER_MS  10000 /* after a member was discovered */
+#define FIELDS_MAX 32    /* a newer kpeer may send more */
+
+enum stated { STATED_NOTHING, STATED_DEFAULT, STATED_OTHER };
+
+static enum stated stated_by(const struct node *n, const struct peer_id *id)
+{
+    const struct gossip_item *item = gossip_find(&n->further.gossip, id, STATEMENT_NETWORK, NULL);
+    struct pack_reader r;
+
+    if (!item || pack_open(&r, item->payload, item->payload_bytes, PACK_DEPTH_MAX, NULL) != 0)
+        return STATED_NOTHING;
+    pack_array(&r, 1, FIELDS_MAX);
+    return pack_bool(&r) && !pack_bad(&r) ? STATED_OTHER : STATED_DEFAULT;
+}
+
+static bool has_anybody_stated_other(const struct node *n)
+{
+    for (size_t i = 0; i < n->further.gossip.count; i++) {
+        const struct gossip_item *item = &n->further.gossip.item[i];
+        const struct member *m = item->kind == STATEMENT_NETWORK ? node_member(n, &item->owner) : NULL;
+
+        if (m && !m->self && node_lives(m) && stated_by(n, &m->id) == STATED_OTHER)
+            return true;
+    }
+    return false;
+}
+
+static bool has_seen_other(const struct node *n)
+{
+    return n->network->seen == STEP_NETWORK_OTHER || n->network->seen == STEP_NETWORK_NONE;
+}
+
+bool network_is_other(const struct node *n)
+{
+    if (n->cfg.cni_none || has_seen_other(n))
+        return true;
+    if (n->network->seen == STEP_NETWORK_FLANNEL)
+        return false;
+    return n->committed ? stated_by(n, &n->acting.id) == STATED_OTHER : has_anybody_stated_other(n);
+}
+
+void network_note(struct node *n, const struct step_result *r)
+{
+    if (r->kind == STEP_INSPECT)
+        n->network->listen_ms =
+            r->network == STEP_NETWORK_OTHER && !n->cfg.dry_run ? n->start_ms + LISTEN_MS : 0;
+    else if (r->kind == STEP_RESET || r->network != STEP_NETWORK_UNKNOWN)
+        n->network->seen = r->network;
+}
+
+bool network_listens(const struct node *n)
+{
+    return n->now_ms < n->network->listen_ms && !n->work->joined[0] && !network_is_other(n);
+}
+
+bool network_is_awaited(const struct node *n)
+{
+    const struct work *w = n->work;
+
+    return w->proved && !n->cfg.dry_run && strcmp(w->pod_address, w->proven_address) == 0;
+}
+
+enum network_support network_support_of(const struct node *n, const struct member *m)
+{
+    if (m->self || !network_is_other(n) || stated_by(n, &m->id) != STATED_NOTHING)
+        return NETWORK_SUPPORTED;
+    return n->now_ms < m->discovered_ms + ANSWER_MS ? NETWORK_UNANSWERED : NETWORK_TOO_OLD;
+}
+
+static bool has_to_support(const struct node *n, const struct member *m)
+{
+    return node_lives(m) && m->has_profile && (!n->committed || peer_id_equal(&m->id, &n->acting.id));
+}
+
+bool network_check(const struct node *n, struct check_fault *fault)
+{
+    char names[128] = "";
+    size_t used = 0;
+
+    for (size_t i = 0; n->network->old_count && i < n->member_count && used < sizeof names; i++)
+        if (has_to_support(n, n->member[i]) && network_support_of(n, n->member[i]) == NETWORK_TOO_OLD)
+            used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "",
+                                     n->member[i]->profile.name);
+    if (!used)
+        return true;
+    memset(fault, 0, sizeof *fault);
+    snprintf(fault->text, sizeof fault->text, "cni: none needs a newer kpeer on %s", names);
+    mem_clip_text(fault->hint, sizeof fault->hint,
+                  n->committed
+                      ? "upgrade the cluster's hosts: `sudo kpeer upgrade --kpeer`; or remove cni: none"
+                      : "install this version of kpeer there, then: `sudo kpeer up`");
+    return false;
+}
+
+/* After a restart a member's earlier statement stands until it has seen its Node again. */
+static void publish_network(struct node *n)
+{
+    bool other = n->cfg.cni_none || has_seen_other(n);
+    enum stated before = stated_by(n, &n->me->id);
+    uint8_t payload[8];
+    struct pack_writer w;
+
+    if (before == (other ? STATED_OTHER : STATED_DEFAULT) ||
+        (!other && n->work->joined[0] && n->network->seen == STEP_NETWORK_UNKNOWN) ||
+        (!other && before == STATED_NOTHING && !has_anybody_stated_other(n)))
+        return;
+    pack_writer_into(&w, payload, sizeof payload);
+    pack_put_array(&w, 1);
+    pack_put_bool(&w, other);
+    if (pack_writer_end(&w, NULL) == 0)
+        further_state(n, STATEMENT_NETWORK, NULL, payload, w.used);
+}
+
+static void network_tick(struct node *n)
+{
+    struct pod_network *p = n->network;
+    bool asks = !n->work->joined[0] && network_is_other(n), unanswered = false;
+    size_t old_count = 0;
+
+    if (n->stopped)
+        return;
+    publish_network(n);
+    for (size_t i = 0; asks && i < n->member_count; i++) {
+        enum network_support support =
+            has_to_support(n, n->member[i]) ? network_support_of(n, n->member[i]) : NETWORK_SUPPORTED;
+
+        unanswered |= support != NETWORK_SUPPORTED;
+        old_count += support == NETWORK_TOO_OLD;
+    }
+    if (unanswered == p->unanswered && old_count == p->old_count)
+        return;
+    p->unanswered = unanswered;
+    p->old_count = old_count;
+    n->group_checked = false;
+    n->formation_stale = true;
+}
+
+static uint64_t network_wake(struct node *n)
+{
+    uint64_t at = UINT64_MAX;
+
+    wake_at(&at, n->network->listen_ms, n->now_ms);
+    for (size_t i = 0; network_is_other(n) && i < n->member_count; i++)
+        wake_at(&at, n->member[i]->discovered_ms + ANSWER_MS, n->now_ms);
+    return at;
+}
+
+static void network_prepare(const struct node *n, struct step *step)
+{
+    step->other_network = network_is_other(n);
+}
+
+const struct part part_network = {.tick = network_tick, .wake = network_wake, .prepare = network_prepare};

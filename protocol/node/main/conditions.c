@@ -1,0 +1,117 @@
+#include <string.h>
+
+#include "protocol/node/main/main_state.h"
+
+enum { MS_PER_S = 1000, LASTED_S = 30, RETRY_MS = 60000, RENEW_MS = 1800000 /* Events last an hour */ };
+
+void node_conditions(const struct node *n, struct conditions *out)
+{
+    struct node_status status = {.conditions = out};
+
+    out->count = 0;
+    status_trouble(n, &status);
+    PARTS_CALL(n, conditions, n, out);
+}
+
+static bool read_published(const struct node *n, const struct peer_id *id, struct conditions *out)
+{
+    const struct gossip_item *item = further_current(n, node_member(n, id), STATEMENT_CONDITIONS);
+
+    out->count = 0;
+    return item && schema_decode(&conditions_schema, item->payload, item->payload_bytes, out, NULL) == 0;
+}
+
+static bool is_of_cluster(const struct conditions *list, const char *start)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (list->item[i].of_cluster && strncmp(list->item[i].cause, start, strlen(start)) == 0)
+            return true;
+    return false;
+}
+
+/* A member with an older kpeer sends no list, only its first error and the state of its disk. */
+static void list_older_member(const struct member_view *m, const struct conditions *own,
+                              struct conditions *out)
+{
+    if (m->fault.check[0] && m->phase == PHASE_FAILED)
+        conditions_add(out, HOST_CONDITION(m->fault.check, CONDITION_HEALTH, SEVERITY_ERROR), m->fault.next,
+                       "%s", m->fault.cause[0] ? m->fault.cause : m->fault.text);
+    else if (m->note[0] && !is_of_cluster(own, m->note))
+        conditions_add(out, HOST_CONDITION("unhealthy", CONDITION_AGENT, SEVERITY_ERROR), "`sudo kpeer why`",
+                       "%s", m->note);
+    disk_list_warning(out, m->disk_warning);
+}
+
+const struct conditions *node_member_conditions(const struct node *node, const struct member_view *m,
+                                                const struct conditions *own, uint64_t now_s,
+                                                struct conditions *out)
+{
+    bool is_lost = m->state == STATE_FAILED;
+    bool is_master = node_acting(node) && peer_id_equal(&node_acting(node)->id, &m->id);
+
+    if (m->self)
+        return own;
+    out->count = 0;
+    if (is_master && (is_lost || m->state == STATE_LEFT) && !conditions_have(own, "masters-down"))
+        conditions_add(out, CLUSTER_CONDITION("masters-down", CONDITION_AGENT, SEVERITY_ERROR),
+                       is_lost ? "switch it on; if it is permanently lost, on a worker: `sudo kpeer restore`"
+                               : "`sudo kpeer why`",
+                       "the master %s %s", m->name, is_lost ? "is unreachable" : "has left the group");
+    else if (is_lost)
+        conditions_add(out, HOST_CONDITION("unreachable", CONDITION_AGENT, SEVERITY_ERROR),
+                       "on that host, once it is on and connected: `sudo kpeer why`",
+                       "off or disconnected, or its agent has exited");
+    else if (m->state == STATE_LEFT || read_published(node, &m->id, out))
+        return out;
+    else
+        list_older_member(m, own, out);
+    for (size_t i = 0; i < out->count; i++)
+        out->item[i].since_s = now_s - (is_lost ? m->last_heard_ms : m->phase_ms) / MS_PER_S;
+    return out;
+}
+
+/* A host that never had a condition sends nothing. */
+void conditions_publish(struct node *n, const struct conditions *list)
+{
+    const struct gossip_item *last = further_current(n, n->self, STATEMENT_CONDITIONS);
+    struct conditions own = {.count = 0};
+    uint8_t payload[STATEMENT_PAYLOAD_MAX];
+
+    for (size_t i = 0; i < list->count; i++)
+        if (!list->item[i].of_cluster)
+            own.item[own.count++] = list->item[i];
+    size_t bytes = schema_encode_into(&conditions_schema, &own, payload, sizeof payload);
+    bool is_new =
+        last ? last->payload_bytes != bytes || memcmp(last->payload, payload, bytes) != 0 : own.count > 0;
+    if (bytes && is_new)
+        further_state(n, STATEMENT_CONDITIONS, NULL, payload, bytes);
+}
+
+static void end_recording(struct node *n, const struct running *run, const struct step_result *r)
+{
+    n->recorder->step = 0;
+    n->recorder->again_ms = run->started_ms + (r->code || r->text[0] ? RETRY_MS : RENEW_MS);
+}
+
+void conditions_record(struct node *n, const struct conditions *list)
+{
+    static const struct part part_recorder = {.result = end_recording};
+    struct recorder *r = n->recorder;
+    struct conditions lasting = {.count = 0};
+    uint8_t blob[2 * sizeof lasting];
+    struct step step = {.kind = STEP_NODE_EVENTS, .blob = blob};
+    uint64_t digest = 0;
+
+    for (const struct condition *c = list->item; c < list->item + list->count; c++)
+        if ((!c->of_cluster || node_is_acting(n)) &&
+            c->since_s + LASTED_S <= (uint64_t)n->wall_ms / MS_PER_S) {
+            lasting.item[lasting.count++] = *c;
+            digest += c->since_s + c->severity;
+        }
+    if (!lasting.count || r->step || (digest == r->digest && n->now_ms < r->again_ms) || n->cfg.dry_run ||
+        !node_record(n) || !node_in_cluster(n, n->self))
+        return;
+    step.blob_bytes = schema_encode_into(&conditions_schema, &lasting, blob, sizeof blob);
+    memcpy(step.node_name, n->cfg.name, sizeof step.node_name);
+    *r = (struct recorder){.digest = digest, .step = out_run(n, &part_recorder, &step, NULL, 0)};
+}

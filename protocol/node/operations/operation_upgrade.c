@@ -1,0 +1,268 @@
+/* kpeer upgrade. The plan's data is the Nodes and the versions to pass (protocol/wire/nodes.h). They are read
+ * from the cluster, so a new upgrade continues where a failed one stopped. */
+#include <stdio.h>
+
+#include "protocol/base/wanted.h"
+#include "protocol/check/upgrade.h"
+#include "protocol/node/operations/operations_state.h"
+
+#define WAIT_MS 600000
+
+enum { CORDONED = 1 << 0, CHANGING = 1 << 1 };
+
+/* The caller frees the result. NULL: there are none. */
+static struct nodes *read_nodes(const struct step_context *c)
+{
+    struct nodes *nodes = node_alloc(c->n, sizeof *nodes);
+    if (nodes && nodes_decode(c->plan->data, c->plan->data_bytes, nodes, NULL) == 0)
+        return nodes;
+    free(nodes);
+    return NULL;
+}
+
+static void write_nodes(struct operation_plan *p, const uint8_t *bytes, size_t size)
+{
+    p->data_bytes = size <= sizeof p->data ? size : 0;
+    if (p->data_bytes)
+        memcpy(p->data, bytes, size);
+}
+
+static void store_nodes(const struct step_context *c, const struct nodes *nodes)
+{
+    cleanup_free uint8_t *bytes = NULL;
+    size_t size = 0;
+    c->n->no_memory |= nodes_encode(nodes, &bytes, &size, NULL) != 0;
+    write_nodes(c->plan, bytes, size);
+}
+
+static struct operation_host *find_host(struct operation_plan *p, const char *name)
+{
+    for (size_t i = 0; i < p->host_count; i++)
+        if (strcmp(p->host[i].name, name) == 0)
+            return &p->host[i];
+    return NULL;
+}
+
+static int admit_host(const struct step_context *c, struct err *err)
+{
+    c->host->rank = !c->host->master;
+    return operation_need_host(c, KPEER_ETIMEOUT, err);
+}
+
+/* ---- an older master runs it without the engine ---- */
+
+static bool delegates_plan(const struct step_context *c)
+{
+    return !node_is_acting(c->n) && c->plan->options & OPTION_DRY_RUN;
+}
+
+static bool delegates_upgrade(const struct step_context *c)
+{
+    return !node_is_acting(c->n) && !delegates_plan(c);
+}
+
+static int end_delegation(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
+{
+    (void)err;
+    if (reply->code || !reply->blob_bytes)
+        return reply->code;
+    write_nodes(c->plan, reply->blob, reply->blob_bytes);
+    operation_add_notes(c, reply->text, strlen(reply->text));
+    c->plan->step = (uint32_t)operation_upgrade.step_count;
+    return 0;
+}
+
+/* ---- checks ---- */
+
+static int note_health(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
+{
+    bool unhealthy = reply->code == KPEER_EPREFLIGHT || reply->code == KPEER_ESTATE;
+    operation_set_problem(c, unhealthy ? reply->text : "", "");
+    return unhealthy ? 0 : operation_keep_result(c, reply, err);
+}
+
+/* kubeadm supports no upgrade of a Node across a minor version. */
+static int check_absent(const struct node_at *node, const char *target, struct err *err)
+{
+    struct version has = {0}, gets = {0};
+    if (!version_parse(node->version, &has) || !version_parse(target, &gets) || gets.minor <= has.minor + 1)
+        return 0;
+    err_set(err, KPEER_EREFUSED,
+            "%s cannot be skipped: with %s, it would be more than one minor version behind", node->name,
+            node->version);
+    return err_hint(err, "switch it on, or go only this far: `sudo kpeer upgrade %u.%u --skip-unreachable`",
+                    has.major, has.minor + 1);
+}
+
+static int check_node(const struct step_context *c, const struct node_at *node, const char *target,
+                      struct err *err)
+{
+    const struct operation_host *h = find_host(c->plan, node->name);
+    const struct member *m = h ? node_member(c->n, &h->id) : NULL;
+    if (!m) {
+        err_set(err, KPEER_EREFUSED, "the Node %s is not a member of this group", node->name);
+        return err_hint(err, "if that host is gone: `kubectl delete node NAME`");
+    }
+    if (h->absent)
+        return check_absent(node, target, err);
+    bool needs_it = node->begun[0] || h->missed & 1U << OPERATION_UPGRADE; /* the upgrade may be the fix */
+    if ((!node->ready || h->problem[0]) && !needs_it) {
+        err_set(err, KPEER_EREFUSED, "%s is not eligible: %s", node->name,
+                h->problem[0] ? h->problem : "its Node is not Ready");
+        return err_hint(err, "on that host: `sudo kpeer why`");
+    }
+    if (wanted_fits(m->profile.wanted_version, target))
+        return 0;
+    err_set(err, KPEER_EREFUSED, "the configuration of %s asks for Kubernetes %s, not %s", node->name,
+            m->profile.wanted_version, target);
+    return err_hint(err, "set kubernetes there to the new version, then: `sudo kpeer up`");
+}
+
+static int check_nodes(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
+{
+    if (reply->code)
+        return reply->code;
+    write_nodes(c->plan, reply->blob, reply->blob_bytes);
+    operation_add_notes(c, reply->text, strlen(reply->text));
+    cleanup_free struct nodes *nodes = read_nodes(c);
+    if (!nodes)
+        return err_set(err, KPEER_EINVAL, "cannot read the list of Nodes");
+    memcpy(c->host->version, nodes->way_count ? nodes->way[nodes->way_count - 1] : nodes->version,
+           sizeof c->host->version);
+    size_t present = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (check_node(c, &nodes->node[i], c->host->version, err))
+            return err->code;
+        if (!find_host(c->plan, nodes->node[i].name)->absent)
+            nodes->node[present++] = nodes->node[i];
+    }
+    nodes->count = present;
+    store_nodes(c, nodes);
+    return 0;
+}
+
+/* ---- from version to version ---- */
+
+static bool lacks_version(const struct step_context *c)
+{
+    cleanup_free struct nodes *nodes = read_nodes(c);
+    return nodes && upgrade_lacks(nodes, c->host->name, c->plan->cluster.version);
+}
+
+/* The upgrade of a master replaces kube-proxy and CoreDNS on the workers too. */
+static bool gets_new_addons(const struct step_context *c)
+{
+    const struct operation_host *current = &c->plan->host[c->plan->current];
+    cleanup_free struct nodes *nodes = read_nodes(c);
+    return current->master && nodes && upgrade_lacks(nodes, c->host->name, current->version);
+}
+
+static bool has_work(const struct step_context *c)
+{
+    cleanup_free struct nodes *nodes = read_nodes(c);
+    return nodes && nodes->way_count;
+}
+
+static bool next_version(const struct step_context *c)
+{
+    cleanup_free struct nodes *nodes = read_nodes(c);
+    c->n->operation->stopped_upgrade.code = 0;
+    if (!nodes || c->plan->round >= nodes->way_count)
+        return false;
+    memcpy(c->host->version, nodes->way[c->plan->round], sizeof c->host->version);
+    return true;
+}
+
+static bool next_host(const struct step_context *c)
+{
+    cleanup_free struct nodes *nodes = read_nodes(c);
+    struct upgrade_next next;
+    if (nodes && c->plan->round && upgrade_next(nodes, &next)) {
+        upgrade_done(nodes, &next);
+        store_nodes(c, nodes);
+    }
+    struct operation_host *h =
+        nodes && upgrade_next(nodes, &next) ? find_host(c->plan, nodes->node[next.node].name) : NULL;
+    if (!h)
+        return false;
+    c->plan->current = (uint32_t)(h - c->plan->host);
+    memcpy(h->version, nodes->way[next.way], sizeof h->version);
+    return true;
+}
+
+/* A host that reports a failure has rolled itself back. A silent one may be half upgraded. */
+static int end_change(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
+{
+    (void)err;
+    if (c->host->answered)
+        c->host->changes &= (uint16_t)~CHANGING;
+    return reply->code;
+}
+
+static int report_version(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
+{
+    char text[2 * STEP_VERSION_BYTES];
+    (void)err;
+    (void)snprintf(text, sizeof text, "upgraded to %s", c->host->version);
+    if (!reply->code)
+        operation_say(c->n, c->host, text);
+    return reply->code;
+}
+
+static bool can_align(const struct step_context *c)
+{
+    return c->host->checked.can_align;
+}
+
+/* The hint ends with the command that resumes it. Without the user's version, that would go to the newest. */
+static void advise_resuming(const struct step_context *c)
+{
+    struct operation_plan *p = c->plan;
+    char first[ERR_HINT_BYTES - STEP_VERSION_BYTES - 80];
+    char *resume = strstr(p->hint, "; then: `sudo kpeer upgrade`");
+    if (resume || (resume = strstr(p->hint, "; then: sudo kpeer upgrade"))) /* from an older member */
+        *resume = '\0';
+    if (!p->code || p->code == KPEER_ECANCELED)
+        return;
+    mem_clip_text(first, sizeof first, p->hint[0] ? p->hint : "fix the cause");
+    if (!strstr(p->hint, "kpeer upgrade") && !strstr(p->hint, "--force"))
+        (void)snprintf(p->hint, sizeof p->hint, "%s; then: `sudo kpeer upgrade%s%s%s%s%s`", first,
+                       p->wanted[0] ? " " : "", p->wanted, p->options & OPTION_DRY_RUN ? " --dry-run" : "",
+                       p->options & OPTION_FORCE ? " --force" : "",
+                       p->options & OPTION_SKIP ? " --skip-unreachable" : "");
+    if (p->changed)
+        c->n->operation->stopped_upgrade = rpc_done(p->code, p->error, p->hint);
+}
+
+static void end_upgrade(const struct step_context *c)
+{
+    operation_record_missed(c, c->plan->changed);
+    advise_resuming(c);
+}
+
+static const struct operation_step steps[] = {
+    {FOR_CLUSTER, TASK_UPGRADE_PLAN, .applies = delegates_plan, .judge = end_delegation},
+    {FOR_CLUSTER, TASK_UPGRADE_CLUSTER, .applies = delegates_upgrade, .judge = end_delegation},
+    {FOR_ALL, TASK_UPGRADE_CHECK, .judge = note_health},
+    {FOR_CLUSTER, TASK_UPGRADE_LOOK, "checking which versions are available", .judge = check_nodes},
+    {FOR_EACH, TASK_DRAIN_CHECK, .tolerant = true, .applies = lacks_version, .judge = operation_keep_notes},
+
+    {FOR_ALL, TASK_UPGRADE_FETCH, "downloading Kubernetes", .confirms = true, .applies = lacks_version,
+     .next = next_version},
+    {FOR_CLUSTER, TASK_BACKUP, "taking a backup", .applies = has_work},
+    /* Again, because a host's turn may come hours later, and the kubelet deletes unused images. */
+    {FOR_EACH, TASK_UPGRADE_FETCH, "checking its downloads", .next = next_host},
+    {THEN_WORKERS, TASK_UPGRADE_FETCH, .applies = gets_new_addons},
+    {THEN_HOST, TASK_UPGRADE_OPEN, "draining", .makes = CORDONED},
+    {THEN_HOST, TASK_UPGRADE_HOST, "upgrading", .makes = CHANGING, .clears = CHANGING, .judge = end_change},
+    {THEN_HOST, TASK_UPGRADE_CLOSE, "waiting for its workloads", .clears = CORDONED, .judge = report_version},
+    {FOR_ALL, TASK_UPGRADE_ALIGN, .applies = can_align},
+};
+
+static const struct operation_step cleanup[] = {
+    {FOR_EACH, TASK_UPGRADE_HOST, "finishing its upgrade", .clears = CHANGING, .judge = end_change},
+    {FOR_EACH, TASK_UPGRADE_CLOSE, "uncordoning", .clears = CORDONED, .after = CHANGING},
+};
+
+const struct operation_type operation_upgrade = {OPERATION_TABLES(steps, cleanup), .timeout_ms = WAIT_MS,
+                                                 .resumes = true, .admit = admit_host, .ended = end_upgrade};

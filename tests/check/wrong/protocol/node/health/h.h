@@ -1,0 +1,1 @@
+#include "protocol/node/joining/joining_state.h"
