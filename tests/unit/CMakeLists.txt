@@ -1,5 +1,5 @@
-# One program a module: tests/unit/test_<module>.c. The libraries are static, so each test links only what it needs.
-file(GLOB tests CONFIGURE_DEPENDS test_*.c)
+# One program a module: DIRECTORY/test_<module>.c, as in the source. The libraries are static, so each test links only what it needs.
+file(GLOB_RECURSE tests CONFIGURE_DEPENDS test_*.c)
 add_library(unit_disk OBJECT disk.c temp_root.c)
 target_link_libraries(unit_disk PRIVATE kpeer_options)
 # cmocka hands each test a state, which most have no use for.

@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "host_world.h"
+#include "tests/unit/host_world.h"
 #include "peer/executor/preflight/host.h"
 
 #define CUTS_MAX 4000

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "host_world.h"
+#include "tests/unit/host_world.h"
 #include "peer/executor/preflight/check.h"
 
 static struct world w;

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "host_world.h"
+#include "tests/unit/host_world.h"
 #include "peer/executor/images/images.h"
 #include "peer/executor/packages/other.h"
 #include "peer/executor/preflight/host.h"

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "host_world.h"
+#include "tests/unit/host_world.h"
 #include "peer/config/config_load.h"
 #include "peer/config/config_report.h"
 #include "peer/config/config_value.h"

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "host_world.h"
+#include "tests/unit/host_world.h"
 #include "peer/base/file.h"
 #include "peer/executor/packages/installed.h"
 #include "protocol/base/mem.h"

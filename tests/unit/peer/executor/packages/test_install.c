@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#include "host_world.h"
+#include "tests/unit/host_world.h"
 #include "peer/base/file.h"
 #include "peer/executor/packages/key.h"
 #include "peer/executor/packages/other.h"
