@@ -117,7 +117,7 @@ def check_empty_budget(master: Host, worker: Host) -> None:
 def check_registries(master: Host, worker: Host) -> None:
     def may_read() -> str:
         return master.kubectl("auth", "can-i", "get", "secret/kpeer-registries", "-n", "kpeer-system",
-                              f"--as=system:node:{worker.name}", "--as-group=system:nodes").out.strip()
+                              f"--as=system:node:{worker.name}", "--as-group=system:nodes").out.split()[0]
     wait_until("the worker has the registry", lambda: worker.has("/etc/containerd/certs.d/registry.test"), SECONDS)
     assert may_read() == "yes"
     master.kpeer("evict", worker.name, seconds=SECONDS).expect(0)
