@@ -110,7 +110,7 @@ Checks that *--fix* repairs:
 	The Kubernetes packages, a container runtime and their dependencies are installed in the requested version, pinned
 	and held.
 *settings*
-	_backup.repository_ and the files in _images.ca_, _images.digests_, _packages.keyring_ and _flannel.manifest_ are
+	_backup.repository_, _notify_ and the files in _images.ca_, _images.digests_, _packages.keyring_ and _flannel.manifest_ are
 	usable. Listed only as a warning.
 *extra-packages*
 	The packages in _packages.extra_ are installed. Listed only if the setting is used.

@@ -62,7 +62,8 @@ exceptions:
 - After the loss of all hosts, the users are those of the backup. *kpeer restore* lists them.
 - A host that was off during the removal learns of it from another member. If you make it the master first, check the
   list that *kpeer restore* prints.
-- A master whose kpeer lacks this command does not delete the accounts. Upgrade all hosts first.
+- A master whose kpeer lacks this command does not delete the accounts. So *add* refuses while any member has such
+  a kpeer. Do not add such a host later.
 - An account that you deleted with *kubectl*(1) is still on the list, and a restore brings it back.
 
 # LIMITS

@@ -433,6 +433,7 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 	An http or https URL to which errors and warnings are posted. *kpeer config set* sends a test message, and changes
 	nothing if that fails. Requests use curl, the host's CAs and the proxy in _/etc/environment_. Hosts install curl if
 	it is missing; for a bundle, add it to *packages.extra*. Every member has the URL: replace it after an eviction.
+	An older kpeer would not keep it secret, so *kpeer config set* refuses while a member has one.
 	Scope: _cluster_. Example: _notify: {url: "https://ntfy.sh/TOPIC"}_.
 
 	A condition is reported after three minutes, and its end after two. Both take ten times as long during a reboot, an

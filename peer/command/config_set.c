@@ -142,6 +142,16 @@ static int read_arguments(struct change *c, struct err *err)
 
 /* ---- the change ---- */
 
+/* An outdated member would let all of its users read a secret, and would restore removed users. */
+static bool needs_current_members(const char *edits)
+{
+    for (struct settings_line edit = {.rest = edits}; settings_next(&edit);)
+        if (edit.mark != SETTINGS_UNSET &&
+            (!config_find_key(edit.key) || config_find_key(edit.key)->is_secret))
+            return true;
+    return false;
+}
+
 static int check_members(const struct change *c, struct err *err)
 {
     const json_t *hosts = json_object_get(c->before, "hosts"), *host;
@@ -152,8 +162,11 @@ static int check_members(const struct change *c, struct err *err)
                         "a new cluster takes its settings from " CONFIG_DEFAULT_FILE ": `sudo kpeer up`");
     }
     for (size_t i = 0; (host = json_array_get(hosts, i)) != NULL; i++)
-        if (json_is_true(json_object_get(host, "master")) && json_is_true(json_object_get(host, "older"))) {
-            err_set(err, KPEER_EVERSION, "the master %s has an older kpeer", writer_text(host, "name"));
+        if ((json_is_true(json_object_get(host, "master")) && json_is_true(json_object_get(host, "older"))) ||
+            (json_is_true(json_object_get(host, "outdated")) && needs_current_members(c->edits))) {
+            err_set(err, KPEER_EVERSION, "%s%s has an older kpeer",
+                    json_is_true(json_object_get(host, "master")) ? "the master " : "",
+                    writer_text(host, "name"));
             return err_hint(err, "`sudo kpeer upgrade --kpeer`; then repeat this command");
         }
     return 0;
@@ -270,11 +283,12 @@ static json_t *report_change(const struct change *c)
 {
     const json_t *hosts = json_object_get(c->after ? c->after : c->before, "hosts"), *host;
     json_t *changes = json_array(), *behind = json_array(), *older = json_array();
+    bool is_new = settings_find(c->edits, "ignore_preflight", &(struct settings_line){0});
 
     for (struct settings_line edit = {.rest = c->edits}; settings_next(&edit);)
         json_array_append_new(changes, report_edit(c, hosts, config_find_key(edit.key)));
     for (size_t i = 0; (host = json_array_get(hosts, i)) != NULL; i++)
-        if (is_behind(c, host) || json_is_true(json_object_get(host, "older")))
+        if (is_behind(c, host) || json_is_true(json_object_get(host, is_new ? "outdated" : "older")))
             json_array_append(is_behind(c, host) ? behind : older, json_object_get(host, "name"));
     return json_pack("{s:b,s:o,s:o,s:o}", "applied", !c->dry_run, "changes", changes, "absent", behind,
                      "older", older);

@@ -389,7 +389,6 @@ const struct config_key config_schema[] = {
      .max = EXECUTOR_IGNORE_MAX,
      .type = CONFIG_TEXT_LIST,
      .scope = CONFIG_CLUSTER,
-     .effect = "within a minute, except on hosts whose kpeer lists it with the scope host",
      LIST(executor.ignore, executor.ignore_count)},
     {.key = "cni",
      .flag = "cni",

@@ -377,6 +377,7 @@ struct member_view {
     bool heard;                  /* since the agent here started */
     bool loads_images;           /* false: its kpeer is too old */
     bool follows_settings;       /* likewise */
+    bool is_outdated;            /* its kpeer knows no users, secret settings or shared ignore_preflight */
     uint32_t expect;             /* hosts, as it was told; 0: it was not */
     struct health_report fault;
     char disk_warning[DISK_WARNING_BYTES]; /* empty unless its disk is filling */

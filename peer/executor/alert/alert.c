@@ -11,6 +11,7 @@
 #include "protocol/wire/settings.h"
 
 #define PLACEHOLDER "{message}"
+#define ONLY_HTTP   "proto = \"=http,https\"\nproto-default = https\n"
 
 enum { STATUS_DIGITS = 3 };
 
@@ -49,13 +50,11 @@ static int request_url(struct exec_ctx *ctx, const char *key, const char *url, c
     cleanup_result struct spawn_result res = {0};
     const char *const argv[] = {"", "-q", "-sSg", "--max-time", "20", "-w", "%{http_code}", "-K", "-", NULL};
 
-    if (!quoted || strchr(url, ' ') || (!text_after(url, "https://") && !text_after(url, "http://")))
-        return err_set(err, KPEER_EINVAL, "%s is not an http or https URL", key);
     if (ctx->dry_run || (ctx->cfg->staging && ctx->cfg->staging->dry_run))
         return 0;
     if (ctx->cfg->staging && install_missing(ctx, err))
         return err->code;
-    if (!options || asprintf(&input, "url = %s\n%s\n", quoted, options) < 0)
+    if (!quoted || !options || asprintf(&input, ONLY_HTTP "url = %s\n%s\n", quoted, options) < 0)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     const struct exec_run run = {
         .tool = TOOL_CURL, .argv = argv, .input = input, .input_bytes = strlen(input), .quiet = true};
@@ -83,12 +82,11 @@ static json_t *fill_template(const char *template, const char *message)
 {
     char text[PATH_MAX] = "";
     const char *at = strstr(template, PLACEHOLDER);
-    json_auto_t *parsed = json_loads(template, 0, NULL);
 
     for (; *message; message++)
         mem_append_text(text, sizeof text, *message == '<' ? "< " : message, *message == '<' ? 2 : 1);
     cleanup_free char *quoted = quote_text(text);
-    if (!at || !parsed || !quoted)
+    if (!at || !quoted)
         return NULL;
     return json_sprintf("%.*s%.*s%s", (int)(at - template), template, (int)strlen(quoted) - 2, quoted + 1,
                         at + strlen(PLACEHOLDER));

@@ -1,4 +1,5 @@
 /* Settings that are well formed but cannot work. A file is read by the code that will use it. */
+#include <jansson.h>
 #include <unistd.h>
 
 #include "peer/base/location.h"
@@ -8,6 +9,23 @@
 #include "peer/executor/preflight/check.h"
 #include "peer/executor/preflight/check_names.h"
 #include "protocol/base/mem.h"
+
+static bool is_url_or_empty(const char *url)
+{
+    return !*url || (!strchr(url, ' ') && (text_after(url, "https://") || text_after(url, "http://")));
+}
+
+static int check_notify(const struct executor_config *cfg, struct err *err)
+{
+    json_auto_t *template = json_loads(cfg->notify_template, 0, NULL);
+
+    if (!is_url_or_empty(cfg->notify_url) || !is_url_or_empty(cfg->notify_heartbeat))
+        return err_set(err, KPEER_EINVAL, "notify.%s is not an http or https URL",
+                       is_url_or_empty(cfg->notify_url) ? "heartbeat" : "url");
+    if (cfg->notify_template[0] && (!template || !strstr(cfg->notify_template, "{message}")))
+        return err_set(err, KPEER_EINVAL, "notify.template is not JSON with {message} in a string");
+    return 0;
+}
 
 int executor_check_settings(const struct executor_config *cfg, struct err *err)
 {
@@ -29,7 +47,7 @@ int executor_check_settings(const struct executor_config *cfg, struct err *err)
         repository_read_key(&ctx, cfg->packages.keyring, &keyring, err))
         return err_wrap(err, "packages.keyring");
     free(keyring.key);
-    return 0;
+    return check_notify(cfg, err);
 }
 
 /* Only a warning, because an older kpeer may have accepted the value. */

@@ -94,6 +94,7 @@ void view_member(const struct node *n, const struct member *m, uint64_t now_ms, 
     memcpy(out->cluster, m->profile.cluster_id, sizeof out->cluster);
     out->heard = m->self || m->heard_ms;
     out->follows_settings = !member_lacks(m, CAN_FOLLOW_SETTINGS);
+    out->is_outdated = member_lacks(m, CAN_NAME_READERS);
     out->loads_images = !member_lacks(m, CAN_LOAD_IMAGES);
     out->expect = m->self ? n->cfg.expect : m->outline.expect;
     note_read(m->profile.note, &note);

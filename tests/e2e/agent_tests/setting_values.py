@@ -118,6 +118,7 @@ def check_verdicts(host: Host) -> None:
             ("images.ca", "/etc/empty", 2, "no PEM"), ("packages.keyring", "/etc/junk", 2, "signing key"),
             ("packages.mirror", "http://***@192.168.56.1/k", 2, "placeholder"),
             ("ignore_preflight", "NumCPUs", 2, "did you mean"),
+            ("notify.url", "192.168.56.1/topic", 2, "not an http"), ("notify.template", "text", 2, "not JSON"),
             ("backup.keep", "0", 0, "warning: .*backups off"), ("backup.interval", "1M", 0, "warning: .*minutes")):
         host.put("/etc/one.yaml", as_file({key: value}))
         host.kpeer("config", "validate", "--config", "/etc/one.yaml").expect(status, text)
@@ -282,6 +283,9 @@ def test_one_cpu_is_enough_if_its_check_is_ignored(trial: Trial) -> None:
     older = lab.add()
     install_release(older, BEFORE_REPAIR)
     lab.form(hosts=[older])
+    for status, command in ((0, "config set ignore_preflight=Swap"), (1, "users add ann --role view"),
+                            (1, "config set notify.url=http://192.168.56.1/topic")):
+        lab.hosts[0].kpeer(*command.split()).expect(status, f"{older.name}:? has an older kpeer")
 
 
 @seldom
