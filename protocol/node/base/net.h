@@ -1,21 +1,10 @@
-/* The types of messages, and the reasons to drop one. */
+/* The types of messages. */
 #ifndef KPEER_NODE_NET_H
 #define KPEER_NODE_NET_H
 
 #include "protocol/node/node.h"
 
 struct member;
-
-enum drop {
-    DROP_FOREIGN,
-    DROP_MALFORMED,
-    DROP_FORGED,
-    DROP_REPLAYED,
-    DROP_UNKNOWN,
-    DROP_STALE,
-    DROP_STATE,
-    DROP_LIMIT
-};
 
 #define NET_MESSAGE_MAX (256 * 1024)
 

@@ -15,6 +15,17 @@
 
 #define RUNNING_MAX 48
 
+enum drop {
+    DROP_FOREIGN,
+    DROP_MALFORMED,
+    DROP_FORGED,
+    DROP_REPLAYED,
+    DROP_UNKNOWN,
+    DROP_STALE,
+    DROP_STATE,
+    DROP_LIMIT
+};
+
 struct running {
     uint32_t id; /* 0: free */
     enum step_kind kind;
