@@ -97,9 +97,9 @@ exits with 1 if an object or a volume failed. Repeat it to complete the restore,
 	With *--to*: restore only this namespace, without a rollback.
 
 *--exclude* _objects_
-	With *--namespace*: skip these objects, named _resource_ or _resource_/_name_ as in the dry run. Shell wildcards
+	With *--namespace*: skip these objects, named _resource_ or _resource_/_name_ as in the dry run, with or without the group. Shell wildcards
 	work. Separate several with commas, or repeat the flag. A pattern that matches nothing is an error. The objects that
-	an excluded one owns are restored without that owner.
+	an excluded one owns are restored without that owner, and a later restore does not add it.
 
 *--force*
 	With *--to*: skip workers that do not respond, and accept a changed EncryptionConfiguration.

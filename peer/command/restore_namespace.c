@@ -74,8 +74,10 @@ static int exclude_items(const struct restoration *r, const char *patterns, stru
 
     while (text_next_word(&patterns, ", ", pattern, sizeof pattern)) {
         bool found = false;
+        int length = (int)strcspn(pattern, "/");
+        const char *any_group = TEXTF("%.*s?(.*)%s", length, pattern, pattern + length);
         for (size_t i = 0; (item = json_array_get(json_object_get(r->plan, "items"), i)) != NULL; i++)
-            if (fnmatch(pattern, writer_text(item, "name"), FNM_LEADING_DIR) == 0)
+            if (fnmatch(any_group, writer_text(item, "name"), FNM_LEADING_DIR | FNM_EXTMATCH) == 0)
                 found = !json_object_update_new(
                     item, json_pack("{s:b,s:s,s:s}", "excluded", 1, "result", "skipped", "note", "excluded"));
         if (!found) {

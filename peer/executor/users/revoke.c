@@ -24,7 +24,7 @@ static bool has_register(const struct exec_ctx *ctx)
 }
 
 /* A user is registered before the account is created, so the register must be read after the account. */
-static bool is_removed(const struct exec_ctx *ctx, const char *account)
+bool users_is_removed(const struct exec_ctx *ctx, const char *account)
 {
     cleanup_free char *settings = read_settings(ctx);
     const char *dot = account ? strrchr(account, '.') : NULL;
@@ -56,7 +56,7 @@ static int delete_objects(struct exec_ctx *ctx, unsigned how, const char *name, 
             const char *object = yamljson_text(json_array_get(items, i), "metadata.name");
             const char *space = yamljson_text(json_array_get(items, i), "metadata.namespace");
 
-            if (!name && !is_removed(ctx, k ? text_after(object, USERS_BINDING) : object))
+            if (!name && !users_is_removed(ctx, k ? text_after(object, USERS_BINDING) : object))
                 continue;
             *found = true;
             exec_say(ctx, NULL, -1, "deleting %s, which belongs to a removed user", API_ESCAPE(object));
@@ -95,7 +95,7 @@ int users_prune_etcd(struct exec_ctx *ctx, struct err *err)
         if (!bytes)
             return err_set(err, KPEER_EINVAL, "cannot decode a key below " ACCOUNT_KEYS);
         const char *key = TEXTF("%.*s", (int)n, bytes);
-        if (is_removed(ctx, text_after(key, ACCOUNT_KEYS)))
+        if (users_is_removed(ctx, text_after(key, ACCOUNT_KEYS)))
             rc = etcd_call(ctx, "deleterange", etcd_range(key), NULL, err);
     }
     return rc ? err_wrap(err, "cannot delete the accounts of removed users") : 0;

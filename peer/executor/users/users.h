@@ -22,6 +22,8 @@
  *   {verb: list} -> {users} */
 int users_step(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err);
 
+bool users_is_removed(const struct exec_ctx *ctx, const char *account); /* NULL: false */
+
 /* Deletes the objects of this user; *found: there were some. */
 int users_delete(struct exec_ctx *ctx, const char *name, bool *found, struct err *err);
 

@@ -94,7 +94,7 @@ def check_restore(master: Host) -> None:
     restore(master, "latest", "--yes", "--exclude", "services,import").expect(2, "import matches no object")
     restore(master, "latest", "--dry-run", "--exclude", "imports.*", "--exclude", "services/web").expect(
         0, rf"services/account \(without {taken}", r"skip services/web \(excluded", "without its owner dump")
-    restore(master, "latest", "--yes", "--exclude", "imports.example.com/unwanted").expect(0)
+    restore(master, "latest", "--yes", "--exclude", "imports/unwanted").expect(0)
     assert {name: await_address(master, name) for name in addresses} == addresses
     apply(master, task("new"))
     wait_until("a new task runs", lambda: "ran new" in controller.text(), SECONDS)

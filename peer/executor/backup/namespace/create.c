@@ -7,6 +7,7 @@
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/storage/volume_objects.h"
+#include "peer/executor/users/users.h"
 
 #define RETRY_S      120
 #define PROGRESS_MS  5000
@@ -226,6 +227,8 @@ static int restore_item(const struct creation *c, json_t *item, struct err *err)
     json_auto_t *live = NULL;
     const char *reason = namespace_skip_reason(c->items, item);
 
+    if (users_is_removed(c->ctx, text_after(yamljson_text(item, "object.metadata.name"), USERS_BINDING)))
+        reason = "its user was removed";
     set_text(item, "note", reason ? reason : "");
     if (!yamljson_is(item, "result", "created"))
         set_text(item, "result", reason ? "skipped" : "kept");
