@@ -135,7 +135,7 @@ static int read_lifetime(const char *text, json_int_t *seconds, struct err *err)
     uint64_t ms = 0;
 
     *seconds = config_long_duration(text ? text : "90d", &ms, NULL) ? 0 : (json_int_t)(ms / MS_PER_S);
-    if (*seconds < SHORTEST_S || *seconds > LONGEST_S)
+    if (*seconds < SHORTEST_S || *seconds > LONGEST_S || (text && strchr(text, 'M'))) /* meant as months */
         return err_set(err, KPEER_EINVAL, "--expires must be a duration from 10m to 3650d, such as 90d");
     return 0;
 }
@@ -168,6 +168,9 @@ static int add_user(struct call *call, struct err *err)
     const char *id = TEXTF("%0*x", USERS_ID_DIGITS, randombytes_random());
     json_int_t seconds = 0;
 
+    for (size_t i = 0; i < call->own_count; i++)
+        if (call->own[i].value != command_flag(call, call->own[i].name))
+            return err_set(err, KPEER_EINVAL, "give --%s only once", call->own[i].name);
     if (check_name("user", name, NAME_LENGTH, err) || check_grant(role, space, err) ||
         read_lifetime(command_flag(call, "expires"), &seconds, err) || read_register(&u, err))
         return err->code;

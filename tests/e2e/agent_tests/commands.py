@@ -226,6 +226,8 @@ def test_a_user_that_cannot_be_added(trial):
                                    ("a --role view --namespace ../b", 2, "invalid namespace name"),
                                    ("a --role edit --namespace kpeer-users", 6, "the whole cluster"),
                                    ("a --role view --expires 9m", 2, "from 10m"),
+                                   ("a --role view --expires 12M", 2, "such as 90d"),
+                                   ("a --role view --namespace a --namespace b", 2, "only once"),
                                    ("a --role view --expires 90", 2, "such as 90d")):
         host.kpeer("users", "add", *words.split()).expect(status, message)
     lab.form("--expect", "1", "--interface", "eth1")
