@@ -65,7 +65,8 @@ static int request_url(struct exec_ctx *ctx, const char *key, const char *url, c
         code = err_set(err, KPEER_EIO, "%.*s", (int)strcspn(res.errout, "\n"), res.errout);
     else if (!code && res.out[body_bytes] != '2')
         code = err_set(err, KPEER_EREFUSED, "HTTP status %s", res.out + body_bytes);
-    if (ctx->cfg->staging && ctx->cfg->notify_template[0] && body_bytes) /* some reject with status 200 */
+    if (ctx->cfg->staging && (code || ctx->cfg->notify_template[0]) &&
+        body_bytes) /* some reject with status 200 */
         exec_say(ctx, "notify", -1, "%s answers: %.*s", key, body_bytes, res.out);
     if (ctx->cfg->staging && !code)
         exec_say(ctx, "notify", -1, "sent a test message to %s", key);
@@ -73,8 +74,7 @@ static int request_url(struct exec_ctx *ctx, const char *key, const char *url, c
         return 0;
     err_wrap(err, "the request to %s failed", key);
     return err_hint(err, "check the receiver and %s; then: `sudo kpeer config set %s=URL`",
-                    code == KPEER_EREFUSED && *options ? "notify.template" : "this host's network and proxy",
-                    key);
+                    code == KPEER_EREFUSED ? "the notify settings" : "this host's network and proxy", key);
 }
 
 /* Chat services read <...> as a mention or a link, so a space follows each "<". NULL: an invalid template. */

@@ -100,7 +100,9 @@ void conditions_record(struct node *n, const struct conditions *list)
     struct conditions lasting = {.count = 0};
     uint8_t blob[2 * sizeof lasting];
     struct step step = {.kind = STEP_NODE_EVENTS, .blob = blob};
-    uint64_t digest = 0;
+    /* A restore or a rollback loses the newer Events. */
+    const struct operation_plan *p = n->latest_plan;
+    uint64_t digest = n->masters.base.succession + (p && p->state == OPERATION_ENDED ? (uint64_t)p->id : 0);
 
     for (const struct condition *c = list->item; c < list->item + list->count; c++)
         if ((!c->of_cluster || node_is_acting(n)) &&
