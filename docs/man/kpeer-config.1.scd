@@ -20,7 +20,7 @@ kpeer-config - show, change or check settings, or apply kubeadm's configuration
 
 *print* shows every setting of *kpeer.yaml*(5), its effective value, its source (default, cluster, kubeadm.yaml, file,
 environment or flag) and its scope. *-o wide* adds descriptions; *-o yaml* prints a configuration file, without
-the cluster's registries and secrets. Keep only its host settings: any other value in it overrides the cluster's. The values are those of the running agent, which reads its file only when it starts; *--config* shows a file's instead.
+the cluster's registries and credentials file. For root, it has the other secrets. Keep only its host settings: any other value in it overrides the cluster's. The values are those of the running agent, which reads its file only when it starts; *--config* shows a file's instead.
 If they cannot be read, *print* warns, and a source may be _unknown_. Long values follow the table. Only root sees secrets.
 
 *set* and *unset* change settings of the scope _cluster_. They need root, and work on any member that _roles.console_

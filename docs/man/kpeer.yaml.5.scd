@@ -28,7 +28,7 @@ _no_, or _on_ and _off_. Limits: _expect_ 1 to 512; _seeds_ 32 entries, _roles.c
 _settle_ 100ms to 1h; _heartbeat_ 100ms to 60s; _timeout_ up to 24h; _images.parallel_ 1 to 16; _images.retries_ up to
 20.
 
-The login in a URL is a secret: only *sudo kpeer config print* shows it, and only root can read an apt source that has
+A URL's login and query, like all *notify* values, are a secret: only *sudo kpeer config print* shows it, and only root can read an apt source that has
 one. Other users can still read a variable of the agent's service, a configuration file with mode 0644, and the
 arguments of apt while it downloads a signing key. To avoid that, put a mirror's login into _/etc/apt/auth.conf.d_.
 
@@ -452,7 +452,7 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 
 *notify.heartbeat*
 	A URL that one host requests with GET about once a minute, unless an error or warning has lasted long enough for
-	*notify.url*. To accept a warning, add it to *ignore_preflight*.
+	*notify.url*. To accept the warning of a check, add it to *ignore_preflight*.
 	Scope: _cluster_. Example: _notify: {heartbeat: "https://hc-ping.com/UUID"}_.
 
 *share.disk*

@@ -41,11 +41,12 @@ json_t *agent_cluster_settings(const struct agent *a)
         bool known = node_settings_of(a->node, &m.id, &stated);
         uint64_t serial = known ? settings_serial((const char *)stated.text, record->cluster_id) : 0;
         if (m.state != STATE_LEFT && strcmp(m.cluster, record->cluster_id) == 0)
-            json_array_append_new(
-                hosts, json_pack("{s:s,s:s,s:b,s:b,s:b,s:b,s:I,s:s}", "id", id, "name", m.name, "master",
-                                 m.role == MEMBER_MASTER, "absent", m.state == STATE_FAILED || !m.heard,
-                                 "older", !m.follows_settings, "outdated", m.is_outdated, "serial",
-                                 (json_int_t)serial, "own", known ? (const char *)stated.own : ""));
+            json_array_append_new(hosts,
+                                  json_pack("{s:s,s:s,s:s,s:b,s:b,s:b,s:b,s:I,s:s}", "id", id, "name", m.name,
+                                            "address", m.address, "master", m.role == MEMBER_MASTER, "absent",
+                                            m.state == STATE_FAILED || !m.heard, "older", !m.follows_settings,
+                                            "outdated", m.is_outdated, "serial", (json_int_t)serial, "own",
+                                            known ? (const char *)stated.own : ""));
     }
     return json_pack("{s:s,s:o}", "text", node_settings(a->node), "hosts", hosts);
 }

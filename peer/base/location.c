@@ -66,20 +66,37 @@ static size_t find_login(const char *text, size_t *start)
     return 0;
 }
 
-bool location_has_login(const char *text)
+/* The same for a URL's query, which may hold a token or a signature. */
+static size_t find_query(const char *text, size_t *start)
 {
-    return find_login(text, &(size_t){0}) > 0;
+    for (const char *at = text; (at = strstr(at, "://")) != NULL;) {
+        at += strcspn(at, "? \n");
+        *start = (size_t)(at + 1 - text);
+        if (*at == '?' && strcspn(at + 1, " \n"))
+            return strcspn(at + 1, " \n");
+    }
+    return 0;
 }
 
-char *location_hide(char *text)
+bool location_has_login(const char *text)
+{
+    return find_login(text, &(size_t){0}) || find_query(text, &(size_t){0});
+}
+
+static char *hide_all(char *text, size_t (*find)(const char *, size_t *))
 {
     size_t start = 0, length = 0;
 
-    for (char *at = text; (length = find_login(at, &start)) > 0; at += start) {
+    for (char *at = text; (length = find(at, &start)) > 0; at += start) {
         size_t stars = strnlen(LOCATION_HIDDEN, length);
 
         memset(at + start, '*', stars);
         memmove(at + start + stars, at + start + length, strlen(at + start + length) + 1);
     }
     return text;
+}
+
+char *location_hide(char *text)
+{
+    return hide_all(hide_all(text, find_login), find_query);
 }

@@ -14,8 +14,7 @@ const char *location_doubt(const char *location);
 
 #define LOCATION_HIDDEN "***"
 
-/* Hides the login of each URL in any text, in place. An SFTP user without a password stays. Returns `text`.
- */
+/* Hides the login and query of each URL in `text`, and returns it. An SFTP user without a password stays. */
 char *location_hide(char *text);
 bool location_has_login(const char *text);
 

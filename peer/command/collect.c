@@ -317,7 +317,8 @@ static int put_config(struct collect *c, struct err *err)
     for (size_t i = 0; all && i < config_schema_count; i++) {
         json_auto_t *value = config_report_value(cfg, &config_schema[i]);
 
-        if (config_schema[i].is_secret && value && redact_add(c->redact, json_string_value(value), err))
+        const char *plain = json_string_value(value);
+        if (plain && (config_schema[i].is_secret || strchr(plain, '?')) && redact_add(c->redact, plain, err))
             return err->code;
         if (value)
             json_object_set_new(

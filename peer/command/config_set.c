@@ -172,6 +172,19 @@ static int check_members(const struct change *c, struct err *err)
     return 0;
 }
 
+static int check_virtual_ip(const struct change *c, struct err *err)
+{
+    const char *address = c->call->cfg.executor.virtual_ip;
+    const json_t *hosts = json_object_get(c->before, "hosts"), *host;
+
+    for (size_t i = 0; *address && (host = json_array_get(hosts, i)) != NULL; i++)
+        if (writer_is(host, "address", address) && !json_is_true(json_object_get(host, "absent")) &&
+            settings_find(c->edits, "virtual_ip", &(struct settings_line){0}))
+            return err_set(err, KPEER_EINVAL, "the virtual IP %s is the own address of %s", address,
+                           writer_text(host, "name"));
+    return 0;
+}
+
 /* A name may be that of a future member. */
 static void warn_of_strangers(const struct change *c)
 {
@@ -219,8 +232,14 @@ static int submit_edits(struct change *c, struct err *err)
     json_auto_t *answer = NULL;
     bool waits = true;
 
-    if (command_ask(c->call, "set", json_pack("{s:s}", "edits", c->edits), ANSWER_MS, &answer, err))
-        return err->code;
+    /* KPEER_ESTATE: another command on this host is changing the settings. */
+    for (int waited_ms = 0;
+         command_ask(c->call, "set", json_pack("{s:s}", "edits", c->edits), ANSWER_MS, &answer, err);
+         waited_ms += POLL_MS) {
+        if (err->code != KPEER_ESTATE || waited_ms >= CONFIRM_MS)
+            return err->code;
+        command_pause(POLL_MS);
+    }
     c->serial = strtoll(writer_text(answer, "message"), NULL, DECIMAL);
     for (int waited_ms = 0; waits && waited_ms < CONFIRM_MS; waited_ms += POLL_MS) {
         const json_t *host;
@@ -333,7 +352,8 @@ int config_set_command(struct call *call, struct err *err)
 
     call->cfg.dry_run = false; /* the agent's setting has the same flag */
     if (operate_need_root(call, err) || ask_cluster(&c, &c.before, err) || read_arguments(&c, err) ||
-        check_members(&c, err) || share_files(&c, err) || (!c.dry_run && submit_edits(&c, err)))
+        check_members(&c, err) || check_virtual_ip(&c, err) || share_files(&c, err) ||
+        (!c.dry_run && submit_edits(&c, err)))
         return err->code;
     warn_of_strangers(&c);
     json_auto_t *report = report_change(&c);

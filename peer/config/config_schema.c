@@ -584,6 +584,7 @@ const struct config_key config_schema[] = {
     {.key = "notify.template",
      .doc = "JSON body of a notification, with {message} for its text",
      .scope = CONFIG_CLUSTER,
+     .is_secret = true,
      FIELD(executor.notify_template)},
     {.key = "notify.heartbeat",
      .doc = "URL that is requested every minute while all is well",

@@ -418,7 +418,7 @@ static bool is_placeholder(const char *text)
 {
     return *text == '$' || strstr(text, "{{") || strstr(text, "$(") || (strstr(text, "${") && *text != '/') ||
            strcmp(text, LOCATION_HIDDEN) == 0 || strstr(text, "/" LOCATION_HIDDEN "@") ||
-           (*text == '<' && text[strlen(text) - 1] == '>');
+           strstr(text, "?" LOCATION_HIDDEN) || (*text == '<' && text[strlen(text) - 1] == '>');
 }
 
 /* Paths may hold any sign; every other value is ASCII, whatever a keyboard or an editor made of it. */

@@ -17,6 +17,7 @@ static void test_logins_are_hidden(void **state)
         {"https://bob:secret@m/k", "https://***@m/k"},
         {"https://token@m/a@b", "https://***@m/a@b"},
         {"https://bob:se/cr@et@m/k", "https://***@m/k"},
+        {"https://bob:secret@m/k?sig=abcd failed", "https://***@m/k?*** failed"},
         {"sftp:bob:secret@nas:/b", "sftp:***@nas:/b"},
         {"sftp://bob:secret@nas//b", "sftp://***@nas//b"},
         {"at http://a@m and rest:http://bob:secret@n", "at http://*@m and rest:http://***@n"},
