@@ -60,25 +60,44 @@ static json_t *ask_about(struct server *s, const char *verb, const char *key)
     return s->status == WEB_OK ? json_loads(text, 0, NULL) : NULL;
 }
 
-/* An API server fills an empty etcd with its default objects, but with none of these. -1: no answer. */
-static int64_t read_revision(struct server *s)
+static int64_t number_at(const json_t *answer, const char *path)
+{
+    return strtoll(yamljson_text(answer, path), NULL, 10);
+}
+
+/* An API server fills an empty etcd with kube-system, but with none of these marks. If etcd replays its log
+ * on a lost database, it may have some marks, and gets kube-system only afterwards. -1: no answer. */
+static int64_t read_revision_below(struct server *s, const char *prefix)
 {
     static const char *const marks[] = {"configmaps/kube-system/kubeadm-config", "namespaces/kpeer-system",
                                         "configmaps/kube-public/cluster-info",
                                         "clusterrolebindings/kubeadm:kubelet-bootstrap"};
+    json_auto_t *system = ask_about(s, "range", TEXTF("/%s/namespaces/kube-system", prefix));
+    int64_t first = number_at(system, "kvs.0.create_revision"), revision = system ? 0 : -1;
+
+    for (size_t i = 0; first && i < COUNT_OF(marks); i++) {
+        json_auto_t *found = ask_about(s, "range", TEXTF("/%s/%s", prefix, marks[i]));
+        int64_t created = number_at(found, "kvs.0.create_revision");
+
+        if (!found || (created && created < first))
+            return found ? 0 : -1;
+        if (created)
+            revision = number_at(found, "header.revision");
+    }
+    return revision;
+}
+
+static int64_t read_revision(struct server *s)
+{
     json_auto_t *pod = NULL;
 
     if (files_load(s->ctx, COMPONENT_MANIFEST("kube-apiserver"), &pod, NULL))
         (void)files_load(s->ctx, COMPONENT_PARKED("kube-apiserver"), &pod, NULL);
     json_auto_t *flags = edits_flags(pod);
-    for (size_t i = 0; i < 2 * COUNT_OF(marks); i++) {
-        const char *prefix = i % 2 ? edits_flag_value(flags, "etcd-prefix") : "/registry";
-        json_auto_t *found = ask_about(s, "range", TEXTF("/%s/%s", prefix + (*prefix == '/'), marks[i / 2]));
+    const char *prefix = edits_flag_value(flags, "etcd-prefix");
+    int64_t revision = read_revision_below(s, "registry");
 
-        if (!found || json_object_get(found, "kvs"))
-            return found ? strtoll(yamljson_text(found, "header.revision"), NULL, 10) : -1;
-    }
-    return 0;
+    return revision || !*prefix ? revision : read_revision_below(s, prefix + (*prefix == '/'));
 }
 
 /* A member whose log is behind its database answers reads, and drops writes. This write changes nothing, and
