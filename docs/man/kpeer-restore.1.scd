@@ -81,7 +81,7 @@ may describe something that is gone, such as a volume without a backup or an obj
 operator start over, exclude the resource and apply it again.
 
 The status follows in a second request if your EncryptionConfiguration names the resource's group, the API server has
-*--etcd-prefix*, or a webhook must convert the object. The dry run names these objects: stop their operator during the
+its own _etcd-prefix_, or a webhook must convert the object. The dry run names these objects: stop their operator during the
 restore. Custom resources in the groups of _k8s.io_, such as VolumeSnapshots, get no status.
 
 The command waits up to two minutes for a namespace that is terminating, and for a webhook that does not respond. It
