@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "peer/base/location.h"
+#include "peer/base/text.h"
 #include "peer/executor/images/get.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/packages/repository.h"

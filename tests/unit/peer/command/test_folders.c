@@ -12,7 +12,7 @@
 #include "peer/command/folders.h"
 #include "peer/config/config_load.h"
 
-#define FLAGS " --state-dir /tmp/a --run-dir /tmp/b"
+#define PLACES " --state-dir /tmp/a --run-dir /tmp/b"
 
 static struct config cfg;
 
@@ -38,10 +38,10 @@ static void expect(const char *text, const char *wanted)
 static void test_commands_alone_get_them(void **state)
 {
     name_folders();
-    assert_string_equal(folders_flags(), FLAGS);
-    expect("sudo kpeer up; kpeer status", "sudo kpeer up" FLAGS "; kpeer status" FLAGS);
-    expect("kpeer leave --force", "kpeer leave" FLAGS " --force");
-    expect("kpeer up" FLAGS, "kpeer up" FLAGS);
+    assert_string_equal(folders_flags(), PLACES);
+    expect("sudo kpeer up; kpeer status", "sudo kpeer up" PLACES "; kpeer status" PLACES);
+    expect("kpeer leave --force", "kpeer leave" PLACES " --force");
+    expect("kpeer up" PLACES, "kpeer up" PLACES);
     expect("/etc/kpeer/kpeer.yaml, kpeer upwards, my-kpeer up",
            "/etc/kpeer/kpeer.yaml, kpeer upwards, my-kpeer up");
 }
@@ -71,7 +71,7 @@ static void test_folders_of_a_file(void **state)
             cfg.origin[i] = CONFIG_FROM_FILE;
     snprintf(cfg.file, sizeof cfg.file, "/tmp/mine.yaml");
     folders_set(&cfg, command_table, command_count);
-    expect("kpeer leave --force", "kpeer leave" FLAGS " --force");
+    expect("kpeer leave --force", "kpeer leave" PLACES " --force");
     snprintf(cfg.file, sizeof cfg.file, CONFIG_DEFAULT_FILE);
     folders_set(&cfg, command_table, command_count);
     expect("kpeer leave --force", "kpeer leave --force");
@@ -84,7 +84,7 @@ static void test_hints_anywhere_in_an_answer(void **state)
 
     name_folders();
     folders_tree(tree);
-    assert_string_equal(json_string_value(json_object_get(cause, "hint")), "kpeer why" FLAGS);
+    assert_string_equal(json_string_value(json_object_get(cause, "hint")), "kpeer why" PLACES);
     assert_string_equal(json_string_value(json_object_get(cause, "text")), "kpeer why");
     json_decref(tree);
 }
