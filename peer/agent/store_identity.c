@@ -60,10 +60,10 @@ static bool have_all_macs(const uint8_t *file, const struct store_host *h)
 }
 
 /* Only what is certain counts here: which of two hosts keeps an identity is decided when they meet
- * (protocol/node/joining/home.c). One hardware address in common will do, since cards come and go, and a machine that
- * was moved to other hardware still has its address. Where either side has no hardware address, machine-id
- * alone decides. A host whose machine-id alone is another one now was given it, as clones are: a copy of its
- * disk would have other hardware. */
+ * (protocol/node/joining/home.c). One hardware address in common will do, since cards come and go, and a
+ * machine that was moved to other hardware still has its address. Where either side has no hardware address,
+ * machine-id alone decides. A host whose machine-id alone is another one now was given it, as clones are: a
+ * copy of its disk would have other hardware. */
 static bool same_host(const uint8_t *file, const struct store_host *h)
 {
     if (memcmp(file, h->machine_id, 16) != 0)

@@ -2,8 +2,8 @@
  * What the hosts of a group see of each other: ports, paths, clocks. Data of a survey and its judgement.
  *
  * On a user's request each member opens listeners for a moment, tries the others, and tells what it saw
- * (protocol/node/health/survey.c carries that; discovery/reach.c has the sockets). Here the answers become faults
- * that name the hosts to look at. Pure.
+ * (protocol/node/health/survey.c carries that; discovery/reach.c has the sockets). Here the answers become
+ * faults that name the hosts to look at. Pure.
  *
  * The hosts stand in a ring, in the order in which the asker named them. Each tries the SURVEY_SPREAD hosts
  * that follow it, so that a large group costs each host no more than a small one.

@@ -29,7 +29,8 @@ enum statement_kind {
     STATEMENT_GRANT = 3,
     STATEMENT_KEY = 4,
     /* The kinds from here on are further statements: agents of 0.1.0 refuse them, so they travel apart
-     * (protocol/node/base/further.c). One that this agent does not know is kept and passed on all the same. */
+     * (protocol/node/base/further.c). One that this agent does not know is kept and passed on all the same.
+     */
     STATEMENT_FURTHER = 16,
     STATEMENT_MASTER_BALLOT = 16, /* protocol/formation/acting.h */
     STATEMENT_MASTER_GRANT = 17,  /* a grant of a master that is not the founder */

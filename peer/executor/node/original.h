@@ -1,7 +1,7 @@
 /*
  * A copy of a member's disk has that member's credentials, and must not use them. The agent settles which
- * host is the original (protocol/node/joining/home.c). This module covers what runs before that or without the agent:
- * the kubelet at boot, and kubeadm reset.
+ * host is the original (protocol/node/joining/home.c). This module covers what runs before that or without
+ * the agent: the kubelet at boot, and kubeadm reset.
  */
 #ifndef KPEER_KUBE_ORIGINAL_H
 #define KPEER_KUBE_ORIGINAL_H

@@ -155,9 +155,9 @@ static size_t stem_length(const char *name)
     return n;
 }
 
-/* Whether it is what hosts that share a name are called (protocol/node/joining/rename.c): that name with numbers, cut
- * or without its domain where there is no room. Another name could be that of a registry or mirror, and
- * /etc/hosts would bring who asks those to whatever listens here. */
+/* Whether it is what hosts that share a name are called (protocol/node/joining/rename.c): that name with
+ * numbers, cut or without its domain where there is no room. Another name could be that of a registry or
+ * mirror, and /etc/hosts would bring who asks those to whatever listens here. */
 static bool is_made_of(const char *now, const char *name)
 {
     size_t label = strcspn(name, "."), kept = stem_length(name);

@@ -97,8 +97,7 @@ static void take_payload(struct node *n, struct member *m, const struct statemen
 /* Keeps a statement that is new to us, or says why not. */
 static int keep_statement(struct node *n, const struct statement *s, bool stored)
 {
-    struct payload p;
-    p.ballot = NULL;
+    struct payload p = {.ballot = NULL};
     int rc = decode_payload(n, s, &p);
     struct member *m = rc == 0 ? node_member_add(n, &s->owner) : NULL;
     if (rc == 0 && !m)

@@ -58,7 +58,8 @@ json_t *catalog_encode_policy(const struct retention_policy *policy);
 /* Names the backup that begins now, and adds the cluster's name to the settings, for the order. */
 int catalog_begin(struct exec_ctx *ctx, json_t *settings, struct err *err);
 
-/* Adds the hosts' results (protocol/node/operations/operation_backup.c) to `claims`. Returns how many have no snapshot.
+/* Adds the hosts' results (protocol/node/operations/operation_backup.c) to `claims`. Returns how many have no
+ * snapshot.
  */
 size_t catalog_add_results(json_t *claims, const char *results, uint64_t made_s);
 

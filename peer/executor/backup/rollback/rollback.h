@@ -1,5 +1,6 @@
 /*
- * Rolls a running cluster back to a backup. protocol/node/operations/operation_rollback.c has the order of the tasks.
+ * Rolls a running cluster back to a backup. protocol/node/operations/operation_rollback.c has the order of
+ * the tasks.
  *
  *   stage.c    the command checks the backup, and stores an order in etcd; no agent can start a rollback
  *   tasks.c    stopping the control plane, replacing etcd's data, and starting it again

@@ -1,6 +1,6 @@
 /*
- * The tasks of `kpeer volumes move`, in their order. Each may be repeated. protocol/node/operations/operation_move.c
- * hands them out.
+ * The tasks of `kpeer volumes move`, in their order. Each may be repeated.
+ * protocol/node/operations/operation_move.c hands them out.
  */
 #ifndef KPEER_MIGRATE_H
 #define KPEER_MIGRATE_H
