@@ -126,7 +126,8 @@ def refuse(store, user, groups, ask):
         return None
     if user.startswith("system:node:") and "system:nodes" in groups:
         why = node_may(store, user[len("system:node:") :], ask)
-        return None if why is None else denied(user, ask, why)
+        # The Node authorizer never denies: it leaves the decision to RBAC.
+        return None if why is None or rbac_may(store, user, groups, ask) else denied(user, ask, why)
     if BOOTSTRAPPERS in groups and bootstrap_may(ask):
         return None
     return None if rbac_may(store, user, groups, ask) else denied(user, ask)
