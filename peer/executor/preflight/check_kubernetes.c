@@ -28,17 +28,28 @@ static void look_fit(struct check_run *s, const char *version)
     }
 }
 
+/* A repair does not help a program that is only slow. */
+static const char *advise(struct check_run *s, int code, const char *otherwise)
+{
+    return !code || code == KPEER_ETIMEOUT ? "this host may be overloaded: `top`"
+                                           : check_repair_or(s, otherwise);
+}
+
 static void look_kubeadm(struct check_run *s)
 {
     const char *version = s->facts->kubernetes_version, *wanted = s->ctx->cfg->kubernetes_version;
     const char *program = exec_tool(s->ctx, TOOL_KUBEADM);
+    static const char *const argv[] = {"kubeadm", "version", "-o", "short", NULL};
+    char again[STEP_VERSION_BYTES];
     struct version w;
 
     if (!exec_has_program(program))
         check_tell(s, FINDING_RED, check_repair_or(s, "install kubeadm, kubelet and kubectl"),
                    "there is no program %.60s", program);
     else if (!version[0])
-        check_tell(s, FINDING_RED, check_repair_or(s, "check the output of \"kubeadm version\""),
+        check_tell(s, FINDING_RED,
+                   advise(s, look_version(s->ctx, program, argv, again, sizeof again, NULL),
+                          "check the output of \"kubeadm version\""),
                    "%.60s does not report its version", program);
     else if (wanted_minor(wanted, &w) && !version_same_minor(wanted, version))
         check_tell(s, FINDING_RED, "install the wanted version, or change it in the configuration",
@@ -59,8 +70,8 @@ static void look_kubelet(struct check_run *s)
         check_tell(s, FINDING_RED, check_repair_or(s, "install kubelet in kubeadm's version"),
                    "there is no program %.60s", program);
     else if (code)
-        check_tell(s, FINDING_RED, check_repair_or(s, "install kubelet in kubeadm's version"),
-                   "kubelet: %.80s", e.text);
+        check_tell(s, FINDING_RED, advise(s, code, "install kubelet in kubeadm's version"), "kubelet: %.80s",
+                   e.text);
     else if (s->facts->kubernetes_version[0] && !version_same_minor(version, s->facts->kubernetes_version))
         check_tell(s, FINDING_RED, "install kubelet in kubeadm's version", "kubelet is %s, kubeadm %s",
                    version, s->facts->kubernetes_version);

@@ -192,6 +192,16 @@ static bool find_clock(struct node *n, struct finding *out)
     return true;
 }
 
+/* An operation such as an upgrade restarts the API server, and reports its own failures. */
+static bool is_master_changing(const struct node *n)
+{
+    const struct operation_plan *p = operation_active(n);
+    for (size_t i = 0; p && i < p->host_count; i++)
+        if (p->host[i].master && p->host[i].changes)
+            return true;
+    return false;
+}
+
 /* Whether a finding is this host's to tell. Without the master no API server answers, which is told of the
  * master; and a network that never had a name server needs none. */
 static bool counts_here(const struct node *n, const struct finding *f)
@@ -205,7 +215,8 @@ static bool counts_here(const struct node *n, const struct finding *f)
     if (!probe_is(f->check, PROBE_API) || node_is_master(n))
         return true;
     const struct member *master = node_member(n, &n->acting.id);
-    return master && master->state == STATE_ALIVE && health_node_works(n, master);
+    return master && master->state == STATE_ALIVE && health_node_works(n, master) &&
+           (health_is_lost(n->health) || !is_master_changing(n));
 }
 
 /* Pods of a site that is offline need no outside names. */

@@ -369,6 +369,24 @@ static void test_no_api_without_its_master(void **state)
     world_free(w);
 }
 
+static void test_no_api_while_an_operation_changes_the_master(void **state)
+{
+    static const struct operation_plan upgrade = {.kind = OPERATION_UPGRADE,
+                                                  .state = OPERATION_RUNNING,
+                                                  .timeout_ms = 5 * MINUTE_MS,
+                                                  .host_count = 1,
+                                                  .host = {{.master = true, .changes = 1}}};
+    struct seen s;
+    struct world *w = formed(&s);
+    w->peer[s.sick].node->latest_plan = &upgrade;
+    break_it(&s, "api", "the API server does not answer");
+    world_run(w, 4 * MINUTE_MS);
+    assert_int_equal(s.lost, 0);
+    world_run(w, 4 * MINUTE_MS); /* the operation has stalled */
+    assert_int_equal(s.lost, 1);
+    world_free(w);
+}
+
 static void set_clock(struct world *w, size_t who, int64_t by_ms)
 {
     struct actions acts;
@@ -409,6 +427,7 @@ int main(void)
         cmocka_unit_test(test_outside_names_warn_unless_the_site_is_offline),
         cmocka_unit_test(test_changed_registries_are_no_fault),
         cmocka_unit_test(test_no_api_without_its_master),
+        cmocka_unit_test(test_no_api_while_an_operation_changes_the_master),
         cmocka_unit_test(test_a_clock_that_was_set),
     };
     return sodium_init() < 0 || cmocka_run_group_tests(tests, NULL, NULL);
