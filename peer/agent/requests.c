@@ -216,6 +216,12 @@ static const char *read_masters(const json_t *args, struct order *o)
     return masters < 1 || masters > UINT8_MAX ? "masters is out of range" : NULL;
 }
 
+static const char *read_backup(const json_t *args, struct order *o)
+{
+    o->ev.plan = (uint32_t)json_integer_value(json_object_get(args, "plan"));
+    return NULL;
+}
+
 /* {"edits": TEXT} */
 static const char *read_set(const json_t *args, struct order *o)
 {
@@ -286,7 +292,7 @@ static const struct request {
     {"recheck", true, .event = EV_RECHECK},
     {"fix", true, .event = EV_FIX},
     {"rotate", true, .event = EV_ROTATE},
-    {"backup", true, .event = EV_BACKUP, .check = "key"},
+    {"backup", true, .event = EV_BACKUP, .check = "key", .read = read_backup},
     {"restore", true, .event = EV_RESTORE, .check = "check", .read = read_restore},
     {"operate", true, .event = EV_OPERATE, .read = read_operate},
     {"plan", true, .ask = ask_plan},

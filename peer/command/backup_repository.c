@@ -181,25 +181,24 @@ static void show_claims(const struct operating *op, const json_t *claims)
     }
 }
 
-int backup_repository_save(struct call *call, json_t **out, struct err *err)
+int backup_repository_save(struct call *call, uint32_t plan, json_t **out, struct err *err)
 {
-    json_auto_t *status = backup_repository_status(call);
+    uint8_t data[STEP_BLOB_MAX];
     bool creates = command_flag(call, "init");
-    /* The backup's report says whether the password was shown, so the backup has to wait for that. */
-    bool waits = creates || !json_is_true(json_object_get(status, "password_shown"));
     cleanup_operating struct operating op = {
         call,
-        {.kind = OPERATION_BACKUP, .options = (creates ? OPTION_FORCE : 0) | (waits ? OPTION_ASK : 0)},
+        {.kind = OPERATION_BACKUP, .options = (creates ? OPTION_FORCE : 0) | (plan ? 0 : OPTION_ASK)},
         show_password,
         is_manual,
         .only_detaches = true,
+        .ordered = plan,
         .ctx = *out = json_object()};
     int code = operate_run(&op, err);
 
     json_auto_t *after = backup_repository_status(call);
     json_object_update(*out, after);
     if (writer_number(op.plan, "id") == op.order.id &&
-        text_after(writer_text(op.plan, "data"), "7b")) /* a report */
+        backup_stage_of(data, operate_data(&op, data)) == BACKUP_REPORTED)
         show_claims(&op, json_object_get(*out, "claims"));
     if (!code && *writer_text(*out, "made")) {
         operate_say(

@@ -76,12 +76,14 @@ static void tell_words(const struct call *call, const char *file, const struct w
     fprintf(call->out.to, "If all hosts are lost, on a new one:\n  sudo kpeer restore %s\n", file);
 }
 
-static int back_up(struct call *call, const char *file, struct words *w, json_t **out, struct err *err)
+static int back_up(struct call *call, const char *file, uint32_t plan, struct words *w, json_t **out,
+                   struct err *err)
 {
     char kept[PATH_MAX];
     json_auto_t *answer = NULL;
-    int code = awaited_ask(call, "backup", json_pack("{s:b}", "key", file != NULL),
-                           &(struct awaited_step){.name = "backup", .timeout_ms = LIMIT_MS}, &answer, err);
+    int code =
+        awaited_ask(call, "backup", json_pack("{s:b,s:I}", "key", file != NULL, "plan", (json_int_t)plan),
+                    &(struct awaited_step){.name = "backup", .timeout_ms = LIMIT_MS}, &answer, err);
     json_t *b = json_object_get(answer, "backup");
 
     *out = json_incref(b ? b : answer);
@@ -124,18 +126,21 @@ static bool is_uploading(const json_t *before, const json_t *saved)
 static int back_up_all(struct call *call, struct words *w, json_t **out, struct err *err)
 {
     for (;;) {
-        json_auto_t *previous = *out, *saved = NULL;
+        json_auto_t *previous = *out, *saved = NULL, *before = backup_repository_status(call);
         struct err why = {0};
-        int code = back_up(call, NULL, w, out, err);
+        bool needs_user =
+            command_flag(call, "init") || !json_is_true(json_object_get(before, "password_shown"));
+        uint32_t plan = needs_user ? 0 : randombytes_random() | 1;
+        int code = back_up(call, NULL, plan, w, out, err);
         json_auto_t *status = backup_repository_status(call); /* the master has just updated it */
         bool asked = call->cfg.executor.backup_repository[0] || command_flag(call, "init");
         if (code == KPEER_ECANCELED || code == KPEER_EREFUSED || (!status && (code || !asked)))
             return code;
-        int failure = backup_repository_save(call, &saved, code ? &why : err);
+        int failure = backup_repository_save(call, plan, &saved, code ? &why : err);
         json_object_update_missing(saved, json_object_get(previous, "repository")); /* a new password */
         *out = *out ? *out : json_object();
         json_object_set(*out, "repository", saved);
-        if (failure == KPEER_ECANCELED || !is_uploading(status, saved))
+        if (failure == KPEER_ECANCELED || !is_uploading(before, saved))
             return code ? err_wrap(err, "%s%sthe cluster's backup failed", why.text, failure ? "; " : "")
                         : failure;
     }
@@ -166,7 +171,7 @@ int cmd_backup(struct call *call, struct err *err)
     if (file)
         code = choose_words(call, &w, err);
     if (!code)
-        code = file ? back_up(call, file, &w, &answer, err) : back_up_all(call, &w, &answer, err);
+        code = file ? back_up(call, file, 0, &w, &answer, err) : back_up_all(call, &w, &answer, err);
     secret_release(w.text);
     if (code && !json_object_get(answer, "repository"))
         return code;

@@ -240,7 +240,7 @@ static int start_plan(struct operating *op, struct display *d, struct err *err)
     struct err ignored = {0};
     bool asks = op->order.options & OPTION_ASK;
 
-    op->order.id = randombytes_random() | 1;
+    op->order.id = op->ordered ? op->ordered : randombytes_random() | 1;
     int code = send_order(op, ORDER_START, op->order.options, err);
     if (code && op->order.options & OPTION_SKIP && strstr(err->text, PHRASE_SILENT) &&
         !strstr(err->hint, PHRASE_UNSKIPPABLE))
@@ -281,9 +281,10 @@ int operate_run(struct operating *op, struct err *err)
     if (fetch_plan(op, err) != 0 || awaited_subscribe(&d.stream, op->call, err) != 0)
         return err->code;
     bool cancels = op->order.verb == ORDER_CANCEL;
-    op->attached = cancels || can_attach(op);
+    bool is_started = op->ordered && op->ordered == writer_number(op->plan, "id");
+    op->attached = cancels || is_started || can_attach(op);
     op->order.id = cancels ? op->order.id : (uint32_t)writer_number(op->plan, "id");
-    if (op->attached && !cancels)
+    if (op->attached && !cancels && !is_started)
         progress_say(&d.progress, TINT_NONE, "attached to the %s that is in progress",
                      writer_text(op->plan, "name"));
     int code = cancels        ? send_order(op, ORDER_CANCEL, op->order.options, err)

@@ -17,6 +17,7 @@ struct operating {
     /* Whether a running plan of this kind and version is what the user asks for. NULL: it is. */
     bool (*is_same)(const struct operating *op);
     bool only_detaches; /* on ^C, which otherwise cancels an operation that this command has started */
+    uint32_t ordered;   /* its ID, if the master may have started it already */
     void *ctx;
 
     json_t *plan; /* as last seen (report_plan) */

@@ -270,6 +270,7 @@ struct node_event {
     bool keep_key;                    /* EV_EVICT: it is gone for good, and the group's key stays */
     uint32_t timeout_ms;              /* EV_VERIFY */
     uint32_t masters;                 /* EV_MASTERS */
+    uint32_t plan;                    /* EV_BACKUP: see backup_order */
     const struct step_backup *backup; /* EV_RESTORE: of zeros: the newest */
     bool check;                       /* EV_BACKUP, EV_RESTORE */
     const struct operation_order *operation;

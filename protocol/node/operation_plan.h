@@ -139,6 +139,15 @@ static inline bool operation_only_checks(const struct operation_plan *p)
     return p->options & (OPTION_DRY_RUN | OPTION_EXPORT);
 }
 
+/* What the data of an OPERATION_BACKUP holds. Older members read it, so operation_backup.c keeps its
+ * encoding. */
+enum backup_stage { BACKUP_COLLECTING, BACKUP_OFF, BACKUP_REPORTED };
+
+static inline enum backup_stage backup_stage_of(const uint8_t *data, size_t bytes)
+{
+    return !bytes || data[0] != '{' ? BACKUP_COLLECTING : bytes > 2 ? BACKUP_REPORTED : BACKUP_OFF;
+}
+
 int plan_version_compare(struct plan_version a, struct plan_version b);
 
 /* A plan that made no progress for this long has lost its driver. */

@@ -220,8 +220,8 @@ void schema_read_field(struct pack_reader *r, const struct schema_field *f, void
 void schema_read(struct pack_reader *r, const struct schema *s, void *value)
 {
     uint32_t known = (uint32_t)s->count;
-    uint32_t count =
-        pack_array(r, s->fields_min ? s->fields_min : known, s->fields_max ? s->fields_max : known);
+    uint32_t least = s->fields_min < 0 ? 0 : s->fields_min ? (uint32_t)s->fields_min : known;
+    uint32_t count = pack_array(r, least, s->fields_max ? s->fields_max : known);
     size_t skipped = 0;
     for (uint32_t i = 0; i < count; i++)
         if (i < known)

@@ -58,7 +58,7 @@ struct schema {
     size_t count;
     size_t size;         /* of the struct */
     unsigned depth;      /* of its arrays, for schema_decode; 0 counts as 1 */
-    uint32_t fields_min; /* an older kpeer sends only this many; 0: all */
+    int32_t fields_min;  /* an older kpeer sends only this many; 0: all; -1: none */
     uint32_t fields_max; /* a newer kpeer may append fields up to this many, which are skipped */
     /* After a value was read: checks its fields against each other, and derives members that are not encoded.
      * Returns NULL, or what is wrong as static text. */

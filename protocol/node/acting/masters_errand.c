@@ -71,7 +71,7 @@ static void begin_errand(struct node *n, const struct rpc *rpc)
     if (rpc->kind == RPC_ROTATE) {
         key_rotate(n, request);
     } else if (rpc->kind == RPC_BACKUP) {
-        backup_request(n, request, false);
+        backup_request(n, (struct backup_order){request, .plan = rpc->plan});
     } else {
         peer_id_text(&rpc->member, id);
         key_evict(n, request, id, rpc->kind == RPC_FORGET);

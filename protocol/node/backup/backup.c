@@ -128,7 +128,7 @@ void backup_yield(struct node *n)
     out_cancel(n, n->backup->step);
 }
 
-static uint32_t take_one(struct node *n, uint64_t request)
+static uint32_t take_one(struct node *n, struct backup_order order)
 {
     struct backup *b = n->backup;
     struct step s = work_step(n, STEP_BACKUP);
@@ -147,8 +147,8 @@ static uint32_t take_one(struct node *n, uint64_t request)
     b->taking_count = list.count;
     for (size_t i = 0; i < list.count; i++)
         b->taking[i] = list.holder[i].id;
-    b->step = out_run(n, &part_backup, &s, &n->me->id, request);
-    b->request = request;
+    b->step = out_run(n, &part_backup, &s, &n->me->id, order.request);
+    b->order = order;
     secret_release(b->taking_key);
     b->taking_key = key;
     free(blob);
@@ -166,9 +166,9 @@ static void copy_one(struct node *n)
 
 static void answer_user(struct node *n, const struct step_result *r)
 {
-    uint64_t request = n->backup->request;
+    uint64_t request = n->backup->order.request;
     char text[256];
-    n->backup->request = 0;
+    n->backup->order.request = 0;
     if (out_requester(n, request) && r->code == 0) { /* a user of another member gets only a text */
         snprintf(text, sizeof text, "backed up on %s: %.1f MB%s%.140s", n->cfg.name,
                  (double)r->backup.bytes / 1e6, r->text[0] ? "; warning: " : "", r->text);
@@ -176,7 +176,8 @@ static void answer_user(struct node *n, const struct step_result *r)
         return;
     }
     const struct step_backup *kept = r->code || !request ? NULL : out_copy(n, &r->backup, sizeof r->backup);
-    const uint8_t *key = kept && n->backup->with_key ? out_copy(n, n->backup->key, SHARES_KEY_BYTES) : NULL;
+    const uint8_t *key =
+        kept && n->backup->order.with_key ? out_copy(n, n->backup->key, SHARES_KEY_BYTES) : NULL;
     struct action *a = out_reply(n, request, r->code, r->text, r->hint);
     a->backup = kept;
     a->bytes = key;
@@ -188,36 +189,34 @@ static bool is_busy(const struct node *n)
     return n->backup->step || succeed_is_busy(n) || unseal_is_busy(n);
 }
 
-void backup_request(struct node *n, uint64_t request, bool with_key)
+void backup_request(struct node *n, struct backup_order order)
 {
+    uint64_t request = order.request;
     char hint[ERR_HINT_BYTES];
     if (!n->committed || !work_is_member(n)) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
                   "to see what it is waiting for: `sudo kpeer status`");
-    } else if (!node_is_acting(n) && with_key) {
+    } else if (!node_is_acting(n) && order.with_key) {
         snprintf(hint, sizeof hint, "on %s: `sudo kpeer backup FILE`", n->acting.name);
         out_reply(n, request, KPEER_ESTATE, "only the master can write a backup to a file", hint);
     } else if (!node_is_acting(n)) {
-        forward_change(n, request, &(struct rpc){.kind = RPC_BACKUP});
+        forward_change(n, request, &(struct rpc){.kind = RPC_BACKUP, .plan = order.plan});
     } else if (is_moving(n)) {
         out_reply(n, request, KPEER_ESTATE, MOVING_TEXT, MOVING_HINT);
-    } else if (n->backup->step && !n->backup->queued) {
-        n->backup->queued = request; /* the running one may lack the user's latest changes */
-        n->backup->queued_with_key = with_key;
+    } else if (n->backup->step && !n->backup->queued.request) {
+        n->backup->queued = order; /* the running one may lack the user's latest changes */
     } else if (is_busy(n)) {
         out_reply(n, request, KPEER_ESTATE, "a backup is being taken or read",
                   "run the command again in a moment");
-    } else {
-        n->backup->with_key = with_key;
-        if (!take_one(n, request))
-            out_reply(n, request, KPEER_ELIMIT, "too many operations are in progress; try again", "");
+    } else if (!take_one(n, order)) {
+        out_reply(n, request, KPEER_ELIMIT, "too many operations are in progress; try again", "");
     }
 }
 
 void backup_now(struct node *n)
 {
     if (!is_busy(n) && !is_moving(n))
-        (void)take_one(n, 0);
+        (void)take_one(n, repository_scheduled(n));
 }
 
 const uint8_t *backup_fresh_key(const struct node *n)
@@ -309,9 +308,9 @@ static void end_backup(struct node *n, const struct step_result *r)
     if (r->code == 0)
         b->key = b->taking_key;
     b->taking_key = NULL;
-    if (!r->code || (!b->request && n->now_ms >= b->unsent_ms)) { /* volumes do not depend on etcd's backup */
-        b->unsent = !b->request;
-        b->unsent_ms = n->now_ms + n->cfg.backup_ms;
+    if (!r->code || (b->order.plan && (b->order.request || n->now_ms >= b->upload_ms))) {
+        b->upload = b->order; /* volumes do not depend on etcd's snapshot */
+        b->upload_ms = n->now_ms + n->cfg.backup_ms;
     }
     if (r->code)
         return;
@@ -349,10 +348,10 @@ static void backup_result(struct node *n, const struct running *run, const struc
     else if (run->kind == STEP_BACKUP_COPY)
         end_copy(n, r);
     answer_user(n, r);
-    uint64_t queued = n->backup->queued;
-    n->backup->queued = 0;
-    if (queued)
-        backup_request(n, queued, n->backup->queued_with_key);
+    const struct backup_order queued = n->backup->queued;
+    n->backup->queued.request = 0;
+    if (queued.request)
+        backup_request(n, queued);
 }
 
 /* ---- the tick ---- */
@@ -416,7 +415,7 @@ static void tick_master(struct node *n)
     if (!b->due_ms)
         b->due_ms = n->now_ms + LATEST_MS;
     if (n->cfg.backup_ms && !b->step && n->now_ms >= b->due_ms)
-        (void)take_one(n, 0);
+        (void)take_one(n, repository_scheduled(n));
     if (has_to_look(n) && n->now_ms >= b->tell_ms) {
         b->tell_ms = n->now_ms + (b->tried_ms ? TELL_MS : LOOK_MS);
         if (b->last.made_s)
@@ -481,8 +480,8 @@ static void follow_settings(struct node *n, const char *keys)
     struct backup *b = n->backup;
     if (!strstr(keys, "backup.") && !strstr(keys, "user."))
         return;
-    b->unsent = false; /* the last one lacks these settings, and a new repository's password */
-    b->unsent_ms = 0;
+    b->upload.plan = 0; /* the last one lacks these settings, and a new repository's password */
+    b->upload_ms = 0;
     if (b->due_ms > n->now_ms + SETTINGS_MS)
         b->due_ms = n->now_ms + SETTINGS_MS;
 }

@@ -9,8 +9,15 @@
 
 extern const struct part part_backup;
 
-/* `with_key`: the user gets its key as well. */
-void backup_request(struct node *n, uint64_t request, bool with_key);
+/* One backup, for a user or the schedule: the master takes etcd's snapshot, and then runs OPERATION_BACKUP.
+ */
+struct backup_order {
+    uint64_t request; /* is answered after the snapshot; 0: the backup is scheduled */
+    bool with_key;    /* the answer has the snapshot's key */
+    uint32_t plan;    /* the ID of that operation; 0: only the snapshot */
+};
+
+void backup_request(struct node *n, struct backup_order order);
 #define BACKUP_ALONE_MS (3 * 3600000)
 void backup_show_error(const struct node *n, struct node_status *out);
 void backup_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);

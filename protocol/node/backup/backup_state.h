@@ -26,18 +26,14 @@ struct backup {
                              the same */
     uint8_t
         *key; /* of `last`, while this host is to make another master from it; else NULL. Guarded memory */
-    uint8_t *taking_key;        /* … and of the one that is being taken */
-    struct step_backup offered; /* that the master has, and we were told to copy … */
-    struct step_backup copying; /* … and that we do copy */
-    uint64_t copy_ms;           /* try that no earlier */
-    uint64_t request;           /* of a user who waits … */
-    bool with_key;              /* … for the key, too */
-    uint64_t queued;            /* a user's request that waits for an automatic backup to end */
-    bool queued_with_key;       /* its with_key */
-    uint64_t copied_ms;         /* when a copy was there last, or nobody who could have one */
-    bool unsent;                /* the last one was automatic, and has not gone to the repository */
-    uint64_t unsent_ms;         /* until then, one that fails does not set `unsent` */
-    char error[160];            /* why the last one was not taken; empty: it was */
+    uint8_t *taking_key;                       /* … and of the one that is being taken */
+    struct step_backup offered;                /* that the master has, and we were told to copy … */
+    struct step_backup copying;                /* … and that we do copy */
+    uint64_t copy_ms;                          /* try that no earlier */
+    struct backup_order queued, order, upload; /* before, during and after its snapshot */
+    uint64_t copied_ms;                        /* when a copy was there last, or nobody who could have one */
+    uint64_t upload_ms; /* until then, no upload follows a scheduled snapshot that fails */
+    char error[160];    /* why the last one was not taken; empty: it was */
 };
 
 /* A backup that a user wants to restore, or to see whether that can be. Its key comes from others. */

@@ -31,12 +31,13 @@ struct repository_status node_repository(const struct node *n)
     return status;
 }
 
-/* False if the plan has no result yet. An empty report says that backups are off. */
+/* False if the plan has no result yet. */
 static bool update_status(struct repository_status *s, const struct operation_plan *p)
 {
-    bool has_report = p->checked && p->data[0] == '{', has_verdict = p->notes[0] == '{';
+    enum backup_stage stage = backup_stage_of(p->data, p->data_bytes);
+    bool has_report = p->checked && stage != BACKUP_COLLECTING, has_verdict = p->notes[0] == '{';
     if (has_report) {
-        s->report = p->data_bytes > 2 ? p->data : NULL;
+        s->report = stage == BACKUP_REPORTED ? p->data : NULL;
         s->report_bytes = s->report ? p->data_bytes : 0;
     }
     if (has_verdict || (has_report && !s->report))
@@ -91,14 +92,21 @@ void repository_take_reply(struct node *n, struct member *from, uint64_t number,
     out_reply(n, request, reply->code, reply->text, reply->hint);
 }
 
-void repository_schedule(struct node *n, bool is_due)
+struct backup_order repository_scheduled(struct node *n)
 {
-    n->backup->unsent = is_due;
+    return (struct backup_order){.plan = (uint32_t)node_random(n) | 1};
 }
 
-bool repository_is_due(const struct node *n)
+void repository_schedule(struct node *n, bool is_due)
 {
-    return n->backup->unsent && is_in_use(n) && !n->stopped && node_is_acting(n);
+    if (!is_due || !n->backup->upload.plan)
+        n->backup->upload = is_due ? repository_scheduled(n) : (struct backup_order){0};
+}
+
+const struct backup_order *repository_due(const struct node *n)
+{
+    return n->backup->upload.plan && is_in_use(n) && !n->stopped && node_is_acting(n) ? &n->backup->upload
+                                                                                      : NULL;
 }
 
 void repository_free(struct node *n)

@@ -1,19 +1,16 @@
 /*
- * The backup repository. The acting master starts a backup to it after each automatic backup of the cluster,
+ * The backup repository. The acting master starts a backup to it after etcd's snapshot (backup_order),
  * and serves it while hosts need it. Every member keeps the last report, for its status and metrics.
  */
 #ifndef KPEER_NODE_REPOSITORY_H
 #define KPEER_NODE_REPOSITORY_H
 
-#include "protocol/node/base/part.h"
+#include "protocol/node/backup/backup.h"
 #include "protocol/node/operation_plan.h"
 
 #define REPOSITORY_DAMAGE_HINT                                                                               \
     "confirm it: `sudo kpeer backup --check`; then move the repository aside or change backup.repository, "  \
     "and start a new one: `sudo kpeer backup --init`"
-
-struct member;
-struct rpc_reply;
 
 struct repository_status {
     const uint8_t *report; /* JSON, of the last backup that was completed; NULL: none */
@@ -35,7 +32,8 @@ struct repository_status node_repository(const struct node *n);
 
 void repository_keep_status(struct node *n, const struct operation_plan *p);
 void repository_schedule(struct node *n, bool is_due);
-bool repository_is_due(const struct node *n);
+struct backup_order repository_scheduled(struct node *n);
+const struct backup_order *repository_due(const struct node *n); /* NULL: no upload waits */
 void repository_free(struct node *n);
 
 #endif

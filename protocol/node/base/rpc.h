@@ -48,6 +48,7 @@ struct rpc {
         uint32_t timeout_ms;           /* RPC_VERIFY, RPC_VERIFY_HOST; 0: stop */
         uint8_t box[SHARES_BOX_BYTES]; /* RPC_SHARE: from the backup's header */
         uint8_t wanted;                /* RPC_MASTERS */
+        uint32_t plan;                 /* RPC_BACKUP: see backup_order */
         struct peer_id member;         /* RPC_EVICT, RPC_FORGET */
         struct {
             struct step_backup backup;

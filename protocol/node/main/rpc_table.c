@@ -14,6 +14,7 @@ static const struct schema_field operation[] = {
     SCHEMA_FIELD(rpc, operation, .schema = &operation_order_schema)};
 static const struct schema_field volumes[] = {SCHEMA_FIELD(rpc, recheck)};
 static const struct schema_field timeout[] = {SCHEMA_FIELD(rpc, timeout_ms)};
+static const struct schema_field backup[] = {SCHEMA_FIELD(rpc, plan)};
 static const struct schema_field share[] = {SCHEMA_FIELD(rpc, box)};
 static const struct schema_field masters[] = {SCHEMA_FIELD(rpc, wanted, .max = MASTERS_WANTED_MAX)};
 static const struct schema_field member[] = {SCHEMA_FIELD(rpc, member.b)};
@@ -40,7 +41,8 @@ const struct rpc_method rpc_methods[RPC_KINDS] = {
     [RPC_ROTATE] = {NO_ARGUMENTS, masters_errand_serve, forward_reply, RELEASED(masters)},
     [RPC_EVICT] = {ARGUMENTS(member), masters_errand_serve, forward_reply, RELEASED(masters)},
     [RPC_FORGET] = {ARGUMENTS(member), masters_errand_serve, forward_reply, RELEASED(masters)},
-    [RPC_BACKUP] = {NO_ARGUMENTS, masters_errand_serve, repository_take_reply, RELEASED(masters)},
+    [RPC_BACKUP] = {SCHEMA(rpc, backup, .fields_min = -1, .fields_max = 32), masters_errand_serve,
+                    repository_take_reply, RELEASED(masters)},
     [RPC_IMAGES] = {NO_ARGUMENTS, images_serve, NULL, NULL, NULL},
     [RPC_SETTINGS] = {ARGUMENTS(edits), settings_serve, settings_reply, NULL, NULL},
 };

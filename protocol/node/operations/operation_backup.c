@@ -3,7 +3,7 @@
  *
  * The plan's data is text. Its first line is a JSON array that names the hosts with volumes. Each of them
  * adds a line: its name, and its results in JSON or an error. The master replaces all of it with the report,
- * a JSON object.
+ * a JSON object, which is empty if backups are off.
  */
 #include <stdio.h>
 
@@ -53,8 +53,6 @@ static int choose_hosts(const struct step_context *c, const struct rpc_reply *re
 {
     if (keep_answer(c, reply, err))
         return err->code;
-    if (c->plan->data[0] == '{') /* backups are off */
-        c->plan->options |= OPTION_DRY_RUN;
     for (size_t i = 0; i < c->plan->host_count; i++) {
         const struct step_context host = {c->n, c->plan, &c->plan->host[i]};
         char quoted[STEP_NAME_BYTES + 2];
@@ -81,7 +79,12 @@ static int admit_host(const struct step_context *c, struct err *err)
 
 static bool has_no_report(const struct step_context *c)
 {
-    return c->plan->data[0] != '{';
+    return backup_stage_of(c->plan->data, c->plan->data_bytes) == BACKUP_COLLECTING;
+}
+
+static bool is_on(const struct step_context *c)
+{
+    return backup_stage_of(c->plan->data, c->plan->data_bytes) != BACKUP_OFF;
 }
 
 /* The notes take the result of the verification to every member. */
@@ -102,7 +105,7 @@ static const struct operation_step steps[] = {
     {FOR_ALL, TASK_SAVE_VOLUMES, "backing up the volumes", .optional = true, .judge = keep_results},
     {FOR_CLUSTER, TASK_SAVE_END, "storing the cluster's backup", .tolerant = true, .applies = has_no_report,
      .judge = keep_answer},
-    {FOR_CLUSTER, TASK_SAVE_PRUNE, .judge = keep_verdict},
+    {FOR_CLUSTER, TASK_SAVE_PRUNE, .applies = is_on, .judge = keep_verdict},
 };
 
 const struct operation_type operation_backup = {

@@ -1,4 +1,4 @@
-/* Starts scheduled backups, and serves the repository while hosts need it. */
+/* Starts the upload of each backup, and serves the repository while hosts need it. */
 #include <stdlib.h>
 
 #include "protocol/node/operations/operations_state.h"
@@ -46,6 +46,23 @@ static void resume_parked(struct node *n)
     }
 }
 
+/* A scheduled one waits for other operations. A user's is refused, which the command learns when it repeats
+ * the order. */
+static void start_upload(struct node *n, const struct backup_order *due)
+{
+    struct operation *o = n->operation;
+    const struct operation_order order = {ORDER_START, due->plan, OPERATION_BACKUP,
+                                          .options = due->request ? 0 : OPTION_SCHEDULED};
+    bool is_idle =
+        !o->plan || (o->plan->state == OPERATION_ENDED && node_operation_idle_ms(n, n->now_ms) >= RESULT_MS);
+    if (!due->request && n->now_ms < o->start_ms)
+        return;
+    o->start_ms = n->now_ms + RETRY_MS;
+    int code = due->request || is_idle ? operation_take_order(n, n->self, &order).code : 0;
+    if ((code && due->request) || (o->plan && o->plan->id == order.id))
+        repository_schedule(n, false);
+}
+
 static void repository_tick(struct node *n)
 {
     if (n->operation->parked)
@@ -55,22 +72,15 @@ static void repository_tick(struct node *n)
         repository_keep_status(n, p);
         run_server(n, n->operation->parked ? n->operation->parked : p);
     }
-    if (!repository_is_due(n) || n->now_ms < n->operation->start_ms)
-        return;
-    n->operation->start_ms = n->now_ms + RETRY_MS;
-    if (p && (p->state != OPERATION_ENDED || node_operation_idle_ms(n, n->now_ms) < RESULT_MS))
-        return;
-    const struct operation_order order = {ORDER_START, (uint32_t)node_random(n) | 1, OPERATION_BACKUP,
-                                          .options = OPTION_SCHEDULED};
-    (void)operation_take_order(n, n->self, &order);
-    repository_schedule(n, !n->operation->plan || n->operation->plan->id != order.id);
+    if (repository_due(n))
+        start_upload(n, repository_due(n));
 }
 
 static uint64_t repository_wake(struct node *n)
 {
     if (n->operation->parked)
         return n->now_ms + RETRY_MS;
-    return repository_is_due(n) ? n->operation->start_ms : UINT64_MAX;
+    return repository_due(n) ? n->operation->start_ms : UINT64_MAX;
 }
 
 static void end_server(struct node *n, const struct running *run, const struct step_result *r)

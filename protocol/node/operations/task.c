@@ -159,7 +159,7 @@ static void start_task(struct node *n, const struct task_order *order)
     } else if (order->kind == TASK_BACKUP) {
         t->reply.done = false;
         t->busy = true;
-        backup_request(n, out_request(n, &part_task), false);
+        backup_request(n, (struct backup_order){.request = out_request(n, &part_task)});
     } else if (order->kind == TASK_UPGRADE_CHECK) {
         const struct task_result can = {.can_align = true};
         set_result(n, t, check_health(n), result,

@@ -155,6 +155,22 @@ static void test_a_new_repository_waits_for_a_new_backup_of_etcd(void **state)
     assert_int_equal(runs[STEP_REPOSITORY_BEGIN], 1);
 }
 
+static void test_the_master_completes_a_backup_without_the_command(void **state)
+{
+    world->peer[0].node->cfg.backup_ms = 0;
+    for (uint32_t host = 0; host < HOSTS; host++) {
+        etcd_failure = host == 2 ? KPEER_EIO : 0;
+        world_feed(world, host, &(struct node_event){.kind = EV_BACKUP, .request = 1, .plan = 7 + host});
+        world_run(world, MINUTE_MS / 4);
+        assert_int_equal(runs[STEP_BACKUP], host + 1);
+        assert_int_equal(runs[STEP_REPOSITORY_END], host + 1);
+        assert_int_equal(world->peer[host].node->latest_plan->id, 7 + host);
+    }
+    strcpy(hosts, "{}");
+    assert_int_equal(start_operation(OPERATION_BACKUP, 0)->state, OPERATION_ENDED);
+    assert_int_equal(runs[STEP_REPOSITORY_PRUNE], HOSTS);
+}
+
 static void begin_upload(void)
 {
     strcpy(hosts, "[{\"node2\":true}]");
@@ -225,6 +241,8 @@ static void test_nothing_waits_for_the_backup_of_etcd(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_the_master_completes_a_backup_without_the_command, start_cluster,
+                                        stop_cluster),
         cmocka_unit_test_setup_teardown(test_every_member_keeps_the_last_report, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_every_member_remembers_damage, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_new_repository_waits_for_a_new_backup_of_etcd, start_cluster,
