@@ -22,8 +22,7 @@ static void keep_failed_operation(const struct agent *a, struct conditions *list
     json_auto_t *latest = report_operation(a->node);
 
     for (const struct condition *c = a->conditions.item; c < a->conditions.item + a->conditions.count; c++)
-        if (strcmp(c->name, "operation-failed") == 0 && !strstr(c->cause, "the last kpeer backup") &&
-            text_after(writer_text(latest, "name"), "backup"))
+        if (strcmp(c->name, "operation-failed") == 0 && text_after(writer_text(latest, "name"), "backup"))
             conditions_add(list, CLUSTER_CONDITION(c->name, c->source, c->severity), c->next, "%s", c->cause);
 }
 

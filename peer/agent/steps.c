@@ -12,7 +12,6 @@
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
 #include "peer/base/file.h"
-#include "protocol/base/phrases.h"
 #include "protocol/wire/step.h"
 
 #define FRAMES_AT_ONCE 64
@@ -33,7 +32,7 @@ static int take_progress(struct agent *a, const uint8_t *bytes, size_t n, struct
     int rc = step_progress_decode(bytes, n, &p, err);
     if (rc)
         return rc;
-    log_write(strcmp(p.phase, PHRASE_OUTPUT) == 0 ? LOG_LEVEL_INFO : LOG_LEVEL_DEBUG, "%s: %s%s%s",
+    log_write(strcmp(p.phase, STEP_PHASE_OUTPUT) == 0 ? LOG_LEVEL_INFO : LOG_LEVEL_DEBUG, "%s: %s%s%s",
               step_word(p.kind), p.phase, p.phase[0] && p.line[0] ? ": " : "", p.line);
     agent_feed(a, &(struct node_event){.kind = EV_STEP_PROGRESS, .progress = &p});
     return 0;

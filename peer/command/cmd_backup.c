@@ -114,12 +114,12 @@ static int back_up(struct call *call, const char *file, uint32_t plan, struct wo
 /* Whether the backup after the status `before` has left an upload to the next one. */
 static bool is_uploading(const json_t *before, const json_t *saved)
 {
-    const json_t *claim;
+    const json_t *flag = json_object_get(saved, "uploading"), *claim;
+    bool uploading = json_is_true(flag);
 
-    for (size_t i = 0; (claim = json_array_get(json_object_get(saved, "claims"), i)) != NULL; i++)
-        if (strstr(writer_text(claim, "error"), PHRASE_UPLOADING))
-            return !writer_is(before, "made", writer_text(saved, "made"));
-    return false;
+    for (size_t i = 0; !flag && (claim = json_array_get(json_object_get(saved, "claims"), i)) != NULL; i++)
+        uploading |= released_is_uploading(writer_text(claim, "error"));
+    return uploading && !writer_is(before, "made", writer_text(saved, "made"));
 }
 
 /* Volumes are backed up even if the cluster's backup fails. Both repeat until every upload is complete. */

@@ -9,7 +9,6 @@
 #include "peer/command/sources.h"
 #include "peer/config/config_check.h"
 #include "peer/report/checks.h"
-#include "protocol/base/phrases.h"
 
 #define STATUS_MS   5000
 #define RED_STATUS  5  /* of KPEER_EPREFLIGHT */
@@ -34,8 +33,8 @@ static void on_line(struct inspect *in, const struct step_progress *p)
         return;
     if (in->kind == STEP_FIX || in->kind == STEP_UNDO)
         progress_say(&in->progress, TINT_NONE, "%s%s%s", p->phase, p->phase[0] ? ": " : "", p->line);
-    f->back += strncmp(p->line, PHRASE_RESTORED, strlen(PHRASE_RESTORED)) == 0;
-    f->left += strncmp(p->line, PHRASE_KEPT, strlen(PHRASE_KEPT)) == 0;
+    f->back += strcmp(p->phase, STEP_PHASE_REVERTED) == 0;
+    f->left += strcmp(p->phase, STEP_PHASE_KEPT) == 0;
 }
 
 /* What this host shares with another, its agent knows and changes; where none runs, there is nothing to do.

@@ -7,22 +7,12 @@
 #include "peer/command/local.h"
 #include "peer/command/operate.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define FETCH_MS   5000
 #define CHECK_MS   20000
 #define MASTER_MS  120000
 #define OR_ABANDON "or stop such pods anyway: `sudo kpeer leave --abandon-pods`"
 #define ANYWAY     "to leave anyway: `sudo kpeer leave --force`"
-
-/* leave's --force means something else. */
-static int advise_abandoning(struct err *err)
-{
-    const char *force = strstr(err->hint, PHRASE_OR_FORCE);
-    const char *first = force ? TEXTF("%.*s", (int)(force - err->hint), err->hint) : "resolve that, ";
-
-    return err_hint(err, "%s" OR_ABANDON, first);
-}
 
 static int report_interruption(const struct operating *op, const struct err *err)
 {
@@ -73,6 +63,7 @@ static int run_check(const struct call *call, const char *node, const char *kube
                         .timeout_ms = CHECK_MS,
                         .force = command_flag(call, "force") || command_flag(call, "abandon-pods")};
     const struct executor_staging staging = {.kubeconfig = kubeconfig,
+                                             .override_hint = OR_ABANDON,
                                              .moves_volumes = command_flag(call, "move-volumes")};
 
     mem_clip_text(step.node_name, sizeof step.node_name, node);
@@ -122,7 +113,7 @@ int leave_check_pods(struct call *call, const json_t *status, struct progress *p
         json_array_append_new(findings, json_string(lines.line));
     }
     if (code == KPEER_EREFUSED && res.blob)
-        return advise_abandoning(err);
+        return code;
     *drains_first = is_careful && (code || res.text[0]);
     if (code == 0 || code == KPEER_ECANCELED)
         return !code && *drains_first ? check_master(call, node, res.text, err) : code;
@@ -149,7 +140,8 @@ int leave_drain(struct call *call, json_t *status, struct err *err)
     if (code == KPEER_ECANCELED && command_stopped())
         return report_interruption(&op, err);
     if (code != KPEER_EVERSION)
-        return code == KPEER_EREFUSED || code == KPEER_EIO ? advise_abandoning(err) : code;
+        return code == KPEER_EREFUSED || code == KPEER_EIO ? err_hint(err, "resolve that, " OR_ABANDON)
+                                                           : code;
     operate_say(&op,
                 "the master has an older kpeer, which waits for a disruption budget for a minute at most");
     return 0;

@@ -9,7 +9,6 @@
 #include "peer/base/log.h"
 #include "peer/control/executor_link.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define IDLE_MS 100
 #define STEP_ID 1
@@ -42,7 +41,7 @@ static int receive_frame(int fd, uint8_t *frame, const struct local_options *o, 
     sodium_memzero(frame, (size_t)n);
     if (code)
         return err_wrap(err, "the executor's answer is unreadable");
-    if (is_progress && strcmp(p.phase, PHRASE_OUTPUT) == 0)
+    if (is_progress && strcmp(p.phase, STEP_PHASE_OUTPUT) == 0)
         log_info("%s", p.line);
     else if (is_progress && o->watch)
         o->watch(o->ctx, &p);

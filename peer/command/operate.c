@@ -9,6 +9,7 @@
 #include "protocol/base/phrases.h"
 #include "protocol/wire/schema.h"
 
+#define WILL      " will " /* a dry run prints "would" */
 #define ANSWER_MS 5000
 #define ORDER_MS  40000
 #define POLL_MS   150
@@ -60,10 +61,10 @@ void operate_say(const struct operating *op, const char *text)
 
 void operate_show_note(struct progress *p, const char *note, bool dry_run)
 {
-    const char *will = dry_run ? strstr(note, PHRASE_WILL) : NULL;
+    const char *will = dry_run ? strstr(note, WILL) : NULL;
 
     if (will)
-        progress_say(p, TINT_WARN, "%.*s would %s", (int)(will - note), note, will + strlen(PHRASE_WILL));
+        progress_say(p, TINT_WARN, "%.*s would %s", (int)(will - note), note, will + strlen(WILL));
     else
         progress_say(p, TINT_WARN, "%s", note);
 }
@@ -218,6 +219,7 @@ static int report_outcome(const struct operating *op, struct err *err)
     if (plan_is(op, "changed") && op->order.verb != ORDER_CANCEL)
         operate_say(op, "the operation has stopped, and its cleanup has ended");
     err_set(err, code, "%s", writer_text(op->plan, "error"));
+    err_reason(err, (enum reason_kind)writer_number(op->plan, "reason"), writer_text(op->plan, "subject"));
     return err_hint(err, "%s", writer_text(op->plan, "hint"));
 }
 
@@ -242,8 +244,7 @@ static int start_plan(struct operating *op, struct display *d, struct err *err)
 
     op->order.id = op->ordered ? op->ordered : randombytes_random() | 1;
     int code = send_order(op, ORDER_START, op->order.options, err);
-    if (code && op->order.options & OPTION_SKIP && strstr(err->text, PHRASE_SILENT) &&
-        !strstr(err->hint, PHRASE_UNSKIPPABLE))
+    if (code && op->order.options & OPTION_SKIP && released_cannot_skip(err))
         return err_hint(err, "the master's kpeer is too old to skip it: `sudo kpeer upgrade --kpeer`");
     if (code)
         return code;

@@ -12,7 +12,6 @@
 #include "peer/report/advice.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define RATE_MS 10000 /* between two lines about one copy, in a pipe */
 
@@ -363,7 +362,7 @@ int progress_event(struct progress *p, const json_t *event, struct err *err)
 bool progress_is_own_line(const json_t *event)
 {
     return writer_is(event, "event", "step-progress") &&
-           !text_after(writer_text(event, "text"), PHRASE_OUTPUT ": ");
+           !text_after(writer_text(event, "text"), STEP_PHASE_OUTPUT ": ");
 }
 
 int progress_milestone(struct progress *p, const json_t *event, struct err *err)

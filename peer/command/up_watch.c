@@ -5,7 +5,7 @@
 #include "peer/base/text.h"
 #include "peer/command/up.h"
 #include "peer/report/conditions.h"
-#include "protocol/base/phrases.h"
+#include "protocol/check/probe.h"
 
 #define DRAW_MS  100
 #define FOUND_MS 3000 /* whoever comes within so long is told of in one line */
@@ -110,7 +110,8 @@ static int watch_loop(struct up *up, struct err *err)
         if (ready && (is_well(up) == KPEER_EIO || !up_in_time(up)))
             code = up_unwell(up, err);
         bool is_hopeless =
-            up->call->cfg.expect == 1 && text_after(writer_text(up->status.last, "error"), PHRASE_NO_MASTER);
+            up->call->cfg.expect == 1 &&
+            probe_is(writer_text(json_object_get(up->status.last, "facts"), "check"), PROBE_MASTER);
         up->failed_code = is_hopeless ? KPEER_EPREFLIGHT : up->failed_code;
         if (!code && (is_hopeless || strcmp(up_phase(up), "failed") == 0))
             code = up_failed(up, err);

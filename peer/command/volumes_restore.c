@@ -8,7 +8,6 @@
 #include "peer/command/progress.h"
 #include "peer/command/volumes_list.h"
 #include "peer/command/volumes_move.h"
-#include "protocol/base/phrases.h"
 #include "protocol/wire/field.h"
 
 #define ANSWER_MS 10000
@@ -223,9 +222,9 @@ static int run_batch(struct restoring *r, const struct migration *m, json_t *bat
 {
     int code = run_restore(r, *m, err);
 
-    for (size_t i = 0; code && i < json_array_size(batch); i++)
-        if (strstr(err->text,
-                   TEXTF(" %s" PHRASE_UNREADABLE, writer_text(json_array_get(batch, i), "claim")))) {
+    for (size_t i = 0; code && err->reason.kind == REASON_UNREADABLE && i < json_array_size(batch); i++)
+        if (strncmp(err->reason.subject, writer_text(json_array_get(batch, i), "claim"),
+                    sizeof err->reason.subject - 1) == 0) {
             say_line(r, err->text);
             r->failure = *err;
             json_array_remove(batch, i);
@@ -289,7 +288,7 @@ static int run_applications(struct restoring *r, const json_t *answer, struct er
     int code = check_batches(*r, answer, err);
     if (!code && json_array_size(r->done) > 1 && !(r->options & OPTION_FORCE))
         code = check_room(*r, answer, err);
-    if (code && strstr(err->text, MIGRATION_APART)) {
+    if (code && err->reason.kind == REASON_APART) {
         say_line(r, TEXTF("warning: replicas are restored one host at a time, so scale them to 0 first: %s",
                           err->text));
         r->by_application = false;

@@ -48,7 +48,6 @@
 #include "protocol/wire/field.h"
 #include "protocol/wire/settings.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 #include "protocol/formation/record.h"
 
 #define LOOKING_NICE 10
@@ -202,12 +201,12 @@ static int run_settings(struct exec_ctx *ctx, const struct step *step, struct st
 
 static void say_back(void *ctx, const char *path)
 {
-    exec_say(ctx, "undo", -1, PHRASE_RESTORED "%s", path);
+    exec_say(ctx, STEP_PHASE_REVERTED, -1, "%s", path);
 }
 
 static void say_left(void *ctx, const char *path)
 {
-    exec_say(ctx, "undo", -1, PHRASE_KEPT "%s: it was modified since", path);
+    exec_say(ctx, STEP_PHASE_KEPT, -1, "%s: it was modified since", path);
 }
 
 static int run_undo(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
@@ -459,6 +458,7 @@ void worker_run(const struct executor_config *cfg, const struct step *step, int 
     if (result->code) {
         mem_copy_text(result->text, sizeof(result->text), err.text);
         mem_copy_text(result->hint, sizeof(result->hint), err.hint);
+        result->reason = err.reason;
     }
     if (step_family(step->kind) == STEP_FAMILY_HOST && result->host.have_facts)
         waive_minimums(&settings, &result->host.facts);

@@ -45,6 +45,7 @@ json_t *report_backups(const struct repository_status *status)
                                      status->error[0] ? location_hide(TEXTF("%s", status->error)) : NULL,
                                      "hint", status->hint[0] ? status->hint : NULL, "claims", claims),
                            writer_number(report, "made_s"));
+    json_object_set(all, "uploading", json_object_get(report, "uploading"));
     long long interval_s = writer_number(report, "interval_s");
     json_object_set_new(
         all, "overdue",
@@ -82,7 +83,7 @@ void report_backup_conditions(const struct node *node, struct conditions *list)
     if (*writer_text(r, "damage"))
         conditions_add(list, CLUSTER_CONDITION("repository-damaged", CONDITION_BACKUP, SEVERITY_ERROR),
                        REPOSITORY_DAMAGE_HINT, PHRASE_DAMAGED "%s", writer_text(r, "damage"));
-    if (status.error[0] && !(*writer_text(r, "damage") && strstr(status.error, PHRASE_DAMAGED)))
+    if (status.error[0] && !(*writer_text(r, "damage") && status.reason == REASON_DAMAGED))
         conditions_add(list, CLUSTER_CONDITION("backup-failed", CONDITION_BACKUP, SEVERITY_WARNING),
                        status.hint[0] ? status.hint : next, "the last backup to the repository failed: %s",
                        status.error);

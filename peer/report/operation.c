@@ -72,6 +72,8 @@ json_t *report_plan(const struct node *node, uint64_t now_ms)
                                      p->checked, "over", p->state == OPERATION_ENDED || p->stuck, "stalled",
                                      node_operation_idle_ms(node, now_ms) > operation_idle_limit_ms(p),
                                      "notes", p->notes, "data", data, "hosts", hosts));
+    json_object_update_new(plan,
+                           json_pack("{s:i, s:s}", "reason", p->reason.kind, "subject", p->reason.subject));
     return plan;
 }
 

@@ -171,10 +171,11 @@ static void add_facts(json_t *status, const struct node_status *s)
         json_array_append_new(hosts, id_or_null(&s->host[i]));
     json_object_set_new(status, "step", report_step(s));
     json_object_set_new(status, "facts",
-                        json_pack("{s:s, s:s, s:o, s:o, s:o, s:o}", "waiting", matter_word(s->waiting_for),
-                                  "error", matter_word(s->wrong), "hosts", hosts, "other_cluster",
-                                  report_record(s->other), "lost_address", text_or_null(s->lost_address),
-                                  "lost_interface", text_or_null(s->lost_interface)));
+                        json_pack("{s:s*, s:s, s:s, s:o, s:o, s:o, s:o}", "check", s->check, "waiting",
+                                  matter_word(s->waiting_for), "error", matter_word(s->wrong), "hosts", hosts,
+                                  "other_cluster", report_record(s->other), "lost_address",
+                                  text_or_null(s->lost_address), "lost_interface",
+                                  text_or_null(s->lost_interface)));
 }
 
 /* The time as text; null: none. */

@@ -35,6 +35,7 @@ static void fill_error(struct err *e, int code, const char *fmt, va_list ap)
 {
     e->code = code;
     e->hint[0] = '\0';
+    e->reason = (struct reason){0};
     vsnprintf(e->text, sizeof e->text, fmt, ap);
 }
 
@@ -86,6 +87,15 @@ int err_hint(struct err *e, const char *fmt, ...)
     va_start(ap, fmt);
     vsnprintf(e->hint, sizeof e->hint, fmt, ap);
     va_end(ap);
+    return e->code;
+}
+
+int err_reason(struct err *e, enum reason_kind kind, const char *subject)
+{
+    if (!e)
+        return KPEER_EIO;
+    e->reason.kind = kind;
+    snprintf(e->reason.subject, sizeof e->reason.subject, "%s", subject);
     return e->code;
 }
 

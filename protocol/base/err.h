@@ -32,10 +32,24 @@ enum kpeer_code {
 #define ERR_TEXT_BYTES 512
 #define ERR_HINT_BYTES 256
 
+/* Refines a code, for a caller that handles one failure. The numbers are sent and stored. */
+struct reason {
+    enum reason_kind {
+        REASON_NONE,
+        REASON_UNRESOLVED, /* the host name in `subject` */
+        REASON_DAMAGED,    /* the backup repository */
+        REASON_UNREADABLE, /* the backup of the claim in `subject` */
+        REASON_APART,      /* some claims cannot be restored together */
+        REASON_UPLOADING,  /* a claim's time for this backup is over */
+    } kind;
+    char subject[128];
+};
+
 struct err {
     int code;                  /* one of enum kpeer_code */
     char text[ERR_TEXT_BYTES]; /* what failed, on which host, why */
     char hint[ERR_HINT_BYTES]; /* the next thing to do; may be empty */
+    struct reason reason;
 };
 
 /* Sets code and text (printf style), clears the hint, returns `code`. `e` may be NULL. */
@@ -49,6 +63,8 @@ int err_wrap(struct err *e, const char *fmt, ...) __attribute__((format(printf, 
 
 /* Sets the hint; returns the code that is there. */
 int err_hint(struct err *e, const char *fmt, ...) __attribute__((format(printf, 2, 3), cold));
+
+int err_reason(struct err *e, enum reason_kind kind, const char *subject); /* likewise */
 
 /* The short word for a code ("timed-out"), never NULL. */
 const char *err_word(int code);

@@ -1,48 +1,53 @@
 /*
- * Phrases of kpeer's own messages that code also reads. Whoever writes or reads one uses its name, so both
- * change together. Anybody may include this file.
+ * The adapter for the messages of kpeer 0.4.0 and earlier, which have no struct reason. Those versions also
+ * search our messages for these phrases, so they must not change. No other file searches kpeer's messages.
  */
 #ifndef KPEER_PHRASES_H
 #define KPEER_PHRASES_H
 
-/* ---- written and read by the same program: these may be reworded ---- */
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
 
-/* The start of the progress lines that `kpeer preflight --undo` counts. */
-#define PHRASE_RESTORED "reverted "
-#define PHRASE_KEPT     "left unchanged "
+#include "protocol/base/err.h"
 
-/* The phase of a progress line that another program wrote. Only the log and `kpeer events` show it. */
-#define PHRASE_OUTPUT "output"
-
-/* Stands in the notes of a plan, where a dry run prints "would". */
-#define PHRASE_WILL " will "
-
-/* Follows a host name in a download error. */
-#define PHRASE_UNRESOLVED " does not resolve"
-
-/* ---- also sent by older agents or stored in the cluster: these must not change ---- */
-
-/* The start of a backup's error. */
-#define PHRASE_DAMAGED "the repository is damaged: "
-
-/* Follows a claim's name in a restore's error. */
-#define PHRASE_UNREADABLE " was not restored: "
-
-/* Follows a host's name when an operation does not start. With OPTION_SKIP, the hint has the second one,
- * unless the master is too old for that option. */
+#define PHRASE_DAMAGED     "the repository is damaged: "
+#define PHRASE_UNREADABLE  " was not restored: " /* follows the claim */
+#define PHRASE_APART       " cannot be restored together with "
 #define PHRASE_SILENT      " does not respond"
 #define PHRASE_UNSKIPPABLE "A master cannot be skipped"
+#define PHRASE_UPLOADING   "its upload continues with the next backup"
 
-/* The end of the hint for a blocked drain. */
-#define PHRASE_OR_FORCE "or repeat this command with --force to stop such pods anyway"
+static inline struct reason released_reason(const char *text)
+{
+    const char *end = strstr(text, PHRASE_UNREADABLE), *claim = end;
+    struct reason reason = {.kind = end                            ? REASON_UNREADABLE
+                                    : strstr(text, PHRASE_DAMAGED) ? REASON_DAMAGED
+                                    : strstr(text, PHRASE_APART)   ? REASON_APART
+                                                                   : REASON_NONE};
 
-/* In the annotations of a Service: "TCP port 80 is used by the host NAME". */
-#define PHRASE_USED_BY " is used by "
-#define PHRASE_HOST    "the host "
+    while (claim && claim > text && claim[-1] != ' ')
+        claim--;
+    if (end)
+        (void)snprintf(reason.subject, sizeof reason.subject, "%.*s", (int)(end - claim), claim);
+    return reason;
+}
 
-/* In the error of a claim whose time for this backup is over. */
-#define PHRASE_UPLOADING "its upload continues with the next backup"
+static inline bool released_is_uploading(const char *claim_error)
+{
+    return strstr(claim_error, PHRASE_UPLOADING) != NULL;
+}
 
-#define PHRASE_NO_MASTER "no host here can be the master"
+static inline bool released_cannot_skip(const struct err *refusal)
+{
+    return strstr(refusal->text, PHRASE_SILENT) && !strstr(refusal->hint, PHRASE_UNSKIPPABLE);
+}
+
+/* Where a hint goes on to say how to resume an upgrade; may be NULL. */
+static inline char *released_resume_hint(char *hint)
+{
+    char *quoted = strstr(hint, "; then: `sudo kpeer upgrade`");
+    return quoted ? quoted : strstr(hint, "; then: sudo kpeer upgrade"); /* from an older member */
+}
 
 #endif

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "protocol/base/address.h"
-#include "protocol/base/phrases.h"
 #include "protocol/base/wanted.h"
 #include "protocol/check/look.h"
 
@@ -250,8 +249,9 @@ static void look_for_a_master(struct look *l)
     const struct profile *p = look_at(l, best);
     uint16_t who = (uint16_t)best;
     check_add(l->list, FINDING_RED, PROBE_MASTER, &who, 1, NULL,
-              PHRASE_NO_MASTER ": that requires %d CPUs and %d MB; %s has %u and %u", CHECK_MASTER_CPUS,
-              CHECK_MASTER_MEMORY_MB, p->name, CHECK_AMOUNT(p->facts.cpus), CHECK_AMOUNT(p->facts.memory_mb));
+              "no host here can be the master: that requires %d CPUs and %d MB; %s has %u and %u",
+              CHECK_MASTER_CPUS, CHECK_MASTER_MEMORY_MB, p->name, CHECK_AMOUNT(p->facts.cpus),
+              CHECK_AMOUNT(p->facts.memory_mb));
 }
 
 void check_hosts(const struct check_host *host, size_t count, bool complete, struct check_list *list)

@@ -435,6 +435,7 @@ struct node_status {
     char hint[ERR_HINT_BYTES];
     enum matter waiting_for;
     enum matter wrong; /* what `error` is about */
+    const char *check; /* the probe that blocks the group; may be NULL */
     int code;          /* of a step that failed */
     size_t host_count; /* MATTER_QUORUM: who of the set is missing; MATTER_DEADLOCK: who is bound to it */
     struct peer_id host[STATUS_HOSTS_MAX];

@@ -1,5 +1,6 @@
 #include "protocol/node/operation_plan.h"
 
+#include "protocol/base/phrases.h"
 #include "protocol/wire/schema.h"
 
 #define FIELDS_MAX 64 /* a newer kpeer may append some */
@@ -68,16 +69,20 @@ static const struct schema_field plan_fields[] = {
     SCHEMA_FIELD(operation_plan, cluster, .schema = &host_schema),
     SCHEMA_LIST(operation_plan, host, host_count, .schema = &host_schema),
     SCHEMA_PACKED(operation_plan, data, data_bytes),
+    SCHEMA_FIELD(operation_plan, reason.kind),
+    SCHEMA_FIELD(operation_plan, reason.subject),
 };
 
 static const char *check_plan(void *value)
 {
-    const struct operation_plan *p = value;
+    struct operation_plan *p = value;
+    p->reason = p->reason.kind ? p->reason : released_reason(p->error);
     return p->notes_bytes < sizeof p->notes ? NULL : "its notes are too long";
 }
 
 const struct schema operation_plan_schema =
-    SCHEMA(operation_plan, plan_fields, .depth = 6, .finish = check_plan, .fields_max = FIELDS_MAX);
+    SCHEMA(operation_plan, plan_fields, .depth = 6, .finish = check_plan, .fields_min = 27,
+           .fields_max = FIELDS_MAX);
 
 const char *operation_name(enum operation_kind kind)
 {

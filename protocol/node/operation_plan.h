@@ -101,6 +101,7 @@ struct operation_plan {
     uint32_t current; /* the host that this round is about */
     int32_t code;     /* the first failure */
     char error[OPERATION_TEXT_BYTES], hint[ERR_HINT_BYTES];
+    struct reason reason;
     bool stuck; /* the cleanup is incomplete, and is retried in the background */
     char cleanup_error[OPERATION_TEXT_BYTES];
     char notes[4096]; /* lines for the user, from the checks */

@@ -13,7 +13,6 @@
 #define MIGRATION_BYTES       8192
 
 #define MIGRATION_PARTS_MAX 16
-#define MIGRATION_APART     " cannot be restored together with "
 
 /* The claims of one host in a restore. */
 struct migration_part {

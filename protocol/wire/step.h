@@ -228,6 +228,7 @@ struct step_result {
     int code;                  /* 0 or one of enum kpeer_code */
     char text[ERR_TEXT_BYTES]; /* on failure: what, why. BACKUP, UPGRADE_LOOK: else a warning */
     char hint[ERR_HINT_BYTES]; /* on failure: what to do next */
+    struct reason reason;
     uint32_t took_ms;
     struct finding findings[STEP_FINDINGS_MAX];
     size_t finding_count;      /* FIX, PREFLIGHT, VERIFY, HEALTH; also why another step refused to begin */
@@ -248,6 +249,11 @@ struct step_result {
 };
 
 /* Something worth showing while a step runs. */
+/* Phases that code acts on. */
+#define STEP_PHASE_OUTPUT   "output"   /* another program's line: only the log and `kpeer events` show it */
+#define STEP_PHASE_REVERTED "reverted" /* an undo counts these two */
+#define STEP_PHASE_KEPT     "left unchanged"
+
 struct step_progress {
     uint32_t id;
     enum step_kind kind;

@@ -16,7 +16,6 @@
 #include "peer/executor/base/patience.h"
 #include "peer/executor/formats/parse_net.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define APT_HELPER   "/usr/lib/apt/apt-helper" /* it is on no search path */
 #define SYNC_MS      10                        /* between two looks whether the disk has it all */
@@ -93,7 +92,7 @@ static void tell_output(void *ctx, bool is_stderr, const char *line)
 {
     (void)is_stderr;
     if (*line)
-        tell_line(ctx, PHRASE_OUTPUT, -1, line, strlen(line));
+        tell_line(ctx, STEP_PHASE_OUTPUT, -1, line, strlen(line));
 }
 
 void exec_say_document(struct exec_ctx *ctx, const char *what, const char *text)

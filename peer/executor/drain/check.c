@@ -38,6 +38,7 @@ int drain_view_read(struct exec_ctx *ctx, struct drain_view *view, struct err *e
                                 json_array(),
                                 json_array(),
                                 .moves_volumes = ctx->cfg->staging && ctx->cfg->staging->moves_volumes,
+                                .override_hint = ctx->cfg->staging ? ctx->cfg->staging->override_hint : NULL,
                                 .now = time(NULL)};
     int rc = api_list(ctx, API_RETRY, "/apis/policy/v1/poddisruptionbudgets", view->budgets, err);
 

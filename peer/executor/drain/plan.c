@@ -4,7 +4,6 @@
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/storage/volume_objects.h"
-#include "protocol/base/phrases.h"
 
 static bool reaches_volumes(const struct drain_view *view, const json_t *pod, const json_t *node)
 {
@@ -110,9 +109,12 @@ static bool find_own_volume(const struct drain_view *view, const json_t *pod, st
 
 int plan_advise(const struct drain_view *view, struct err *err)
 {
+    const char *otherwise = view->override_hint
+                                ? view->override_hint
+                                : "or repeat this command with --force to stop such pods anyway";
     const json_t *pod;
 
-    err_hint(err, "resolve that, " PHRASE_OR_FORCE);
+    err_hint(err, "resolve that, %s", otherwise);
     for (size_t i = 0; (pod = json_array_get(view->tied, i)) != NULL; i++) {
         struct budget_use use;
         struct volume v;
@@ -124,11 +126,12 @@ int plan_advise(const struct drain_view *view, struct err *err)
             continue;
         const json_t *node = find_own_volume(view, pod, &v) ? find_spare_node(*view, pod, &use) : NULL;
         if (node)
-            return err_hint(err, "move a replica: `sudo kpeer volumes move %s %s`; " PHRASE_OR_FORCE, v.claim,
-                            apps_name(node));
+            return err_hint(err, "move a replica: `sudo kpeer volumes move %s %s`; %s", v.claim,
+                            apps_name(node), otherwise);
         err_hint(err,
                  "no other host can take a replica within that budget: add one and move a replica there, "
-                 "relax the budget, " PHRASE_OR_FORCE);
+                 "relax the budget, %s",
+                 otherwise);
     }
     return err->code;
 }

@@ -15,6 +15,7 @@ struct drain_view {
     bool only_tied;     /* no other pod stops, and these may be on any Node */
     bool moves_volumes; /* kpeer's volumes leave the Node first */
     time_t now;
+    const char *override_hint; /* may be NULL */
 };
 
 bool rules_is_finished(const json_t *pod);

@@ -10,7 +10,6 @@
 #include "peer/executor/kube/last_words.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define QUERY_MS    15000
 #define PLACE_BYTES 160
@@ -66,7 +65,7 @@ static void tell_phase(void *arg, bool is_stderr, const char *line)
         if (strcmp(p->phase, "kubelet-start") == 0)
             kubelet_watch_started(&p->kubelet);
     }
-    exec_say(p->ctx, PHRASE_OUTPUT, p->percent, "%s", masked);
+    exec_say(p->ctx, STEP_PHASE_OUTPUT, p->percent, "%s", masked);
 }
 
 /* Whether kubeadm does nothing there but wait for the kubelet and what that starts. */

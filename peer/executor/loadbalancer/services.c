@@ -19,7 +19,6 @@
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/system/dial.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define ADDRESSES_MAX 16 /* more serve nobody, and each costs a rule on every host */
 #define REASON_BYTES  256
@@ -139,7 +138,7 @@ static int compare_claims(const void *a, const void *b)
 static void describe_use(char out[static REASON_BYTES], uint32_t port, const char *kind, const char *name,
                          const char *rest)
 {
-    snprintf(out, REASON_BYTES, "%s port %u" PHRASE_USED_BY "%s%.100s%.100s", services_protocol_of(port),
+    snprintf(out, REASON_BYTES, "%s port %u is used by %s%.100s%.100s", services_protocol_of(port),
              port & UINT16_MAX, kind, name, rest);
 }
 
@@ -200,7 +199,7 @@ static enum answer read_answer(const struct apps_node *node, const struct servic
     for (size_t i = 0; i < count_ports(s->item); i++) {
         uint32_t port = port_at(s->item, i, "port");
         if (apps_has_port(&report->used, port)) {
-            describe_use(reason, port, PHRASE_HOST, node->host.name, "");
+            describe_use(reason, port, "the host ", node->host.name, "");
             return ANSWER_USED;
         }
         if (!apps_has_port(&report->asked, port) && !apps_has_port(&report->asked, APPS_ALL_PORTS_LISTED))
@@ -218,11 +217,16 @@ static bool is_awaited(const struct apps_look *l, const struct service *s)
     return false;
 }
 
-/* The silence of a host does not lift a refusal that it has caused. */
+/* The silence of a host does not lift a refusal that it has caused. Released versions wrote the same note. */
 static bool was_refused_by(const struct service *s, const struct apps_node *node)
 {
-    const char *by = strstr(s->note, PHRASE_USED_BY PHRASE_HOST);
-    return !s->has[0] && by && strcmp(by + strlen(PHRASE_USED_BY PHRASE_HOST), node->host.name) == 0;
+    char reason[REASON_BYTES];
+    for (size_t i = 0; !s->has[0] && i < count_ports(s->item); i++) {
+        describe_use(reason, port_at(s->item, i, "port"), "the host ", node->host.name, "");
+        if (strcmp(s->note, TEXTF(SERVICES_REFUSED "%s", reason)) == 0)
+            return true;
+    }
+    return false;
 }
 
 static void refuse_service(struct service *s, const char *reason)
@@ -238,11 +242,13 @@ static void choose_addresses(const struct apps_look *l, struct service *s, bool 
 {
     char reason[REASON_BYTES], left_out[REASON_BYTES] = "";
     bool running = s->standing <= SERVICE_UNCHECKED && !s->pinned;
+    s->unconfirmed = true;
     for (const struct apps_node *node = l->node; node < l->node + count_hosts(l); node++) {
         bool listed = has_word(s->has, node->host.address);
         if (s->pinned && !listed)
             continue;
         enum answer answer = read_answer(node, s, reason);
+        s->unconfirmed &= answer != ANSWER_USED;
         if (answer == ANSWER_USED && !running) {
             refuse_service(s, reason);
             return;

@@ -38,7 +38,8 @@ struct service {
     bool decided;                     /* the following are set */
     char wanted[SERVICES_NOTE_BYTES]; /* the new note; "": none */
     char wanted_check[SERVICES_CHECK_BYTES];
-    bool gains; /* an address that it does not have yet */
+    bool gains;       /* an address that it does not have yet */
+    bool unconfirmed; /* if it lacks an address, then not because a port is in use */
 };
 
 /* Gives the hosts' addresses to the Services in l->items. */

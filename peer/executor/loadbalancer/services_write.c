@@ -6,7 +6,6 @@
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/loadbalancer/services.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define STATUS_PATH "/api/v1/namespaces/%s/services/%s/status"
 
@@ -62,7 +61,7 @@ void services_warn(struct exec_ctx *ctx, const json_t *item, const char *reason,
 
 static void report_port(struct exec_ctx *ctx, const struct service *s, const char *what, const char *why)
 {
-    create_event(ctx, s->item, strstr(why, PHRASE_USED_BY) ? "PortInUse" : "PortNotChecked", what, why);
+    create_event(ctx, s->item, s->unconfirmed ? "PortNotChecked" : "PortInUse", what, why);
 }
 
 static int write_service(struct exec_ctx *ctx, const struct service *s, struct err *err)

@@ -14,7 +14,6 @@
 #include "peer/executor/packages/query.h"
 #include "peer/executor/packages/sources.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define LOCK_WAIT_S  300
 #define FOLDER_MODE  0755 /* apt drops to a user of its own, who must get here */
@@ -239,7 +238,7 @@ static void on_apt_line(void *ctx, bool is_stderr, const char *line)
         exec_say(ctx, "packages", -1, "%s", line);
     } else if (apt_parse_status(line, &percent, &is_download, what, sizeof(what)) &&
                (percent < last || percent >= last + STEP_PERCENT)) {
-        exec_say(ctx, PHRASE_OUTPUT, percent, "%s", what);
+        exec_say(ctx, STEP_PHASE_OUTPUT, percent, "%s", what);
         last = percent;
     }
 }

@@ -7,7 +7,6 @@
 #include "peer/base/text.h"
 #include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 #include "protocol/base/wanted.h"
 
 #define FIELD_BYTES 256
@@ -425,7 +424,7 @@ static void name_removed(const char *text, char *out, size_t out_bytes)
 
 int apt_parse_failure(const char *errout, const char *what, struct err *err)
 {
-    char line[200];
+    char line[200], host[128] = "";
 
     for (size_t i = 0; i < COUNT_OF(causes); i++) {
         const char *at = line_with(errout, causes[i].words);
@@ -435,12 +434,14 @@ int apt_parse_failure(const char *errout, const char *what, struct err *err)
         clean_line(at, line, sizeof(line));
         if (strstr(causes[i].words, "resol")) {
             at = strchr(strstr(at, causes[i].words), '\'') + 1;
-            snprintf(line, sizeof(line), "%.*s" PHRASE_UNRESOLVED, (int)strcspn(at, "':\n"), at);
+            snprintf(host, sizeof(host), "%.*s", (int)strcspn(at, "':\n"), at);
+            snprintf(line, sizeof(line), "%s does not resolve", host);
         }
         if (strstr(causes[i].words, "to be removed"))
             name_removed(errout, line, sizeof(line));
         err_set(err, causes[i].code, "%s: %s", what, line);
         err_hint(err, "%s", causes[i].hint);
+        err_reason(err, host[0] ? REASON_UNRESOLVED : REASON_NONE, host);
         return causes[i].code;
     }
     clean_line(plain_cause(errout), line, sizeof(line));

@@ -12,7 +12,6 @@
 #include "peer/base/text.h"
 #include "peer/executor/packages/query.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define RECORD_MAX (16 * 1024 * 1024)
 #define MAKERS_MAX 3
@@ -222,7 +221,7 @@ int installed_clear(struct exec_ctx *ctx, struct err *err)
         else if (file_remove_tree(path, true, &why))
             exec_say(ctx, "undo", -1, "%s", why.text);
         if (!why.code && lstat(path, &st) == 0)
-            exec_say(ctx, "undo", -1, PHRASE_KEPT "what a user added to %s", name);
+            exec_say(ctx, STEP_PHASE_KEPT, -1, "what a user added to %s", name);
     }
     return code;
 }

@@ -9,7 +9,6 @@
 #include "peer/executor/packages/installed.h"
 #include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define FILE_NAME "last-failure"
 #define FILE_MAX  4096
@@ -35,21 +34,17 @@ void last_failure_read(const struct exec_ctx *ctx, char *text, size_t text_bytes
 
 void last_failure_explain(const struct exec_ctx *ctx, struct err *e)
 {
-    char name[128];
-    char *end = strstr(e->text, PHRASE_UNRESOLVED), *at = end;
+    const char *name = TEXTF("%s", e->reason.subject);
 
-    while (at && at > e->text && at[-1] != ' ')
-        at--;
-    if (!end)
+    if (e->reason.kind != REASON_UNRESOLVED)
         return;
-    snprintf(name, sizeof(name), "%.*s", (int)(end - at), at);
     if (exec_has_default_route(ctx)) {
-        err_set(e, e->code, "cannot download packages: %s" PHRASE_UNRESOLVED, name);
+        err_set(e, e->code, "cannot download packages: %s does not resolve", name);
         err_hint(e, "check this host's DNS, or set packages.mirror or packages.folder; " HINT_SET_PROXY);
         return;
     }
-    err_set(e, e->code,
-            "cannot download packages: this host has no internet access (%s" PHRASE_UNRESOLVED ")", name);
+    err_set(e, e->code, "cannot download packages: this host has no internet access (%s does not resolve)",
+            name);
     err_hint(e, "give it a second network interface that has one, or set packages.mirror or "
                 "packages.folder; " HINT_SET_PROXY);
 }

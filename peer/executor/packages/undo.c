@@ -12,7 +12,6 @@
 #include "peer/executor/packages/repair.h"
 #include "peer/executor/packages/apt_folder.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define UNHOLD_MS 330000
 
@@ -90,7 +89,7 @@ static int spare_needed(struct apt_folder *apt, struct names *names, struct err 
             code = takes_others(apt, &one, names, other, &needed, err);
             if (code || !needed)
                 continue;
-            exec_say(apt->ctx, "undo", -1, PHRASE_KEPT "package %s: %s needs it", names->of[i], other);
+            exec_say(apt->ctx, STEP_PHASE_KEPT, -1, "package %s: %s needs it", names->of[i], other);
             drop_name(names, i);
             again = true;
         }

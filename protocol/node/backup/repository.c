@@ -9,6 +9,7 @@ static const struct schema_field status_fields[] = {
     SCHEMA_FIELD(repository_status, error),
     SCHEMA_FIELD(repository_status, hint),
     SCHEMA_FIELD(repository_status, verdict),
+    SCHEMA_FIELD(repository_status, reason),
 };
 static const struct schema status_schema =
     SCHEMA(repository_status, status_fields, .fields_min = 4, .fields_max = 16);
@@ -22,6 +23,7 @@ void repository_load(struct node *n, const struct stored *s)
     r->status = (struct repository_status){0};
     if (r->stored)
         (void)schema_decode(&status_schema, r->stored, r->stored_bytes, &r->status, NULL);
+    r->status.reason = r->status.reason ? r->status.reason : released_reason(r->status.error).kind;
 }
 
 struct repository_status node_repository(const struct node *n)
@@ -42,7 +44,8 @@ static bool update_status(struct repository_status *s, const struct operation_pl
     }
     if (has_verdict || (has_report && !s->report))
         mem_clip_text(s->verdict, sizeof s->verdict, p->notes);
-    if (p->kind == OPERATION_BACKUP || (has_verdict && strstr(s->error, PHRASE_DAMAGED))) {
+    if (p->kind == OPERATION_BACKUP || (has_verdict && s->reason == REASON_DAMAGED)) {
+        s->reason = p->reason.kind;
         memcpy(s->error, p->error, sizeof s->error);
         memcpy(s->hint, p->hint, sizeof s->hint);
     }

@@ -16,8 +16,9 @@ struct repository_status {
     const uint8_t *report; /* JSON, of the last backup that was completed; NULL: none */
     size_t report_bytes;
     char error[OPERATION_TEXT_BYTES], hint[ERR_HINT_BYTES]; /* of the last attempt */
-    char verdict[ERR_TEXT_BYTES];                           /* JSON, of the last verification */
-    bool configured;                                        /* on this host */
+    enum reason_kind reason;
+    char verdict[ERR_TEXT_BYTES]; /* JSON, of the last verification */
+    bool configured;              /* on this host */
 };
 
 /* A status that cannot be read is dropped: the next backup replaces it. */

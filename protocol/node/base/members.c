@@ -1,6 +1,5 @@
 #include <sodium.h>
 #include <string.h>
-#include <stdlib.h>
 
 #include "protocol/wire/field.h"
 #include "protocol/check/check.h"

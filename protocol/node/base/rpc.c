@@ -1,5 +1,6 @@
 #include "protocol/node/base/rpc.h"
 
+#include <sodium.h>
 #include <stdio.h>
 
 #include "protocol/node/base/state.h"
@@ -10,8 +11,10 @@ static const struct schema_field reply_fields[] = {
     SCHEMA_FIELD(rpc_reply, text),
     SCHEMA_FIELD(rpc_reply, hint),
     SCHEMA_BLOB(rpc_reply, blob, blob_bytes, RPC_BLOB_MAX, .optional = true),
+    SCHEMA_FIELD(rpc_reply, reason.kind),
+    SCHEMA_FIELD(rpc_reply, reason.subject),
 };
-static const struct schema reply_schema = SCHEMA(rpc_reply, reply_fields, .fields_max = 32);
+static const struct schema reply_schema = SCHEMA(rpc_reply, reply_fields, .fields_min = 5, .fields_max = 32);
 
 struct rpc_reply rpc_progress(const char *text)
 {
@@ -42,10 +45,15 @@ static void post_value(struct node *n, const struct member *to, enum message typ
                        uint64_t number, const struct schema *schema, const void *value)
 {
     struct pack_writer w;
+    struct schema used = *schema; /* without later additions, if the first of them is zero */
+    size_t least = used.fields_min > 0 ? (size_t)used.fields_min : 0;
+    if (used.fields_min &&
+        sodium_is_zero((const uint8_t *)value + used.field[least].at.offset, used.field[least].at.size))
+        used.count = least;
     net_begin(n, &w, type, 3);
     pack_put_uint(&w, kind);
     pack_put_uint(&w, number);
-    schema_put(&w, schema, value);
+    schema_put(&w, &used, value);
     net_post(n, &w, to);
 }
 

@@ -69,6 +69,7 @@ struct rpc_reply {
     char hint[ERR_HINT_BYTES];
     const uint8_t *blob;
     size_t blob_bytes;
+    struct reason reason;
 };
 
 /* The earliest agents drop messages that they do not know. A call that is ignored this long is one of those.

@@ -1,7 +1,4 @@
-#include <stdlib.h>
-#include <string.h>
 
-#include "protocol/base/fault.h"
 #include "protocol/node/base/state.h"
 
 #define SNAPSHOT_MAX (4 * 1024 * 1024)

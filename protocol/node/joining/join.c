@@ -26,6 +26,7 @@ static bool work_block(struct node *n, const struct check_fault *fault, bool gre
         return false;
     memcpy(n->work->blocked, fault->text, sizeof n->work->blocked);
     memcpy(n->work->blocked_hint, fault->hint, sizeof n->work->blocked_hint);
+    memcpy(n->work->blocked_check, fault->check, sizeof n->work->blocked_check);
     if (!green) {
         struct action *a = out_event(n, EVENT_BLOCKED, NULL);
         out_text(a, "%s", fault->text);

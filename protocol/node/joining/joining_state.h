@@ -100,7 +100,7 @@ struct work {
     char hint[ERR_HINT_BYTES];
     uint32_t group_digest; /* a host with another facts.config_digest does not create the cluster */
     char blocked[256];     /* what the group's check found */
-    char blocked_hint[ERR_HINT_BYTES];
+    char blocked_hint[ERR_HINT_BYTES], blocked_check[16];
     size_t blocked_count; /* whom that concerns */
     struct peer_id blocked_host[STATUS_HOSTS_MAX];
 

@@ -246,6 +246,7 @@ void work_show(const struct node *n, struct node_status *out)
 
 void work_show_blocked(const struct node *n, struct node_status *out)
 {
+    out->check = n->work->blocked[0] ? n->work->blocked_check : NULL;
     if (n->work->blocked[0])
         status_error(out, MATTER_CHECK, n->work->blocked_hint, "%s", n->work->blocked);
 }

@@ -1,9 +1,7 @@
-#include <stdio.h>
 #include <string.h>
 
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 #include "protocol/base/wake.h"
 #include "protocol/check/check.h"
 #include "protocol/node/base/note.h"
@@ -203,7 +201,7 @@ void work_progress(struct node *n, const struct step_progress *p, const char *te
     char now[sizeof w->step_line] = "";
     if (p->id != w->main_step)
         return;
-    bool is_output = strcmp(p->phase, PHRASE_OUTPUT) == 0; /* it only shows where the step stalls */
+    bool is_output = strcmp(p->phase, STEP_PHASE_OUTPUT) == 0; /* it only shows where the step stalls */
     if (!is_output && p->line[0])
         mem_clip_text(w->missing, sizeof w->missing, p->line);
     mem_clip_text(now, sizeof now, is_output ? p->line : text);

@@ -1,11 +1,8 @@
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 #include "protocol/node/main/main_state.h"
 
 void node_config_default(struct node_config *cfg)
@@ -241,7 +238,7 @@ static void take_progress(struct node *n, const struct step_progress *p)
     if (run->kind != STEP_APPS_WATCH) /* that one tells of the cluster, not of itself */
         out_progress(n, step_word(run->kind), text)->took_ms = (uint32_t)(n->now_ms - run->started_ms);
     work_progress(n, p, text);
-    if (run->by->progress && strcmp(p->phase, PHRASE_OUTPUT) != 0)
+    if (run->by->progress && strcmp(p->phase, STEP_PHASE_OUTPUT) != 0)
         run->by->progress(n, p->id, text);
 }
 

@@ -4,7 +4,6 @@
  */
 #include <string.h>
 
-#include "protocol/base/mem.h"
 #include "protocol/node/membership/membership_state.h"
 #include "protocol/wire/schema.h"
 

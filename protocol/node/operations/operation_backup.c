@@ -95,6 +95,7 @@ static int keep_verdict(const struct step_context *c, const struct rpc_reply *re
     if (reply->code || !reply->text[0])
         return reply->code;
     err_set(err, KPEER_EIO, PHRASE_DAMAGED "%s", reply->text);
+    err_reason(err, REASON_DAMAGED, "");
     return err_hint(err, REPOSITORY_DAMAGE_HINT);
 }
 

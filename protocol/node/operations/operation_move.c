@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "protocol/node/operations/operations_state.h"
+#include "protocol/base/phrases.h"
 #include "protocol/wire/migration.h"
 
 #define TIMEOUT_MS 300000
@@ -193,9 +194,11 @@ static int choose_restoring_hosts(const struct step_context *c, const struct rpc
     }
     c->plan->data_bytes = schema_encode_into(&migration_schema, &m, c->plan->data, sizeof c->plan->data);
     const struct operation_host *older = m.more_count ? find_lacking(c, CAN_RESTORE_PARTS) : NULL;
-    return older ? err_set(err, KPEER_EVERSION,
-                           "the claims of %s" MIGRATION_APART "others: it has an older kpeer", older->name)
-                 : 0;
+    if (!older)
+        return 0;
+    err_set(err, KPEER_EVERSION, "the claims of %s" PHRASE_APART "others: it has an older kpeer",
+            older->name);
+    return err_reason(err, REASON_APART, "");
 }
 
 static const struct operation_step restore_steps[] = {

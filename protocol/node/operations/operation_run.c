@@ -1,7 +1,7 @@
 /* The driver: it stores the next step, sends that step's tasks once the plan is committed, and waits. */
-#include <stdio.h>
 
 #include "protocol/base/fault.h"
+#include "protocol/base/phrases.h"
 #include "protocol/node/operations/operations_state.h"
 
 #define TAKEOVER_MS     3000 /* for members other than the masters to report a newer plan */
@@ -219,6 +219,7 @@ static void finish_task(struct node *n, const struct operation_step *s, struct o
     if (reply->code) {
         err_set(&err, reply->code, "%s: %s", h->name[0] ? h->name : n->acting.name, reply->text);
         err_hint(&err, "%s", reply->hint);
+        err.reason = reply->reason.kind ? reply->reason : released_reason(reply->text);
     }
     bool in_time = n->now_ms < n->operation->step_ms + p->timeout_ms;
     bool interrupted = reply->code == KPEER_ECANCELED; /* its agent stopped, or lost its lease */
@@ -231,6 +232,8 @@ static void finish_task(struct node *n, const struct operation_step *s, struct o
         return;
     h->pending = false;
     rc = rc == OPERATION_AGAIN ? err.code : rc;
+    if (rc && !p->code && p->state != OPERATION_CLEANING)
+        p->reason = err.reason;
     if (rc == 0) {
         record_success(n, s, h);
     } else if (p->state == OPERATION_CLEANING) {

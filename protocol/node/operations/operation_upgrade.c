@@ -4,6 +4,7 @@
 
 #include "protocol/base/wanted.h"
 #include "protocol/check/upgrade.h"
+#include "protocol/base/phrases.h"
 #include "protocol/node/operations/operations_state.h"
 
 #define WAIT_MS 600000
@@ -219,8 +220,8 @@ static void advise_resuming(const struct step_context *c)
 {
     struct operation_plan *p = c->plan;
     char first[ERR_HINT_BYTES - STEP_VERSION_BYTES - 80];
-    char *resume = strstr(p->hint, "; then: `sudo kpeer upgrade`");
-    if (resume || (resume = strstr(p->hint, "; then: sudo kpeer upgrade"))) /* from an older member */
+    char *resume = released_resume_hint(p->hint);
+    if (resume)
         *resume = '\0';
     if (!p->code || p->code == KPEER_ECANCELED)
         return;

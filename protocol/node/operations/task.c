@@ -251,8 +251,9 @@ static void task_result(struct node *n, const struct running *run, const struct 
         o->repeats_check = true;
         health_retry(n);
     }
-    set_result(n, run->id == o->parked_task.step ? &o->parked_task : &o->task,
-               rpc_done(r->code, r->text, r->hint), r->blob, r->blob_bytes);
+    struct rpc_reply reply = rpc_done(r->code, r->text, r->hint);
+    reply.reason = r->reason;
+    set_result(n, run->id == o->parked_task.step ? &o->parked_task : &o->task, reply, r->blob, r->blob_bytes);
     send_reply(n);
 }
 

@@ -328,7 +328,7 @@ def test_what_others_need_stays(trial):
     assert_installed(host, fix(host), PACKAGE)
     host.sh("apt-get update && apt-get -y --no-install-recommends install docker.io").expect(0)
     done = undo(host)
-    assert "left unchanged package containerd" in done.out + done.err, done
+    assert "left unchanged: package containerd" in done.out + done.err, done
     assert not versions(host)
     host.sh("dpkg -s containerd runc docker.io iptables && ! dpkg -s socat && ! dpkg --audit | grep .").expect(0)
 

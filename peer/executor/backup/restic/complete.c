@@ -17,6 +17,7 @@
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/node/node_name.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/phrases.h"
 
 #define FRESH_S 900 /* an older backup of the cluster does not name the volumes' */
 
@@ -77,6 +78,9 @@ size_t catalog_add_results(json_t *claims, const char *results, uint64_t made_s)
         json_t *error = json_sprintf("%s: %.*s", host, (int)strcspn(line, "\n"), line);
         json_object_set_new(claim, "error", error ? error : json_string(host));
         json_object_set(claim, "uploading", json_object_get(own, "uploading"));
+        if (yamljson_number(own, "reason") == REASON_UPLOADING ||
+            released_is_uploading(yamljson_text(own, "error")))
+            json_object_set_new(claim, "continues", json_true());
         lacking++;
     }
     return lacking;
@@ -214,7 +218,8 @@ static int report_claims(const json_t *settings, const json_t *claims, uint64_t 
 {
     json_t *rows = json_array();
     json_auto_t *report =
-        json_pack("{s:s*,s:s,s:I,s:I,s:b,s:o}", "warning", settings_warning(settings), "location",
+        json_pack("{s:b,s:s*,s:s,s:I,s:I,s:b,s:o}", "uploading", catalog_count(claims, "continues") > 0,
+                  "warning", settings_warning(settings), "location",
                   location_hide(TEXTF("%s", yamljson_text(settings, "location"))), "made_s",
                   (json_int_t)made_s, "interval_s", (json_int_t)interval_ms / 1000, "password_shown",
                   json_is_true(json_object_get(settings, "shown")), "claims", rows);

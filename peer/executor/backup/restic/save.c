@@ -420,6 +420,8 @@ static void store_claims(struct exec_ctx *ctx, const json_t *order, json_t *clai
         for (size_t i = 0; failure && i < g.count; i++) {
             const json_t *claim = json_array_get(members, i);
             report_failure(results, claim, why.text, upload_load(ctx, order, claim).unfinished);
+            json_object_set_new(json_object_get(results, yamljson_text(claim, "id")), "reason",
+                                json_integer(why.reason.kind));
         }
     }
 }

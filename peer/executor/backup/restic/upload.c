@@ -96,8 +96,9 @@ static int watch_time(void *arg, uint64_t written_bytes, struct err *err)
     if (!run->unmounted && (late_ms || run->sending_ms >= run->part_ms))
         run->unmounted = umount2(run->view, MNT_DETACH) == 0;
     run->call->lacks_files |= run->unmounted;
-    return late_ms > OVERTIME_MS && run->sending_ms > INDEXED_MS
-               ? err_set(err, KPEER_ETIMEOUT, PHRASE_UPLOADING)
+    return late_ms > OVERTIME_MS && run->sending_ms > INDEXED_MS &&
+                   err_set(err, KPEER_ETIMEOUT, PHRASE_UPLOADING)
+               ? err_reason(err, REASON_UPLOADING, "")
                : 0;
 }
 
@@ -122,8 +123,9 @@ static int record_checkpoint(struct upload *u, const json_t *summary, uint64_t t
 
     u->needed_ms = bytes <= u->checkpoint_bytes ? 2 * (json_int_t)took_ms : 0;
     u->checkpoint_bytes = MAX(bytes, u->checkpoint_bytes);
-    return err_set(err, KPEER_ETIMEOUT, PHRASE_UPLOADING "; %s of %s is stored", TEXT_SIZE(bytes),
-                   TEXT_SIZE(MAX(u->disk_bytes, (uint64_t)bytes)));
+    err_set(err, KPEER_ETIMEOUT, PHRASE_UPLOADING "; %s of %s is stored", TEXT_SIZE(bytes),
+            TEXT_SIZE(MAX(u->disk_bytes, (uint64_t)bytes)));
+    return err_reason(err, REASON_UPLOADING, "");
 }
 
 int upload_run(struct upload *u, const struct upload_request *request, json_t **summary, struct err *err)

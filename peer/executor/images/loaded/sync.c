@@ -10,7 +10,6 @@
 #include "peer/executor/images/loaded/loaded.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 #include "protocol/check/probe.h"
 
 #define STATE_FILE(ctx) BLOBS_ROOT(ctx, "state.json")
@@ -159,7 +158,7 @@ static void report_progress(void *arg, const struct step_progress *p)
 
     if (s->outer.progress)
         s->outer.progress(s->outer.progress_arg, p);
-    if (strcmp(p->phase, PHRASE_OUTPUT) == 0 ||
+    if (strcmp(p->phase, STEP_PHASE_OUTPUT) == 0 ||
         (strcmp(p->phase, "download") == 0 && clock_ms() < s->progress_ms))
         return;
     s->progress_ms = clock_ms() + PROGRESS_MS;

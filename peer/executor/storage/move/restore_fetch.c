@@ -100,7 +100,9 @@ int restore_fetch_volume(struct exec_ctx *ctx, const json_t *order, const json_t
                         keeps_holes ? "" : "; sparse files need restic 0.15 or later");
     bool is_partial = code != KPEER_ECANCELED && res.errout && strstr(res.errout, UNREADABLE) &&
                       strstr(res.errout, "There were");
-    return is_partial ? keep_salvaged(ctx, partial, claim, res.errout, err) : code;
+    return is_partial && keep_salvaged(ctx, partial, claim, res.errout, err)
+               ? err_reason(err, REASON_UNREADABLE, claim)
+               : code;
 }
 
 int restore_fetch(struct migrate_task *t, struct err *err)

@@ -185,6 +185,16 @@ static void test_the_bytes_of_replies(void **state)
         }
 }
 
+static void test_the_bytes_of_optional_fields(void **state)
+{
+    send_call(*state, CALLER, NEWER, &(struct rpc){NUMBER, RPC_BACKUP, .plan = 9});
+    assert_string_equal(seen.sent, "210e079109");
+    send_reply(*state, NEWER, CALLER, RPC_BACKUP,
+               &(struct rpc_reply){true, .reason = {REASON_UNREADABLE, "c"}});
+    assert_string_equal(seen.sent, "220e0797c300a0a0c003a163");
+    assert_true(seen.rpc.plan == 9 && seen.reply.reason.kind == REASON_UNREADABLE);
+}
+
 static void test_an_unknown_kind_is_answered(void **state)
 {
     methods[NEWER][RPC_BACKUP].serve = NULL;
@@ -263,6 +273,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         IN_CLUSTER(test_the_bytes_of_calls),
         IN_CLUSTER(test_the_bytes_of_replies),
+        IN_CLUSTER(test_the_bytes_of_optional_fields),
         IN_CLUSTER(test_an_unknown_kind_is_answered),
         IN_CLUSTER(test_a_call_without_a_released_form_fails_at_once),
         IN_CLUSTER(test_only_an_older_member_is_judged_by_its_silence),

@@ -10,7 +10,6 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "protocol/base/phrases.h"
 #include "protocol/node/base/state.h"
 #include "protocol/node/joining/joining_state.h"
 #include "tests/unit/node_world.h"
@@ -382,7 +381,7 @@ static void test_what_a_step_waits_for(void **state)
     struct step_progress p = {.id = w->slow_step, .kind = STEP_INIT, .line = "waiting: etcd", .percent = -1};
     world_feed(w, 0, &(struct node_event){.kind = EV_STEP_PROGRESS, .progress = &p});
     assert_string_equal(status_of(w, 0).waiting, "kubeadm-init on this host: waiting: etcd");
-    p = (struct step_progress){w->slow_step, STEP_INIT, PHRASE_OUTPUT, "[certs] Generating", -1};
+    p = (struct step_progress){w->slow_step, STEP_INIT, STEP_PHASE_OUTPUT, "[certs] Generating", -1};
     world_feed(w, 0, &(struct node_event){.kind = EV_STEP_PROGRESS, .progress = &p});
     assert_string_equal(status_of(w, 0).waiting, "kubeadm-init on this host: waiting: etcd");
     world_free(w);
