@@ -92,7 +92,7 @@ def ready_at(lab, end):
 
 
 def reference(lab, *options):
-    words = [TESTS / "lab/full/reference", "--name", lab.name, *options, str(HOSTS)]
+    words = [TESTS / "lab/full/reference", "--name", lab.name, *options, str(len(lab.hosts))]
     done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=SECONDS * SLACK)
     if done.returncode:
         raise AssertionError(f"reference {' '.join(options)}: {done.stdout[-1000:]}{done.stderr[-2000:]}")
