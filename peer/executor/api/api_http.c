@@ -18,7 +18,8 @@
 /* Not this host's address: where that is the cluster's endpoint, it may lead to another master (way.h). */
 #define OWN_SERVER "127.0.0.1:6443"
 
-static int send_to(const char *endpoint, struct web_request request, struct web_answer *out, struct err *err)
+static int send_to(const char *endpoint, const char *session, struct web_request request,
+                   struct web_answer *out, struct err *err)
 {
     char address[STEP_ADDRESS_BYTES];
     struct address where;
@@ -30,8 +31,7 @@ static int send_to(const char *endpoint, struct web_request request, struct web_
         return code;
     address_text(&where, address);
     request.address = request.address ? request.address : address;
-    cleanup_fd int fd = web_connect(address, port);
-    return fd < 0 ? err_set(err, KPEER_EIO, "%s", strerror(-fd)) : web_ask(fd, &request, out, err);
+    return web_send(address, port, session, &request, out, err);
 }
 
 /* The cluster, context or user with this name; without a name, the first one. */
@@ -104,7 +104,9 @@ int api_exchange(const struct exec_ctx *ctx, bool as_kubelet, struct web_request
         !(copy_pem(admin, "user", "client-certificate", own) && copy_pem(admin, "user", "client-key", own)))
         return err_set(err, KPEER_EINVAL, "cannot read the client certificate in %s", path);
     server = request.address ? OWN_SERVER : server;
-    int code = send_to(server, request, out, err);
+    /* The periodic steps are short, and change neither certificates nor servers. */
+    bool reuses = ctx->kind == STEP_HEALTH || ctx->kind == STEP_APPS;
+    int code = send_to(server, !reuses ? NULL : path ? "admin" : "kubelet", request, out, err);
     if (code)
         err_wrap(err, "the API server at %s does not answer", server);
     return code;
@@ -146,6 +148,6 @@ int api_check_socket(const struct exec_ctx *ctx, int fd, const char *address, st
 
 int api_get_cluster_info(const char *endpoint, struct web_answer *out, struct err *err)
 {
-    return send_to(endpoint, (struct web_request){.path = CLUSTER_INFO, .client = &(struct web_client){0}},
-                   out, err);
+    return send_to(endpoint, NULL,
+                   (struct web_request){.path = CLUSTER_INFO, .client = &(struct web_client){0}}, out, err);
 }

@@ -1,11 +1,13 @@
 #include "peer/executor/base/web.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <errno.h>
 #include <limits.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,11 +21,13 @@
 
 #define ANSWER_MAX  ((size_t)8 * 1024 * 1024)
 #define RETRY_MAX_S 60
+#define SESSIONS    4
 #define PART_BYTES  16384 /* a TLS record */
 
 struct link {
     int fd;
-    SSL *ssl; /* NULL: without TLS */
+    SSL *ssl;          /* NULL: without TLS */
+    char session[128]; /* empty: it is closed after this response */
 };
 
 static void limit_waiting(int fd, uint32_t ms)
@@ -98,28 +102,49 @@ static size_t announced_bytes(const char *text)
     return length < 0 ? 0 : (size_t)(strstr(text, "\r\n\r\n") + 4 - text + length);
 }
 
-/* Reads up to the announced length, or else until the server closes the connection, as HTTP/1.0 has it. */
+/* Moves the complete chunks (RFC 9112, section 7.1) from text[*next] on to text[*end]. True: that was the
+ * last one. */
+static bool join_chunks(char *text, size_t n, size_t *next, size_t *end)
+{
+    for (const char *line_end;
+         isxdigit((unsigned char)text[*next]) && (line_end = strchr(text + *next, '\n'));) {
+        size_t size = strtoul(text + *next, NULL, 16), data = (size_t)(line_end + 1 - text);
+        if (size > ANSWER_MAX || data + size + 2 > n)
+            break;
+        if (size == 0)
+            return true;
+        memmove(text + *end, text + data, size);
+        *end += size;
+        *next = data + size + 2;
+    }
+    return false;
+}
+
+/* Reads up to the announced length or the last chunk, or else until the server closes the connection. */
 static int read_whole(const struct link *l, char text[static ANSWER_MAX + 1], size_t *bytes, struct err *err)
 {
-    size_t n = 0, whole = 0;
+    size_t n = 0, whole = 0, chunk = 0, joined = 0;
 
     while (!whole || n < whole) {
         if (n == ANSWER_MAX)
             return err_set(err, KPEER_ELIMIT, "the response is longer than %zu bytes", ANSWER_MAX);
         ssize_t got = read_some(l, text + n, ANSWER_MAX - n);
-        if (got == 0 && !whole)
+        if (got == 0 && !whole && !chunk)
             break;
         if (got <= 0)
             return err_set(err, KPEER_EIO, "%s", n ? "the response is incomplete" : "no answer");
         n += (size_t)got;
         text[n] = 0;
-        whole = announced_bytes(text);
+        if (!chunk && read_header(text, "Transfer-Encoding: chunked", 0) == 0)
+            chunk = joined = (size_t)(strstr(text, "\r\n\r\n") + 4 - text);
+        whole = !chunk ? announced_bytes(text) : join_chunks(text, n, &chunk, &joined) ? joined : 0;
     }
     *bytes = whole ? whole : n;
+    explicit_bzero(text + *bytes, n - *bytes);
     return 0;
 }
 
-static int read_answer(const struct link *l, struct web_answer *out, struct err *err)
+static int read_answer(struct link *l, struct web_answer *out, struct err *err)
 {
     cleanup_free char *text = malloc(ANSWER_MAX + 1);
     size_t n = 0;
@@ -135,6 +160,8 @@ static int read_answer(const struct link *l, struct web_answer *out, struct err 
     body = strstr(text, "\r\n\r\n");
     if (!body || sscanf(text, "HTTP/1.%*1[01] %3d", &out->status) != 1)
         return err_set(err, KPEER_EIO, "no answer");
+    if (!text_after(text, "HTTP/1.1") || read_header(text, "Connection: close", 0) == 0)
+        l->session[0] = 0;
     long wait_s = read_header(text, "Retry-After:", RETRY_MAX_S);
     out->retry_after_ms = wait_s > 0 ? (uint32_t)wait_s * 1000 : 0;
     body += 4;
@@ -177,8 +204,7 @@ static int follow_answer(const struct link *l, const struct web_request *r, stru
     return 0;
 }
 
-static int ask_path(const struct link *l, const struct web_request *r, struct web_answer *out,
-                    struct err *err)
+static int ask_path(struct link *l, const struct web_request *r, struct web_answer *out, struct err *err)
 {
     char head[2 * PATH_MAX + 512], content[128] = "";
 
@@ -188,8 +214,8 @@ static int ask_path(const struct link *l, const struct web_request *r, struct we
         snprintf(content, sizeof(content), "Content-Type: %s\r\nContent-Length: %zu\r\n", r->media_type,
                  strlen(r->body));
     const char *usual = TEXTF("Host: %s\r\nAccept: application/json\r\nUser-Agent: kpeer\r\n", r->address);
-    snprintf(head, sizeof(head), "%s %s HTTP/1.0\r\n%.4096s%s\r\n", r->method ? r->method : "GET", r->path,
-             r->headers ? r->headers : usual, content);
+    snprintf(head, sizeof(head), "%s %s HTTP/1.%d\r\n%.4096s%s\r\n", r->method ? r->method : "GET", r->path,
+             l->session[0] != 0, r->headers ? r->headers : usual, content);
     if (!send_all(l, head) || (r->body && !send_all(l, r->body)))
         return err_set(err, KPEER_EIO, "the connection broke");
     return r->follow ? follow_answer(l, r, out, err) : read_answer(l, out, err);
@@ -220,22 +246,18 @@ static bool is_set_up(SSL_CTX *tls, const struct web_client *client)
            SSL_CTX_use_PrivateKey_file(tls, key_file, SSL_FILETYPE_PEM) == 1;
 }
 
-static int ask_by_tls(int fd, const struct web_request *r, struct web_answer *out, struct err *err)
+static int start_tls(struct link *l, const struct web_request *r, struct err *err)
 {
     const struct web_client *client = r->client;
     SSL_CTX *tls = SSL_CTX_new(TLS_client_method());
-    SSL *ssl = is_set_up(tls, client) ? SSL_new(tls) : NULL;
-    int code;
+    SSL *ssl = l->ssl = is_set_up(tls, client) ? SSL_new(tls) : NULL;
 
     if (ssl)
         SSL_set_verify(ssl, client->ca ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, NULL);
-    if (ssl && SSL_set1_host(ssl, r->address) == 1 && SSL_set_fd(ssl, fd) == 1 && SSL_connect(ssl) == 1)
-        code = ask_path(&(struct link){fd, ssl}, r, out, err);
-    else
-        code = fail_tls(ssl, err);
-    SSL_free(ssl);
     SSL_CTX_free(tls);
-    return code;
+    return ssl && SSL_set1_host(ssl, r->address) == 1 && SSL_set_fd(ssl, l->fd) == 1 && SSL_connect(ssl) == 1
+               ? 0
+               : fail_tls(ssl, err);
 }
 
 void web_prepare(void)
@@ -245,23 +267,69 @@ void web_prepare(void)
     kept = kept ? kept : SSL_CTX_new(TLS_client_method());
 }
 
+static int ask_link(struct link *l, const struct web_request *request, struct web_answer *out,
+                    struct err *err)
+{
+    limit_waiting(l->fd, request->timeout_ms ? request->timeout_ms : WEB_MS);
+    /* Else the body would wait for the acknowledgment of the headers. */
+    setsockopt(l->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    memset(out, 0, sizeof(*out));
+    int code = request->client && !l->ssl ? start_tls(l, request, err) : 0;
+    return code ? code : ask_path(l, request, out, err);
+}
+
 int web_ask(int fd, const struct web_request *request, struct web_answer *out, struct err *err)
 {
-    limit_waiting(fd, request->timeout_ms ? request->timeout_ms : WEB_MS);
-    /* Else the body would wait for the acknowledgment of the headers. */
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    struct link l = {.fd = fd};
+    int code = ask_link(&l, request, out, err);
+
+    SSL_free(l.ssl);
+    return code;
+}
+
+static void close_link(struct link *l)
+{
+    SSL_free(l->ssl);
+    close(l->fd);
+    *l = (struct link){0};
+}
+
+/* The open one of that session, else an unused one, else NULL. An idle one is readable once the server has
+ * closed it. */
+static struct link *find_link(const char *session)
+{
+    static struct link links[SESSIONS];
+    struct link *unused = NULL;
+
+    for (struct link *l = links; l < links + SESSIONS; l++) {
+        if (l->session[0] && poll(&(struct pollfd){l->fd, POLLIN, 0}, 1, 0) != 0)
+            close_link(l);
+        if (strcmp(l->session, session) == 0)
+            return l;
+        unused = l->session[0] ? unused : l;
+    }
+    return unused;
+}
+
+int web_send(const char *address, uint16_t port, const char *session, const struct web_request *request,
+             struct web_answer *out, struct err *err)
+{
+    const char *key = session ? TEXTF("%d %s %u %s", getpid(), address, port, session) : NULL;
+    struct link single = {0}, *kept = key ? find_link(key) : NULL, *l = kept ? kept : &single;
+
     memset(out, 0, sizeof(*out));
-    return request->client ? ask_by_tls(fd, request, out, err)
-                           : ask_path(&(struct link){.fd = fd}, request, out, err);
+    if (!l->session[0] && (l->fd = web_connect(address, port)) < 0)
+        return err_set(err, KPEER_EIO, "%s", strerror(-l->fd));
+    mem_clip_text(l->session, sizeof l->session, kept ? key : "");
+    int code = ask_link(l, request, out, err);
+    if (code || !l->session[0])
+        close_link(l);
+    return code;
 }
 
 int web_get(const char *address, uint16_t port, const char *path, const struct web_client *client,
             struct web_answer *out, struct err *err)
 {
-    cleanup_fd int fd = web_connect(address, port);
-
-    memset(out, 0, sizeof(*out));
-    if (fd < 0)
-        return err_set(err, KPEER_EIO, "%s", strerror(-fd));
-    return web_ask(fd, &(struct web_request){.address = address, .path = path, .client = client}, out, err);
+    return web_send(address, port, NULL,
+                    &(struct web_request){.address = address, .path = path, .client = client}, out, err);
 }

@@ -61,6 +61,11 @@ struct web_request {
 /* As web_get, on a connected socket. */
 int web_ask(int fd, const struct web_request *request, struct web_answer *out, struct err *err);
 
+/* As web_get. Requests with the same `session` reuse a connection, and ignore all but the first `client`.
+ * With NULL, each has its own. */
+int web_send(const char *address, uint16_t port, const char *session, const struct web_request *request,
+             struct web_answer *out, struct err *err);
+
 /* Gets TLS ready for all that this process and its children ask afterwards, which takes longer than asking.
  */
 void web_prepare(void);

@@ -125,6 +125,49 @@ static void test_a_response_ends_at_its_length_or_with_the_connection(void **sta
     free(answer.body);
 }
 
+#define CHUNKED "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+
+static void test_chunks(void **state)
+{
+    struct web_answer answer;
+    assert_int_equal(get_text(CHUNKED "2\r\nab\r\nA;x=y\r\n\r\n0\r\n\r\ncde\r\n0\r\n\r\n", STALLS, &answer),
+                     0);
+    assert_string_equal(answer.body, "ab\r\n0\r\n\r\ncde");
+    free(answer.body);
+    assert_int_equal(get_text(CHUNKED "2\r\nab\r\n", CLOSES, &answer), KPEER_EIO);
+    assert_int_equal(get_text(CHUNKED "x\r\n\r\n", CLOSES, &answer), KPEER_EIO);
+    assert_int_equal(get_text(CHUNKED "ffffffffffffffff\r\nab\r\n0\r\n\r\n", CLOSES, &answer), KPEER_EIO);
+}
+
+/* Each server accepts one connection, and answers two requests on it, a byte at a time. */
+static void test_a_session_reuses_its_connection_until_that_closes(void **state)
+{
+    uint16_t port;
+    int listening = listen_somewhere(&port);
+    for (int server = 0; server < 2; server++) {
+        pid_t pid = fork();
+        if (pid == 0) {
+            char request[512];
+            int fd = accept(listening, NULL, NULL);
+            for (int i = 0; i < 2 && recv(fd, request, sizeof request, 0) > 0; i++)
+                for (const char *at = TEXTF(CHUNKED "1\r\n%d\r\n0\r\n\r\n", i);
+                     *at && send(fd, at, 1, 0) == 1; at++)
+                    usleep(100);
+            _exit(0);
+        }
+        for (int i = 0; i < 2; i++) {
+            struct web_answer answer;
+            assert_int_equal(web_send("127.0.0.1", port, "test", &(struct web_request){"host", .path = "/"},
+                                      &answer, NULL),
+                             0);
+            assert_string_equal(answer.body, i ? "1" : "0");
+            free(answer.body);
+        }
+        waitpid(pid, NULL, 0);
+    }
+    close(listening);
+}
+
 static void test_retry_after(void **state)
 {
     static const struct {
@@ -152,6 +195,8 @@ static void test_a_path_cannot_add_headers(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_chunks),
+        cmocka_unit_test(test_a_session_reuses_its_connection_until_that_closes),
         cmocka_unit_test(test_retry_after),
         cmocka_unit_test(test_a_path_cannot_add_headers),
         cmocka_unit_test(test_who_breaks_off_has_not_refused),
