@@ -48,7 +48,13 @@ def parser(text, jobs, why):
     return made
 
 
-def main(made, modules):
+def build_cache(flags):
+    """Of full and bare hosts. It takes a few seconds if nothing has changed."""
+    if subprocess.run([CHECKOUT / "tests/lab/full/build", *flags], stdout=sys.stderr, check=False).returncode:
+        sys.exit("the lab's cache was not built")
+
+
+def main(made, modules, cache=None):
     """Runs what the command line asks for; returns the exit status."""
     options = made.parse_args()
     tests = [(name, test) for name, test in all_tests(modules) if any(part in name for part in options.k.split("|"))]
@@ -64,4 +70,6 @@ def main(made, modules):
         print(f"0 passed, 0 failed, {len(tests)} skipped")
         return 0
     Lab.kpeer = find_kpeer(options.kpeer)
+    if cache is not None:
+        build_cache(cache)
     return Runner(options).run(tests)
