@@ -62,7 +62,8 @@ Checks of this host that only report:
 	A warning if _kernel.apparmor_restrict_unprivileged_unconfined_ is 1, as on Ubuntu 26.04. AppArmor may then deny
 	signals between the processes of a pod. Listed only in that case.
 *runtime-version*
-	A warning if Kubernetes 1.36 or later runs on containerd 1, or if _packages.runtime_ has no effect because another
+	A warning if Kubernetes 1.37 runs on containerd 1, for containerd 2.4.0, whose ctr cannot mount directories, or
+	if _packages.runtime_ has no effect because another
 	runtime is installed. Listed only in those cases.
 *kmsg*
 	The kubelet can read _/dev/kmsg_, which many containers lack.

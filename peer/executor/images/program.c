@@ -29,7 +29,7 @@ int image_program_run(struct exec_ctx *ctx, const struct image_program *p, struc
 {
     static unsigned runs;
     char mount[IMAGE_PROGRAM_FOLDERS][PATH_MAX * 2 + 64], id[40];
-    const char *words[24];
+    const char *words[25];
     struct runtime s;
     struct kubeadm k = {.version = ""};
     cleanup_result struct spawn_result res = {0};
@@ -58,6 +58,8 @@ int image_program_run(struct exec_ctx *ctx, const struct image_program *p, struc
     }
     words[n++] = "--env";
     words[n++] = p->env;
+    if (ctr)
+        words[n++] = "--"; /* containerd#14208 */
     words[n++] = p->image;
     if (ctr)
         words[n++] = id;

@@ -96,7 +96,9 @@ int apt_parse_madison(const char *text, const char *name, const char *wanted, ch
             continue;
         if (wanted_is_exact(wanted) && version_parse(wanted, &w) && version_compare(&v, &w) != 0)
             continue;
-        if (strchr(version, '~') || (found && version_compare(&v, &best) <= 0))
+        bool is_early =
+            strchr(version, '~') && strcmp(name, "containerd.io") != 0; /* 2.3.2-1~debian.13 is not */
+        if (is_early || (found && version_compare(&v, &best) <= 0))
             continue; /* of one version's revisions apt lists the newest first */
         if (mem_copy_text(out, out_bytes, version))
             return err_set(err, KPEER_ELIMIT, "the version %s is too long", version);

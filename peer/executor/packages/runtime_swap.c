@@ -6,6 +6,7 @@
 #include "peer/executor/packages/sources.h"
 #include "peer/executor/packages/transaction.h"
 #include "protocol/base/kubernetes.h"
+#include "protocol/base/mem.h"
 
 #define OLD "containerd"
 #define NEW "containerd.io"
@@ -28,30 +29,40 @@ static int check_not_held(struct exec_ctx *ctx, const char *name, struct err *er
     return err_hint(err, "`sudo apt-mark unhold %s`", name);
 }
 
-static int find_successor(struct apt_folder *apt, const char *kubernetes, struct err *err)
+/* From containerd 1.7, its RELEASES.md supports upgrades only to 2.0 and 2.3. */
+static int find_successor(struct apt_folder *apt, const char *kubernetes,
+                          char version[static APT_VERSION_BYTES], struct err *err)
 {
     const struct kubernetes *rules = kubernetes_of(kubernetes);
-    char version[APT_VERSION_BYTES];
+    cleanup_free char *offers = NULL;
+    char supported[APT_VERSION_BYTES];
 
     (void)packages_install_certificates(apt, &(struct err){0}); /* a local source works without them */
     if ((apt->offline ? sources_folder(apt, err) : runtime_source_add(apt, NEW, 0, err)) ||
-        apt_folder_candidate(apt, NEW, version, err))
+        apt_folder_candidate(apt, NEW, version, err) ||
+        apt_folder_madison(apt, APT_ALL_SOURCES, NEW, &offers, err))
         return err->code;
     if (!version[0]) {
         err_set(err, KPEER_ENOTFOUND, "the offline packages do not include " NEW);
         return err_hint(err, "add it to packages.folder");
     }
+    if (apt_parse_madison(offers, NEW, "v2.3", supported, sizeof supported, NULL) == 0 ||
+        apt_parse_madison(offers, NEW, "v2.0", supported, sizeof supported, NULL) == 0)
+        memcpy(version, supported, sizeof supported);
+    else
+        exec_say(apt->ctx, "packages", -1,
+                 "warning: apt has neither containerd 2.3 nor 2.0: reboot this host afterwards");
     if (!rules || kubernetes_works_with(rules, TEXTF("containerd %s", version)))
         return 0;
     err_set(err, KPEER_EREFUSED, "Kubernetes %s does not work with " NEW " %s", kubernetes, version);
     return err_hint(err, "set packages.runtime: containerd");
 }
 
-static int swap_to(struct apt_folder *apt, const char *name, struct err *err)
+static int swap_to(struct apt_folder *apt, const char *name, const char *version, struct err *err)
 {
     struct transaction swap = {.swaps_runtime = true};
 
-    transaction_add(&swap, name, "");
+    transaction_add(&swap, name, version);
     return transaction_run(apt, &swap, NULL, err);
 }
 
@@ -61,7 +72,7 @@ static void roll_back(struct apt_folder *apt, struct err *err)
     struct err why = {0};
 
     exec_say(apt->ctx, "packages", -1, "rolling back to the package " OLD);
-    if (swap_to(apt, OLD, &why) == 0 && packages_has(apt->ctx, OLD)) {
+    if (swap_to(apt, OLD, "", &why) == 0 && packages_has(apt->ctx, OLD)) {
         err_wrap(err, "rolled back");
         return;
     }
@@ -72,6 +83,7 @@ static void roll_back(struct apt_folder *apt, struct err *err)
 int packages_swap_runtime(struct exec_ctx *ctx, const char *kubernetes,
                           int (*verify)(void *arg, struct err *err), void *arg, struct err *err)
 {
+    char version[APT_VERSION_BYTES];
     struct apt_folder apt;
 
     if (packages_check_program(ctx, NEW, err) || check_not_held(ctx, OLD, err) ||
@@ -79,9 +91,9 @@ int packages_swap_runtime(struct exec_ctx *ctx, const char *kubernetes,
         return err->code;
     int code = apt_folder_begin(ctx, &apt, err);
     if (code == 0)
-        code = find_successor(&apt, kubernetes, err);
+        code = find_successor(&apt, kubernetes, version, err);
     if (code == 0)
-        code = swap_to(&apt, NEW, err);
+        code = swap_to(&apt, NEW, version, err);
     if (code == 0)
         code = verify(arg, err);
     if (code && code != KPEER_ECANCELED && !packages_has(ctx, OLD))

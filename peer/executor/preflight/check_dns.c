@@ -39,6 +39,7 @@ enum server_state {
     SERVER_REJECTED,
     SERVER_LOOPBACK, /* from here on: CoreDNS cannot use it, whether or not it answers the host */
     SERVER_IN_CLUSTER,
+    SERVER_LINK_LOCAL,
     SERVER_NOT_IPV4,
     SERVER_PLACEHOLDER,
 };
@@ -82,6 +83,8 @@ static enum server_state classify_server(const struct executor_config *cfg, cons
     if (!parse_cidr(TEXTF("%s/32", server), &address)) {
         if (strcmp(server, "::1") == 0)
             return SERVER_LOOPBACK;
+        if (strncasecmp(server, "fe80:", strlen("fe80:")) == 0)
+            return SERVER_LINK_LOCAL;
         return strchr(cfg->pod_cidr, ':') ? SERVER_ANSWERS : SERVER_NOT_IPV4;
     }
     if (address.address == 0 || is_in_network(&address, "127.0.0.0/8"))
@@ -195,6 +198,8 @@ static bool describe_fixable(const struct resolver *r, char *out, size_t out_byt
                  r->exists ? "has a nameserver line without an address" : "cannot be read");
     else if (find_used(r, SERVER_LOOPBACK))
         snprintf(out, out_bytes, "%s names a server on the loopback, which makes CoreDNS loop", r->file);
+    else if (find_used(r, SERVER_LINK_LOCAL))
+        snprintf(out, out_bytes, "%s names a link-local server, which CoreDNS cannot reach", r->file);
     else if (in_cluster)
         snprintf(out, out_bytes, "%s names %.20s, an address inside the cluster's networks", r->file,
                  in_cluster);

@@ -12,7 +12,7 @@
 #define ONE_AT_A_TIME "on one host at a time: " FIX
 #define START_MS      60000
 #define POLL_MS       500
-#define ONLY_2_MINOR  36 /* from this Kubernetes on, containerd's RELEASES.md lists only version 2 */
+#define LAST_1_MINOR  37 /* the last Kubernetes that runs on containerd 1 */
 
 static bool is_swap_due(struct exec_ctx *ctx)
 {
@@ -110,14 +110,16 @@ static void look_runtime_version(struct check_run *s)
     if (is_setting_ignored(s))
         check_tell(s, FINDING_WARN, "remove that setting, or uninstall the runtime before this host joins",
                    "packages.runtime has no effect, because %s is installed", s->facts->runtime);
-    else if (rules && rules->minor >= ONLY_2_MINOR && text_after(s->facts->runtime, "containerd 1."))
+    else if (text_after(s->facts->runtime, "containerd 2.4.0")) /* containerd#14185 */
+        check_tell(s, FINDING_WARN, "install a later containerd, or 2.3",
+                   "the ctr of containerd 2.4.0 cannot run etcdctl, so a master's backups and restores fail");
+    else if (rules && rules->minor >= LAST_1_MINOR && text_after(s->facts->runtime, "containerd 1."))
         check_tell(
             s, FINDING_WARN,
             packages_has(s->ctx, "containerd")
                 ? TEXTF("set packages.runtime: containerd.io, then " ONE_AT_A_TIME "%s", swap_caution(s))
                 : "upgrade containerd the way it was installed",
-            "upstream does not support %s with Kubernetes 1.%u, and 1.38 needs containerd 2",
-            s->facts->runtime, rules->minor);
+            "the next Kubernetes, 1.38, does not work with %s", s->facts->runtime);
 }
 
 const struct check check_runtime_version = {

@@ -17,8 +17,7 @@ static int refuse_host(struct exec_ctx *ctx, const char *version, struct err *er
         return rc;
     if (!kubernetes_works_with(rules, facts.runtime)) {
         err_set(err, KPEER_EPREFLIGHT, "Kubernetes %s does not work with %s", version, facts.runtime);
-        return err_hint(err, "upgrade containerd on that host: set packages.runtime: containerd.io, then: "
-                             "`sudo kpeer preflight --fix`");
+        return err_hint(err, UPGRADE_CONTAINERD);
     }
     if (!rules->runs_docker && upgrade_kubelet_flag(ctx, "network-plugin", "cni")) { /* only set for Docker */
         err_set(err, KPEER_EPREFLIGHT, "the kubelet uses Docker, which Kubernetes %s does not support",

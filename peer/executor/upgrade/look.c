@@ -25,9 +25,9 @@ static bool take_version(char out[static STEP_VERSION_BYTES], const json_t *obje
 }
 
 /* Masters are the Nodes that an API server runs on, which is how kubeadm knows them. */
-static int look_at_nodes(struct exec_ctx *ctx, struct nodes *nodes, struct err *err)
+static int look_at_nodes(struct exec_ctx *ctx, json_t *all, struct nodes *nodes, struct err *err)
 {
-    json_auto_t *all = json_array(), *servers = json_array();
+    json_auto_t *servers = json_array();
     char own[STEP_NAME_BYTES];
     if (api_list(ctx, API_RETRY, API_NODES, all, err) != 0 ||
         api_list(ctx, API_RETRY, API_SYSTEM "/pods?labelSelector=component%3Dkube-apiserver", servers, err) !=
@@ -81,7 +81,7 @@ static int find_way(struct exec_ctx *ctx, const struct step *step, struct nodes 
         snprintf(target, sizeof target, "v%u.%u.0", found.major, found.minor);
         return upgrade_way(nodes, target, err);
     }
-    int rc = other_find(ctx, step->wanted, step->minor, target, err);
+    int rc = other_find(ctx, step->wanted, step->minor > now.minor ? step->minor : now.minor, target, err);
     if (rc != 0)
         return rc;
     /* Nobody asked for a version that is older than what there is. */
@@ -92,8 +92,31 @@ static int find_way(struct exec_ctx *ctx, const struct step *step, struct nodes 
     return rc == 0 ? find_between(ctx, nodes, err) : rc;
 }
 
+int upgrade_check_target(const json_t *nodes, const char *version, char warnings[static ERR_TEXT_BYTES],
+                         struct err *err)
+{
+    const struct kubernetes *rules = kubernetes_of(version);
+    const json_t *node;
+    for (size_t i = 0; rules && (node = json_array_get(nodes, i)) != NULL; i++) {
+        const char *has =
+            text_after(yamljson_text(node, "status.nodeInfo.containerRuntimeVersion"), "containerd://");
+        if (!has || !parse_has_condition(node, "Ready", "True") ||
+            kubernetes_works_with(rules, TEXTF("containerd %s", has)))
+            continue;
+        err_set(err, KPEER_EPREFLIGHT, "Kubernetes %s does not work with containerd %s on %s", version, has,
+                yamljson_text(node, "metadata.name"));
+        return err_hint(err, UPGRADE_CONTAINERD);
+    }
+    if (kubernetes_is_unknown(version))
+        text_append(warnings, ERR_TEXT_BYTES, "\n",
+                    "Kubernetes %s is newer than this kpeer, which treats it as 1.%u", version,
+                    kubernetes_newest());
+    return 0;
+}
+
 int upgrade_look(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
+    json_auto_t *all = json_array();
     cleanup_free struct nodes *nodes = calloc(1, sizeof *nodes);
     int rc = nodes ? kube_need_admin(ctx, err) : err_set(err, KPEER_ENOMEM, "out of memory");
     if (rc == 0)
@@ -101,7 +124,7 @@ int upgrade_look(struct exec_ctx *ctx, const struct step *step, struct step_resu
     if (rc == 0)
         rc = look_at_plane(ctx, nodes, err);
     if (rc == 0)
-        rc = look_at_nodes(ctx, nodes, err);
+        rc = look_at_nodes(ctx, all, nodes, err);
     if (rc == 0)
         rc = find_way(ctx, step, nodes, err);
     json_auto_t *custom = NULL;
@@ -109,5 +132,7 @@ int upgrade_look(struct exec_ctx *ctx, const struct step *step, struct step_resu
         custom_warnings(custom, result->text, sizeof result->text);
     if (rc == 0 && nodes->way_count)
         upgrade_warn_of_etcd(ctx, nodes->version, nodes->way[nodes->way_count - 1], result->text);
+    if (rc == 0 && nodes->way_count)
+        rc = upgrade_check_target(all, nodes->way[nodes->way_count - 1], result->text, err);
     return rc == 0 ? nodes_encode(nodes, &result->blob, &result->blob_bytes, err) : rc;
 }

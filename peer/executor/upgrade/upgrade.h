@@ -61,4 +61,12 @@ int upgrade_mend_manifests(struct exec_ctx *ctx, struct err *err);
  * before it. */
 void upgrade_drop_copies(struct exec_ctx *ctx);
 
+#define UPGRADE_CONTAINERD                                                                                   \
+    "upgrade containerd on that host: set packages.runtime: containerd.io, then: `sudo kpeer preflight "     \
+    "--fix`"
+
+/* Whether the Nodes' runtimes work with `version`. Appends to `warnings`. */
+int upgrade_check_target(const json_t *nodes, const char *version, char warnings[static ERR_TEXT_BYTES],
+                         struct err *err);
+
 #endif

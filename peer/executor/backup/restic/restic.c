@@ -132,6 +132,9 @@ static int check_process(void *arg, pid_t pid, uint64_t *end_ms, struct err *err
     if (w->call->doing && now_ms > w->began_ms + QUIET_MS)
         exec_say(w->ctx, NULL, -1, "%s: %s", w->call->doing,
                  RATE_TEXT(w->call->target ? written : read, w->call->total_bytes, now_ms - w->began_ms));
+    if (text_after(w->cause, "Stat(<config/>)") &&
+        strstr(w->cause, "does not exist")) /* 0.18 retries: restic#5081 */
+        return err_set(err, KPEER_ENOTFOUND, "the repository's bucket does not exist");
     if (w->full || now_ms > w->moved_ms + (w->call->doing ? STALL_MS : QUERY_MS))
         return err_set(err, KPEER_EIO, "the repository does not respond%s%s", w->cause[0] ? ": " : "",
                        w->cause);

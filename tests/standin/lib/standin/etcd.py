@@ -6,7 +6,7 @@ from standin import daemons, host, images
 
 PAGE = 512
 # Flags of `ctr run`, and how many words follow each.
-RUN_FLAGS = {"--rm": 0, "--net-host": 0, "--mount": 1, "--env": 1}
+RUN_FLAGS = {"--rm": 0, "--net-host": 0, "--mount": 1, "--env": 1, "--": 0}
 
 
 def option(words, name):

@@ -465,6 +465,22 @@ static void test_a_containerd_that_would_be_rejected(void **state)
     assert_true(installed("containerd.io", "1") && installed("kubeadm", "1.38.2-1.1"));
 }
 
+static int accept_runtime(void *arg, struct err *why)
+{
+    return 0;
+}
+
+static void test_a_swap_takes_a_supported_containerd(void **state)
+{
+    world_write(&w, "/web/debian.test/packages",
+                "containerd.io 2.4.1-1~debian.13~trixie\ncontainerd.io "
+                "2.3.2-1~debian.13~trixie\ncontainerd.io 2.2.1-1~debian.13~trixie\n",
+                0644);
+    w.cfg.packages.runtime = RUNTIME_CONTAINERD_IO;
+    assert_int_equal(packages_swap_runtime(&w.ctx, "v1.36.2", accept_runtime, NULL, &(struct err){0}), 0);
+    assert_true(installed("containerd.io", "2.3.2-1~debian.13~trixie"));
+}
+
 /* One that the host's own sources have needs no other. */
 static void test_containerd_of_docker_that_apt_knows(void **state)
 {
@@ -1074,6 +1090,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_containerd_that_would_be_rejected, begin, end),
         cmocka_unit_test_setup_teardown(test_containerd_of_docker_that_apt_knows, begin, end),
         cmocka_unit_test_setup_teardown(test_cri_o, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_swap_takes_a_supported_containerd, begin, end),
         cmocka_unit_test_setup_teardown(test_a_folder, begin, end),
         cmocka_unit_test_setup_teardown(test_settings_that_are_in_the_way, begin, end),
         cmocka_unit_test_setup_teardown(test_a_mirror_that_is_none, begin, end),

@@ -357,7 +357,8 @@ static void test_localhost_for_ipv4(void **state)
 static void test_name_servers_that_pods_cannot_use(void **state)
 {
     static const char *const servers[] = {"nameserver fe80::1%eth0", "nameserver 10.96.0.10",
-                                          "nameserver ::1", "nameserver\nnameserver 192.168.1.1"};
+                                          "nameserver 192.168.1.1\nnameserver fe80::1%2", "nameserver ::1",
+                                          "nameserver\nnameserver 192.168.1.1"};
     char text[128];
 
     for (size_t i = 0; i < sizeof(servers) / sizeof(servers[0]); i++) {

@@ -53,7 +53,7 @@ static void test_apparmor(void **state)
 
 static void test_runtime(void **state)
 {
-    struct facts facts = {.kubernetes_version = "v1.35.1", .runtime = "containerd 1.7.24~ds1"};
+    struct facts facts = {.kubernetes_version = "v1.36.2", .runtime = "containerd 1.7.24~ds1"};
     struct check_run run = check_begin(&w.ctx, STEP_ROLE_WORKER, &facts, NULL);
     struct err err = {0};
 
@@ -61,11 +61,13 @@ static void test_runtime(void **state)
                "[ $4 = containerd ] && printf 'containerd\\t1.7.24\\tinstall ok installed\\n'");
     w.cfg.packages.runtime = RUNTIME_CONTAINERD;
     assert_string_equal(run_check(&check_runtime_version, facts), "");
-    strcpy(facts.kubernetes_version, "v1.36.2");
+    strcpy(facts.kubernetes_version, "v1.37.1");
     assert_non_null(strstr(run_check(&check_runtime_version, facts), "packages.runtime: containerd.io"));
     assert_null(strstr(run_check(&check_runtime_version, facts), "drain"));
     strcpy(facts.runtime, "containerd 1.6.20~ds1");
     assert_non_null(strstr(run_check(&check_runtime_version, facts), "drain the host first"));
+    strcpy(facts.runtime, "containerd 2.4.0");
+    assert_non_null(strstr(run_check(&check_runtime_version, facts), "later containerd"));
     strcpy(facts.runtime, "containerd 2.2.1");
     assert_string_equal(run_check(&check_runtime_version, facts), "");
     assert_string_equal(run_check(&check_runtime_package, facts), "");

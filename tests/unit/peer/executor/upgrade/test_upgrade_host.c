@@ -306,9 +306,26 @@ static void test_an_etcd_that_needs_a_patch_first(void **state)
     }
 }
 
+static void test_the_checks_judge_the_target(void **state)
+{
+    json_auto_t *nodes = json_pack("[{s:{s:s},s:{s:{s:s},s:[{s:s,s:s}]}}]", "metadata", "name", "node2",
+                                   "status", "nodeInfo", "containerRuntimeVersion", "containerd://1.7.24~ds1",
+                                   "conditions", "type", "Ready", "status", "True");
+    char warnings[ERR_TEXT_BYTES] = "";
+    struct err why = {0};
+
+    assert_int_equal(upgrade_check_target(nodes, "v1.37.2", warnings, &why), 0);
+    assert_string_equal(warnings, "");
+    assert_int_equal(upgrade_check_target(nodes, "v1.38.1", warnings, &why), KPEER_EPREFLIGHT);
+    assert_non_null(strstr(why.text, "on node2"));
+    assert_int_equal(upgrade_check_target(NULL, "v1.60.1", warnings, &why), 0);
+    assert_non_null(strstr(warnings, "newer than this kpeer"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_checks_judge_the_target),
         cmocka_unit_test_setup_teardown(test_ignored_checks, setup, teardown),
         cmocka_unit_test_setup_teardown(test_deleted_addons_are_not_installed_again, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_kubelet_keeps_to_the_endpoint, setup, teardown),

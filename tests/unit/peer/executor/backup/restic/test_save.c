@@ -276,6 +276,7 @@ static void test_a_long_upload_continues_after_the_other_claims(void **state)
     scene.slow_line = true;
     back_up();
     expect_text(DATA ".error", PHRASE_UPLOADING);
+    assert_int_equal(yamljson_number(scene.results, DATA ".reason"), REASON_UPLOADING);
     assert_true(json_is_true(yamljson_at(scene.results, DATA ".uploading")));
     assert_non_null(yamljson_at(scene.results, OTHER ".snapshot"));
     json_int_t stored = scene.files_read;
@@ -321,9 +322,23 @@ static void test_a_swapped_link_does_not_lead_out_of_live_files(void **state)
     expect_restored(".");
 }
 
+/* The stand-in prints what restic 0.18.0 does for S3's NoSuchBucket. */
+static void test_a_missing_bucket_is_not_awaited(void **state)
+{
+    create_volume("mount -t tmpfs standin /usr/local/sbin && cd /usr/local/sbin && printf '#!/bin/sh\\necho "
+                  "\"Stat(<config/>) returned error, retrying after 984ms: Stat: The specified bucket does "
+                  "not exist\" >&2; exec sleep 20' > restic");
+    run_shell("chmod +x /usr/local/sbin/restic");
+    int code = restic_run(&ctx, scene.order, &(struct restic_call){.args = RESTIC_ARGS("cat", "config")},
+                          NULL, &err);
+    assert_int_equal(umount2("/usr/local/sbin", MNT_DETACH), 0);
+    assert_int_equal(code, KPEER_ENOTFOUND);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_a_missing_bucket_is_not_awaited, remove_volume),
         cmocka_unit_test_teardown(test_photos_beside_a_busy_database_are_not_copied, remove_volume),
         cmocka_unit_test_teardown(test_the_previous_snapshot_may_be_gone, remove_volume),
         cmocka_unit_test_teardown(test_a_pause_that_is_too_short_is_not_repeated, remove_volume),
