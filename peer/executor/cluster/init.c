@@ -133,12 +133,13 @@ int kube_init_document(struct exec_ctx *ctx, const struct step *step, char **out
 }
 
 /* If CoreDNS is not ready at its first readiness probe, the cluster has no DNS until the second one, by
- * default 10 s later. It still takes 30 s of failures to become unready. kubeadm has this patch target
- * from 1.31 on. */
+ * default 10 s later. A startup probe avoids that, and costs nothing afterwards. kubeadm has this patch
+ * target from 1.31 on. */
 static int hurry_dns(struct exec_ctx *ctx, struct err *err)
 {
-    static const char patch[] = "spec: {template: {spec: {containers: [{name: coredns, readinessProbe: "
-                                "{periodSeconds: 2, failureThreshold: 15}}]}}}\n";
+    static const char patch[] =
+        "spec: {template: {spec: {containers: [{name: coredns, startupProbe: "
+        "{httpGet: {path: /ready, port: 8181}, periodSeconds: 1, failureThreshold: 3600}}]}}}\n";
     struct kubeadm k;
     if (ctx->dry_run || kubeadm_at_hand(ctx, &k, NULL) != 0 || k.api != KUBEADM_V1BETA4)
         return 0;

@@ -11,6 +11,7 @@
 #include "peer/executor/system/dial.h"
 #include "peer/executor/health/probes.h"
 #include "peer/executor/api/api.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/api/access.h"
 #include "peer/executor/kube/manifest.h"
@@ -62,11 +63,16 @@ int canary_renew(struct exec_ctx *ctx, struct err *err)
         return 0;
     if (!canary)
         policy_apply_for_probes(ctx);
-    apply_object(ctx, PROBE_PATH "/services/" PROBE_PODS, "Service",
-                 json_pack("{s:s,s:{s:s},s:{s:s,s:{s:s}}}", "apiVersion", "v1", "metadata", "name",
-                           PROBE_PODS, "spec", "clusterIP", "None", "selector", "app", PROBE_NAME),
-                 NULL);
-    if (probes_addresses(servers))
+    /* Applying an unchanged object costs the API server much more than reading it. */
+    json_auto_t *headless = api_read(ctx, PROBE_PATH "/services/" PROBE_PODS),
+                *backends = api_read(ctx, BACKENDS);
+    if (!yamljson_is(headless, "spec.selector.app", PROBE_NAME))
+        apply_object(ctx, PROBE_PATH "/services/" PROBE_PODS, "Service",
+                     json_pack("{s:s,s:{s:s},s:{s:s,s:{s:s}}}", "apiVersion", "v1", "metadata", "name",
+                               PROBE_PODS, "spec", "clusterIP", "None", "selector", "app", PROBE_NAME),
+                     NULL);
+    if (probes_addresses(servers) && !(json_equal(probes_addresses(servers), probes_addresses(backends)) &&
+                                       yamljson_number(backends, "subsets.0.ports.0.port") == API_PORT))
         apply_object(ctx, BACKENDS, "Endpoints",
                      json_pack("{s:s,s:{s:s},s:[{s:O,s:[{s:i}]}]}", "apiVersion", "v1", "metadata", "name",
                                PROBE_NAME, "subsets", "addresses", probes_addresses(servers), "ports", "port",

@@ -86,6 +86,8 @@ int documents_init(const struct document_init *d, char **out, size_t *n, struct 
         {"cgroup_driver", d->cgroup_driver},
         {"shutdown", d->graceful_shutdown ? SHUTDOWN_GRACE : NULL},
         {"shutdown_critical", d->graceful_shutdown ? SHUTDOWN_CRITICAL : NULL},
+        {"status_update", v1beta4 ? NULL : "3s"},
+        {"status_report", v1beta4 ? NULL : "5m0s"},
         {0},
     };
     return make_document(init_yaml, node->api, fields, d->runs_pods, out, n, err);

@@ -47,7 +47,7 @@ serverTLSBootstrap: true
 # A host that shuts down waits for its pods (shutdown.h).
 shutdownGracePeriod: $shutdown
 shutdownGracePeriodCriticalPods: $shutdown_critical
-# A kubelet notices only once a period that its Node has become Ready. How often it tells the API server of an unchanged
+# An old kubelet notices only once a period that its Node has become Ready. How often it tells the API server of an unchanged
 # Node stays as by default, which setting the first would change.
-nodeStatusUpdateFrequency: 3s
-nodeStatusReportFrequency: 5m0s
+nodeStatusUpdateFrequency: $status_update
+nodeStatusReportFrequency: $status_report

@@ -137,6 +137,7 @@ static void test_init(void **state)
     json_decref(documents);
 
     make_init(KUBEADM_V1BETA4, "", "");
+    assert_null(find(2, "nodeStatusUpdateFrequency"));
     assert_int_equal(json_array_size(documents), 3);
     check_init("kubeadm.k8s.io/v1beta4");
     assert_string_equal(at(0, "nodeRegistration/kubeletExtraArgs/0/name"), "node-ip");
