@@ -11,6 +11,7 @@ from .workload import Object, has_ended, is_ready
 MANIFESTS = "/etc/kubernetes/manifests"
 SUPER_ADMIN = "/etc/kubernetes/super-admin.conf"  # needs no ClusterRoleBinding
 SYSTEM = ("kube-system", "kube-public", "kube-flannel", "kpeer-system")
+OPTIONAL = {"kpeer-network-policy"}  # deleting it turns it off: docs/networking.md
 UNITS = ("containerd", "kubelet")
 CONTROL_PLANE = {"etcd": "http://127.0.0.1:2381/health", "kube-apiserver": "https://127.0.0.1:6443/readyz",
                  "kube-controller-manager": "https://127.0.0.1:10257/healthz",
@@ -39,7 +40,7 @@ class Probe:
         self.masters = [host for host in hosts if host.has(f"{MANIFESTS}/etcd.yaml")]
         self.config = next(host.get(path) for path in (SUPER_ADMIN, api.ADMIN) for host in self.masters
                            if host.has(path))
-        self.nodes, self.components = self.identities(), set(self.controllers())
+        self.nodes, self.components = self.identities(), set(self.controllers()) - OPTIONAL
         self.begin(hosts[0])
 
     def begin(self, host: Host) -> None:
