@@ -243,6 +243,8 @@ class Attempt:
             remarks = self.repair_unasked()
             if self.case.then == "nothing" and (harm := self.harm(restarts=True)):
                 remarks.append("repair did not foresee the harm of a restart")
+        elif not self.user.await_advice(self.host, [], 100, must_act=False):
+            remarks = self.repair_unasked()  # the harm has ended by itself
         commands = self.user.follow_why(self.host, must_act=False, seconds=100)
         if not self.probe.has(note):
             assert self.may_restore, "a write was lost, although an etcd had sound data"
