@@ -38,6 +38,16 @@ static int apply_object(struct exec_ctx *ctx, const char *path, const char *kind
     return code;
 }
 
+/* Applying an unchanged object costs the API server much more than reading it. */
+static void keep_object(struct exec_ctx *ctx, const char *path, const char *kind, const char *field,
+                        json_t *object)
+{
+    json_auto_t *present = api_read(ctx, path), *wanted = object;
+
+    if (!json_equal(yamljson_at(present, field), yamljson_at(wanted, field)))
+        (void)apply_object(ctx, path, kind, json_incref(wanted), NULL);
+}
+
 /* The Node authorizer allows this only for GlusterFS, which Kubernetes has dropped, so it may end. */
 static void allow_endpoints(struct exec_ctx *ctx)
 {
@@ -63,21 +73,14 @@ int canary_renew(struct exec_ctx *ctx, struct err *err)
         return 0;
     if (!canary)
         policy_apply_for_probes(ctx);
-    /* Applying an unchanged object costs the API server much more than reading it. */
-    json_auto_t *headless = api_read(ctx, PROBE_PATH "/services/" PROBE_PODS),
-                *backends = api_read(ctx, BACKENDS);
-    if (!yamljson_is(headless, "spec.selector.app", PROBE_NAME))
-        apply_object(ctx, PROBE_PATH "/services/" PROBE_PODS, "Service",
-                     json_pack("{s:s,s:{s:s},s:{s:s,s:{s:s}}}", "apiVersion", "v1", "metadata", "name",
-                               PROBE_PODS, "spec", "clusterIP", "None", "selector", "app", PROBE_NAME),
-                     NULL);
-    if (probes_addresses(servers) && !(json_equal(probes_addresses(servers), probes_addresses(backends)) &&
-                                       yamljson_number(backends, "subsets.0.ports.0.port") == API_PORT))
-        apply_object(ctx, BACKENDS, "Endpoints",
-                     json_pack("{s:s,s:{s:s},s:[{s:O,s:[{s:i}]}]}", "apiVersion", "v1", "metadata", "name",
-                               PROBE_NAME, "subsets", "addresses", probes_addresses(servers), "ports", "port",
-                               API_PORT),
-                     NULL);
+    keep_object(ctx, PROBE_PATH "/services/" PROBE_PODS, "Service", "spec.selector",
+                json_pack("{s:s,s:{s:s},s:{s:s,s:{s:s}}}", "apiVersion", "v1", "metadata", "name", PROBE_PODS,
+                          "spec", "clusterIP", "None", "selector", "app", PROBE_NAME));
+    if (probes_addresses(servers))
+        keep_object(ctx, BACKENDS, "Endpoints", "subsets",
+                    json_pack("{s:s,s:{s:s},s:[{s:O,s:[{s:i,s:s}]}]}", "apiVersion", "v1", "metadata", "name",
+                              PROBE_NAME, "subsets", "addresses", probes_addresses(servers), "ports", "port",
+                              API_PORT, "protocol", "TCP"));
     return apply_object(ctx, CANARY, "Service",
                         json_pack("{s:s,s:{s:s,s:o},s:{s:[{s:i,s:s,s:i}]}}", "apiVersion", "v1", "metadata",
                                   "name", PROBE_NAME, "annotations", policy_annotations(ctx), "spec", "ports",
