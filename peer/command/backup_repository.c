@@ -200,6 +200,8 @@ int backup_repository_save(struct call *call, uint32_t plan, json_t **out, struc
     if (writer_number(op.plan, "id") == op.order.id &&
         backup_stage_of(data, operate_data(&op, data)) == BACKUP_REPORTED)
         show_claims(&op, json_object_get(*out, "claims"));
+    if (!code && op.attached && op.order.id != plan)
+        operate_say(&op, "warning: that backup began before this command, and may lack the latest changes");
     if (!code && *writer_text(*out, "made")) {
         operate_say(
             &op, TEXTF("stored backup %s in %s", writer_text(*out, "made"), writer_text(*out, "location")));

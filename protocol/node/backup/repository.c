@@ -102,8 +102,8 @@ struct backup_order repository_scheduled(struct node *n)
 
 void repository_schedule(struct node *n, bool is_due)
 {
-    if (!is_due || !n->backup->upload.plan)
-        n->backup->upload = is_due ? repository_scheduled(n) : (struct backup_order){0};
+
+    n->backup->upload = is_due ? repository_scheduled(n) : (struct backup_order){0};
 }
 
 const struct backup_order *repository_due(const struct node *n)

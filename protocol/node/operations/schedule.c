@@ -30,7 +30,7 @@ static void resume_parked(struct node *n)
     struct operation *o = n->operation;
     struct operation_plan *p = o->parked;
     if (p->at.term != o->term || !operation_only_checks(o->plan)) {
-        if (o->plan->kind != OPERATION_BACKUP)
+        if (o->plan->kind != OPERATION_BACKUP && !repository_due(n))
             repository_schedule(n, true);
         free(p);
         o->parked = NULL;
@@ -47,7 +47,7 @@ static void resume_parked(struct node *n)
 }
 
 /* A scheduled one waits for other operations. A user's is refused, which the command learns when it repeats
- * the order. */
+ * the order, and then waits like a scheduled one. */
 static void start_upload(struct node *n, const struct backup_order *due)
 {
     struct operation *o = n->operation;
@@ -60,7 +60,7 @@ static void start_upload(struct node *n, const struct backup_order *due)
     o->start_ms = n->now_ms + RETRY_MS;
     int code = due->request || is_idle ? operation_take_order(n, n->self, &order).code : 0;
     if ((code && due->request) || (o->plan && o->plan->id == order.id))
-        repository_schedule(n, false);
+        repository_schedule(n, code != 0);
 }
 
 static void repository_tick(struct node *n)

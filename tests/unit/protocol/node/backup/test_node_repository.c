@@ -191,6 +191,17 @@ static void test_the_master_completes_a_backup_without_the_command(void **state)
     assert_int_equal(runs[STEP_REPOSITORY_PRUNE], HOSTS);
 }
 
+static void test_a_refused_upload_follows_later(void **state)
+{
+    world->peer[0].node->cfg.backup_ms = 0;
+    start_operation(OPERATION_CHECK_BACKUPS, OPTION_ASK);
+    world_feed(world, 0, &(struct node_event){.kind = EV_BACKUP, .request = 1, .plan = 7});
+    world_run(world, MINUTE_MS);
+    assert_int_equal(runs[STEP_REPOSITORY_END], 0);
+    world_run(world, 6 * MINUTE_MS);
+    assert_int_equal(runs[STEP_REPOSITORY_END], 1);
+}
+
 static void begin_upload(void)
 {
     strcpy(hosts, "[{\"node2\":true}]");
@@ -261,6 +272,7 @@ static void test_nothing_waits_for_the_backup_of_etcd(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_refused_upload_follows_later, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_reason_reaches_every_member, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_the_master_completes_a_backup_without_the_command, start_cluster,
                                         stop_cluster),
