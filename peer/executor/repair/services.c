@@ -2,6 +2,8 @@
  * Gets the runtime, the kubelet and the control plane running, in this order. An edit is reverted only if
  * the program starts without it, and does not start with it.
  */
+#include <sys/stat.h>
+
 #include "peer/base/file.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/backup/etcd/backup.h"
@@ -10,6 +12,7 @@
 #include "peer/executor/controlplane/component.h"
 #include "peer/executor/controlplane/plane.h"
 #include "peer/executor/drift/files.h"
+#include "peer/executor/etcd/etcd.h"
 #include "peer/executor/etcd/trial.h"
 #include "peer/executor/health/cause.h"
 #include "peer/executor/kube/last_words.h"
@@ -22,6 +25,7 @@
 #include "peer/executor/repair/cluster.h"
 #include "peer/executor/repair/parts.h"
 #include "peer/executor/storage/volumes.h"
+#include "peer/executor/system/process.h"
 #include "peer/executor/users/users.h"
 #include "protocol/base/mem.h"
 
@@ -52,6 +56,28 @@ static bool is_running(struct repair *r, const char *program)
                                    : component_runs(r->ctx, program);
 }
 
+/* A program may run with a damaged certificate that it read before that was replaced. */
+static bool predates_its_files(const struct repair *r, const char *program)
+{
+    static const char *const directories[] = {ETCD_PKI, KUBE_PKI, "/etc/kubernetes"};
+    time_t started = process_started(r->ctx, program);
+    struct stat status;
+
+    for (size_t i = 0; started && i < (strcmp(program, COMPONENT_ETCD) ? COUNT_OF(directories) : 1); i++) {
+        cleanup_list struct file_list files =
+            file_list(exec_at(r->ctx, directories[i]), "*.@(crt|key|pub|conf)");
+        for (size_t k = 0; k < files.count; k++)
+            if (stat(files.of[k].path, &status) == 0 && status.st_ctime >= started)
+                return true;
+    }
+    return false;
+}
+
+static void stop_pod(struct repair *r, const char *program)
+{
+    sandboxes_each(r->ctx, TEXTF("^%s-%s$", program, r->step->node_name), sandbox_end);
+}
+
 /* A new kubelet starts static pods without a backoff, and reads manifests without an API server. */
 static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
 {
@@ -61,7 +87,7 @@ static bool try_start(struct repair *r, const char *program, uint32_t limit_ms)
         (void)exec_systemctl(r->ctx, "daemon-reload", NULL, NULL);
     /* Without etcd, an API server blocks the requests that a kubelet makes before it starts a pod. */
     if (strcmp(program, COMPONENT_ETCD) == 0 && !is_running(r, program))
-        sandboxes_each(r->ctx, TEXTF("^" COMPONENT_API "-%s$", r->step->node_name), sandbox_end);
+        stop_pod(r, COMPONENT_API);
     if (repair_is_unit(program) || !is_running(r, program))
         services_force_restart(r->ctx, repair_is_unit(program) ? program : "kubelet");
     while (waiting_until(r->ctx, began_ms + limit_ms, POLL_MS)) {
@@ -216,8 +242,15 @@ static int start_pod(struct repair *r, const char *program, bool has_fallback, s
         return r->applies || is_explained || !r->report[0] ? 0 : repair_static_pod(r, program, err);
     if (place_manifest(r, program, err))
         return err->code;
+    if (predates_its_files(r, program))
+        stop_pod(r, program);
     if (start_with_reverts(r, program, has_fallback))
         return 0;
+    if (!has_fallback && is_running(r, program) && !exec_pause(r->ctx, 0, NULL)) { /* it may hang */
+        stop_pod(r, program);
+        if (try_start(r, program, EDITED_MS))
+            return 0;
+    }
     if (!is_running(r, program)) {
         if (repair_static_pod(r, program, err))
             return err->code;

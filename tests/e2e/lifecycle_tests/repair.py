@@ -105,6 +105,15 @@ def emptied_etcd(bed: Bed) -> None:
     bed.cure(bed.master)
 
 
+def stale_ca(bed: Bed) -> None:
+    """etcd starts with a CA file that has no certificate, and then rejects every client."""
+    before = bed.master.pods("etcd")
+    bed.master.put("/etc/kubernetes/pki/etcd/ca.crt", "garbage\n")
+    signal_pods(bed.master, "etcd")
+    wait_until("etcd runs again", lambda: bed.master.pods("etcd") - before, SECONDS)
+    bed.cure(bed.master)
+
+
 def quota(bed: Bed) -> None:
     flag = "    - --quota-backend-bytes=16777216\n"
     bed.edit("etcd", "    - etcd\n", f"    - etcd\n{flag}")
@@ -264,6 +273,7 @@ ONE_MASTER: dict[str, Case] = {
     "healthy": healthy,
     "corrupt-etcd": corrupt_etcd,
     "emptied-etcd": emptied_etcd,
+    "stale-ca": stale_ca,
     "quota": quota,
     "reset-master": lambda bed: reset(bed, bed.master),
     "reset-worker": lambda bed: reset(bed, bed.worker),
