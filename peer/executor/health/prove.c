@@ -22,7 +22,7 @@
 #define ASK_MS        15000 /* what lasts so long has a reason, which the kubelet may know */
 #define BACKOFF_S     300   /* the longest pause between two starts of a container */
 #define LASTS_MS      60000 /* what no waiting will change */
-#define MISSED_MS     6000  /* a kubelet tries four times in 2 s, and tells how it is every 3 s */
+#define MISSED_MS     13000 /* a kubelet tries four times in 2 s, and reports its status every 10 s */
 #define UNTOLD_MS     15000 /* a pod network that runs has set up the Node by then */
 #define NO_NETWORK_MS 3000  /* for a network's DaemonSet to put a pod beside the probe's … */
 #define NO_MANAGED_MS 30000 /* … or where kpeer's own is expected */
@@ -125,6 +125,20 @@ static bool check_network(struct proof *p, struct health *h)
     return health_fail(h, probe_id_of(fault.check), fault.hint, "%s", fault.text);
 }
 
+/* A kubelet that stops during Flannel's postStart hook never runs that hook again. */
+static void recover_network_config(struct proof *p)
+{
+    const struct cni_plugin *cni = cni_of(p->ctx);
+
+    if (!cni->managed || p->restarted_network || !files_exists(p->ctx, cni->range_file) ||
+        files_has_entry(p->ctx, CNI_FOLDER, cni_is_read))
+        return;
+    p->untold_ms = p->untold_ms ? p->untold_ms : clock_ms();
+    p->restarted_network = clock_ms() >= p->untold_ms + UNTOLD_MS;
+    if (p->restarted_network)
+        cni_restart(p->ctx, "prove", "to write its configuration");
+}
+
 /* Other networks have ranges of their own. */
 static bool check_pod_range(struct health *h, const struct parse_pod *pod)
 {
@@ -162,6 +176,8 @@ static bool run_probes(struct proof *p, struct health *h, struct parse_pod *pod)
         return false;
     p->requested_settings = p->requested_settings || node_settings_publish(p->ctx, p->step->node_name);
     hurry_kubelet(p, &h->node);
+    if (!h->node.ready)
+        recover_network_config(p);
     if (lacks_network(p, h)) {
         memcpy(pod->ip, p->step->address, sizeof pod->ip);
         return true;

@@ -303,6 +303,15 @@ static void run_flannel(void)
 }
 
 /* The Node was made anew, and Flannel's pod is the one of before. */
+static void test_flannel_without_its_configuration(void **state)
+{
+    run_flannel();
+    (void)unlink(in_root("/etc/cni/net.d/10-flannel.conflist"));
+    put_node(UUID, "False", "192.168.56.12", "192.168.56.12");
+    assert_int_equal(prove(17000), KPEER_ETIMEOUT);
+    assert_non_null(strstr(told, "restarting Flannel to write its configuration"));
+}
+
 static void test_flannel_has_to_tell_again(void **state)
 {
     run_flannel();
@@ -603,7 +612,7 @@ static void test_a_slow_kubelet_is_restarted_once(void **state)
     snprintf(cfg.tools[TOOL_SYSTEMCTL], sizeof cfg.tools[0], "%s/systemctl", root);
     put_program("/systemctl", "#!/bin/sh\n[ $1 = show ] || echo \"$@\" >>\"${0%/*}/asked\"\n");
     ctx.progress = note_and_skip;
-    assert_int_equal(prove(76000), KPEER_ETIMEOUT);
+    assert_int_equal(prove(90000), KPEER_ETIMEOUT);
     assert_string_equal(get_file("/asked"), "restart kubelet\n");
     assert_null(strstr(strstr(told, "restarting it") + 1, "restarting it"));
 }
@@ -635,6 +644,7 @@ int main(void)
         PROVE_TEST(test_wrong_flannel),
         PROVE_TEST(test_flannel_has_to_tell_again),
         PROVE_TEST(test_the_bridge_has_a_former_range),
+        PROVE_TEST(test_flannel_without_its_configuration),
         PROVE_TEST(test_pod),
         PROVE_TEST(test_silent_pod),
         PROVE_TEST(test_a_repair_spares_jobs_and_kills_nothing),
