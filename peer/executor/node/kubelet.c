@@ -1,5 +1,7 @@
 #include "peer/executor/node/kubelet.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
 #include <stdlib.h>
 
 #include "peer/executor/base/files.h"
@@ -48,4 +50,13 @@ bool kubelet_responds(void)
 
     free(a.body);
     return ok;
+}
+
+void kubelet_drop_empty_certificate(struct exec_ctx *ctx)
+{
+    const char *link = exec_at(ctx, "/var/lib/kubelet/pki/kubelet-server-current.pem");
+    struct stat status;
+
+    if (!ctx->dry_run && stat(link, &status) == 0 && status.st_size == 0 && unlink(link) == 0)
+        exec_say(ctx, "kubelet", -1, "removed its empty serving certificate");
 }

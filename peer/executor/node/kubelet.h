@@ -20,4 +20,8 @@ int kubelet_use_endpoint(struct exec_ctx *ctx, bool *changed, struct err *err);
 /* Whether this host's kubelet passes its /healthz. */
 bool kubelet_responds(void);
 
+/* A power cut can leave a new serving certificate empty. The kubelet does not start with that, but requests a
+ * missing one. */
+void kubelet_drop_empty_certificate(struct exec_ctx *ctx);
+
 #endif

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/executor/node/kubelet.h"
 #include "peer/executor/images/images.h"
 #include "peer/executor/packages/last_failure.h"
 #include "peer/executor/network/cni.h"
@@ -113,8 +114,10 @@ int host_fix(struct exec_ctx *ctx, const struct step *step, struct step_result *
     result->host.have_facts = true;
     ctx->newest = kubernetes_newest_for(result->host.facts.runtime);
     s = check_begin(ctx, step->role, &result->host.facts, result->findings);
-    if (s.member)
+    if (s.member) {
         cni_remove_empty_notes(ctx);
+        kubelet_drop_empty_certificate(ctx);
+    }
     /* The check of the packages reports the failure. */
     if (!s.member && !ctx->dry_run && !ctx->cfg->by_command && !result->host.facts.kubernetes_version[0] &&
         images_check_sources(ctx, false, err)) {

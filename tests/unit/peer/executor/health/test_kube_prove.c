@@ -16,6 +16,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
+#include "peer/executor/node/kubelet.h"
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -629,6 +630,16 @@ static void test_a_kubelet_that_has_just_joined_is_left_alone(void **state)
     assert_null(strstr(told, "restarting"));
 }
 
+static void test_only_an_empty_serving_certificate_is_dropped(void **state)
+{
+    const char *path = "/var/lib/kubelet/pki/kubelet-server-current.pem";
+    for (int empty = 0; empty <= 1; empty++) {
+        put_file(path, empty ? "" : "x", 0600);
+        kubelet_drop_empty_certificate(&ctx);
+        assert_int_equal(access(in_root(path), F_OK) != 0, empty);
+    }
+}
+
 #define PROVE_TEST(f) cmocka_unit_test_setup_teardown(f, setup, remove_root)
 
 int main(void)
@@ -645,6 +656,7 @@ int main(void)
         PROVE_TEST(test_flannel_has_to_tell_again),
         PROVE_TEST(test_the_bridge_has_a_former_range),
         PROVE_TEST(test_flannel_without_its_configuration),
+        PROVE_TEST(test_only_an_empty_serving_certificate_is_dropped),
         PROVE_TEST(test_pod),
         PROVE_TEST(test_silent_pod),
         PROVE_TEST(test_a_repair_spares_jobs_and_kills_nothing),
