@@ -1,6 +1,7 @@
 """What an idle cluster costs: kpeer's and a plain kubeadm one, over the same minutes."""
 
 import contextlib
+import json
 import pathlib
 import re
 import statistics
@@ -10,7 +11,6 @@ from collections.abc import Callable, Iterator
 from harness.full import FullLab
 from harness.lab import Host, kubernetes, wait_until
 from kpeerlab import cgroup, state
-from lifecycle_tests.floating import apply
 
 from . import cpu_time, report
 from .formation import SECONDS, reference
@@ -34,7 +34,8 @@ def sum_field(lab: FullLab, file: str, field: str) -> int:
     total = 0
     for pid in cgroup.processes(state.Instance(lab.name), None):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            total += sum(map(int, re.findall(rf"^{field}:\s+(\d+)", pathlib.Path(f"/proc/{pid}/{file}").read_text(), re.M)))
+            text = pathlib.Path(f"/proc/{pid}/{file}").read_text()
+            total += sum(map(int, re.findall(rf"^{field}:\s+(\d+)", text, re.M)))
     return total
 
 
@@ -56,7 +57,8 @@ def take_sample(labs: list[FullLab], seconds: float = WINDOW_S) -> Sample:
     time.sleep(seconds)
     after = [read_kernel(lab) for lab in labs]
     return [{row: value - first[row] for row, value in (last | ask_hosts(lab)).items()}
-            | {MEMORY: sum_field(lab, "status", "RssAnon") * 1024 / 1e6} for lab, first, last in zip(labs, before, after)]
+            | {MEMORY: sum_field(lab, "status", "RssAnon") * 1024 / 1e6}
+            for lab, first, last in zip(labs, before, after)]
 
 
 def add_pods(lab: FullLab) -> None:
@@ -66,7 +68,9 @@ def add_pods(lab: FullLab) -> None:
         head = {"apiVersion": "v1", "metadata": {"name": f"idle-{number}", "labels": {"idle": str(number)}}}
         objects += [head | {"kind": "Pod", "spec": {"containers": [container]}},
                     head | {"kind": "Service", "spec": {"selector": {"idle": str(number)}, "ports": [{"port": 80}]}}]
-    apply(master, *objects)
+    objects.sort(key=lambda each: each["kind"] == "Pod")  # starting pods slow the API down
+    master.put("/tmp/idle.json", json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
+    master.kubectl("create", "-f", "/tmp/idle.json", seconds=SECONDS).expect(0)
 
     def all_run() -> bool:
         time.sleep(5)
@@ -114,9 +118,11 @@ def format_cell(samples: list[Sample], row: str) -> str:
 
 
 def section(found: dict[str, list[Sample]]) -> list[str]:
-    rows = {row: row for row in TOTALS} | {row: f"CPU of {row}" for row in (*cpu_time.PROGRAMS.values(), cpu_time.OTHER)}
+    rows = {row: row for row in TOTALS}
+    rows |= {row: f"CPU of {row}" for row in (*cpu_time.PROGRAMS.values(), cpu_time.OTHER)}
     return [f"## An idle cluster, Kubernetes {kubernetes.version()}", "",
             f"kpeer / plain kubeadm, summed over all hosts, during the same {WINDOW_S} s. The first column has medians "
             "of three, the others one sample. Memory is anonymous RSS. The hourly backup is not included.", "",
             report.line(["", *found]), report.line(["---"] * (len(found) + 1)),
-            *(report.line([title, *(format_cell(each, row) for each in found.values())]) for row, title in rows.items())]
+            *(report.line([title, *(format_cell(each, row) for each in found.values())])
+              for row, title in rows.items())]
