@@ -102,7 +102,6 @@ struct backup_order repository_scheduled(struct node *n)
 
 void repository_schedule(struct node *n, bool is_due)
 {
-
     n->backup->upload = is_due ? repository_scheduled(n) : (struct backup_order){0};
 }
 
