@@ -123,11 +123,9 @@ void api_follow(const struct exec_ctx *ctx, const char *path, bool (*follow)(voi
 }
 
 /* Returns the response's status, or a negative error code. */
-static int ask_on_socket(const struct exec_ctx *ctx, int fd, const char *address, const char *path,
-                         struct err *err)
+static int ask_on_socket(const struct exec_ctx *ctx, int fd, const char *address, const char *path, const char *own_file, struct err *err)
 {
-    const struct web_client own = {.ca = exec_at(ctx, KUBE_CA_CERT),
-                                   .own_file = exec_at(ctx, API_CERTIFICATE)};
+ const struct web_client own = {.ca = exec_at(ctx, KUBE_CA_CERT), .own_file = own_file};
     struct web_answer a;
     int code = web_ask(fd, &(struct web_request){.address = address, .path = path, .client = &own}, &a, err);
 
@@ -137,12 +135,13 @@ static int ask_on_socket(const struct exec_ctx *ctx, int fd, const char *address
 
 bool api_is_ready_on(const struct exec_ctx *ctx, int fd, const char *address)
 {
-    return ask_on_socket(ctx, fd, address, "/readyz", NULL) == 200;
+    return ask_on_socket(ctx, fd, address, "/readyz", exec_at(ctx, API_CERTIFICATE), NULL) == 200;
 }
 
+/* Anonymous, because loading a key takes longer than the request. Any status will do. */
 int api_check_socket(const struct exec_ctx *ctx, int fd, const char *address, struct err *err)
 {
-    int status = ask_on_socket(ctx, fd, address, "/version", err);
+    int status = ask_on_socket(ctx, fd, address, "/version", NULL, err);
     return status < 0 ? status : 0;
 }
 

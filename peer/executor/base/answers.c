@@ -8,6 +8,8 @@
 #include "protocol/base/clock.h"
 
 #define KEY_BYTES 32
+#define WRAPPER_MAX (16 << 20)
+#define PROGRAM_MS (60 * 60 * 1000)
 
 struct answer {
     unsigned char key[KEY_BYTES];
@@ -63,6 +65,13 @@ static void sum_of(const struct answer *a, unsigned char sum[static KEY_BYTES])
     crypto_generichash_final(&st, sum, KEY_BYTES);
 }
 
+/* A wrapper is a small file, or a link to a launcher such as snap. */
+uint64_t answers_lifetime_ms(const char *path)
+{
+    struct stat file;
+    return lstat(path, &file) == 0 && file.st_size > WRAPPER_MAX ? PROGRAM_MS : ANSWERS_MS;
+}
+
 bool answers_find(const char *path, const char *const *argv, char out[static ANSWERS_BYTES], size_t *n)
 {
     unsigned char key[KEY_BYTES], sum[KEY_BYTES];
@@ -71,7 +80,7 @@ bool answers_find(const char *path, const char *const *argv, char out[static ANS
         return false;
     for (size_t i = 0; i < ANSWERS_MAX; i++) {
         memcpy(&a, &answers[i], sizeof a);
-        if (memcmp(a.key, key, sizeof key) != 0 || a.n > ANSWERS_BYTES || clock_ms() - a.at_ms > ANSWERS_MS)
+        if (memcmp(a.key, key, sizeof key) != 0 || a.n > ANSWERS_BYTES || clock_ms() - a.at_ms > answers_lifetime_ms(path))
             continue;
         sum_of(&a, sum);
         if (memcmp(sum, a.sum, sizeof sum) != 0)

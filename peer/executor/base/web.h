@@ -27,7 +27,7 @@ enum {
 /* Who asks, over TLS: files in PEM. Both NULL: anybody asks, and whoever answers is believed. */
 struct web_client {
     const char *ca;       /* authorities of the server */
-    const char *own_file; /* certificate and key */
+    const char *own_file; /* certificate and key; NULL: anonymous */
     const char *key_file; /* NULL, unless the key has a file of its own */
 };
 

@@ -25,7 +25,8 @@ int mend_run(struct exec_ctx *ctx, enum executor_tool tool, const char *const *a
              struct spawn_result *res, struct err *err)
 {
     const struct exec_run run = {
-        .tool = tool, .argv = argv, .timeout_ms = RUN_MS, .quiet = true, .read_only = read_only};
+        .tool = tool, .argv = argv, .timeout_ms = RUN_MS, .quiet = true, .read_only = read_only,
+.constant = read_only && tool == TOOL_KUBELET};
 
     memset(res, 0, sizeof(*res));
     if (ctx->cfg->root[0] && !ctx->cfg->tools[tool][0])

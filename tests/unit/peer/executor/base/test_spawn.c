@@ -453,6 +453,12 @@ static void test_constant_answers(void **state)
         assert_int_equal(ask_counter(path, word, true, 0), 10 + i);
     }
     assert_int_equal(ask_counter(path, "a", true, 0), 10 + 3 * ANSWERS_MAX);
+    assert_int_equal(answers_lifetime_ms(path), ANSWERS_MS);
+    assert_int_equal(truncate(path, 40 << 20), 0);
+    assert_true(answers_lifetime_ms(path) > 5 * 60 * 1000); /* until the next preflight */
+    unlink(runs);
+    assert_int_equal(symlink(path, runs), 0);
+    assert_int_equal(answers_lifetime_ms(runs), ANSWERS_MS);
     unlink(path);
     unlink(runs);
 }
