@@ -7,16 +7,6 @@
 #include "protocol/base/mem.h"
 #include "protocol/wire/pack.h"
 
-char *text_print(char out[static PATH_MAX + 1], const char *fmt, ...)
-{
-    va_list ap;
-
-    va_start(ap, fmt);
-    vsnprintf(out, PATH_MAX + 1, fmt, ap);
-    va_end(ap);
-    return out;
-}
-
 void text_append(char *out, size_t out_bytes, const char *separator, const char *fmt, ...)
 {
     va_list ap;

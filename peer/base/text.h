@@ -5,18 +5,13 @@
 #ifndef KPEER_TEXT_H
 #define KPEER_TEXT_H
 
-#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "protocol/base/mem.h"
+
 #define TEXT_BLANKS     " \t\r\n"
 #define TEXT_LINE_BYTES 4096
-
-/* printf into a buffer that lives until the end of the enclosing block or statement. The result is cut at
- * PATH_MAX characters. No path may be that long, so a cut one fails with ENAMETOOLONG wherever it is used. */
-#define TEXTF(...) text_print((char[PATH_MAX + 1]){0}, __VA_ARGS__)
-char *text_print(char out[static PATH_MAX + 1], const char *fmt, ...)
-    __attribute__((format(printf, 2, 3), nonnull(2), returns_nonnull));
 
 /* Appends to the list in `out`, after `separator` unless the list is empty. What does not fit is cut. */
 void text_append(char *out, size_t out_bytes, const char *separator, const char *fmt, ...)

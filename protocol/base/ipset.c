@@ -35,7 +35,6 @@ bool ipset_contains(const struct ipset *set, uint32_t address)
 static uint32_t parse_last(const char *part, const char *first_text, uint32_t first)
 {
     const char *rest = part + strlen(first_text);
-    char whole[2 * IPSET_PART_BYTES];
     struct network net;
 
     if (!rest[0])
@@ -45,8 +44,7 @@ static uint32_t parse_last(const char *part, const char *first_text, uint32_t fi
                    ? first | (uint32_t)((UINT64_C(1) << (32 - net.prefix)) - 1)
                    : 0;
     int kept = strchr(rest, '.') ? 0 : (int)(strrchr(first_text, '.') + 1 - first_text);
-    snprintf(whole, sizeof whole, "%.*s%s", kept, first_text, rest + 1);
-    return ipset_parse_address(whole);
+    return ipset_parse_address(TEXTF("%.*s%s", kept, first_text, rest + 1));
 }
 
 int ipset_add(struct ipset *set, const char *part, struct err *err)

@@ -1,6 +1,8 @@
 #include "protocol/base/mem.h"
 
 #include <sodium.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "protocol/base/utf8.h"
@@ -69,4 +71,14 @@ uint64_t mem_get_be(const uint8_t *in, size_t bytes)
 void mem_hex(char *out, const unsigned char *src, size_t bytes)
 {
     sodium_bin2hex(out, 2 * bytes + 1, src, bytes);
+}
+
+char *text_print(char out[static PATH_MAX + 1], const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(out, PATH_MAX + 1, fmt, ap);
+    va_end(ap);
+    return out;
 }

@@ -4,6 +4,7 @@
 #ifndef KPEER_MEM_H
 #define KPEER_MEM_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -29,6 +30,12 @@ int mem_copy_text(char *dst, size_t dst_bytes, const char *src);
 /* Copies as much as fits, at most up to a whole UTF-8 character, control characters made spaces: for texts
  * that are shown. */
 void mem_clip_text(char *dst, size_t dst_bytes, const char *src);
+
+/* printf into a buffer that lives until the end of the enclosing block or statement. The result is cut at
+ * PATH_MAX characters. No path may be that long, so a cut one fails with ENAMETOOLONG wherever it is used. */
+#define TEXTF(...) text_print((char[PATH_MAX + 1]){0}, __VA_ARGS__)
+char *text_print(char out[static PATH_MAX + 1], const char *fmt, ...)
+    __attribute__((format(printf, 2, 3), nonnull(2), returns_nonnull));
 
 /* Adds `n` bytes of text to what a field holds, or as many as fit. */
 void mem_append_text(char *dst, size_t dst_bytes, const char *src, size_t n);

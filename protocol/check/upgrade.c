@@ -1,6 +1,5 @@
 #include "protocol/check/upgrade.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "protocol/base/mem.h"
@@ -30,7 +29,6 @@ static bool add_to_way(struct nodes *nodes, const char *version)
 int upgrade_way(struct nodes *nodes, const char *target, struct err *err)
 {
     struct version now, to;
-    char between[STEP_VERSION_BYTES];
     bool ok = true;
     nodes->way_count = 0;
     if (!version_parse(nodes->version, &now) || !version_parse(target, &to) || now.major != to.major)
@@ -44,8 +42,7 @@ int upgrade_way(struct nodes *nodes, const char *target, struct err *err)
     if (!all_have(nodes, nodes->version))
         ok = add_to_way(nodes, nodes->version);
     for (unsigned minor = now.minor + 1; minor < to.minor && ok; minor++) {
-        snprintf(between, sizeof between, "v%u.%u", now.major, minor);
-        ok = add_to_way(nodes, between);
+        ok = add_to_way(nodes, TEXTF("v%u.%u", now.major, minor));
     }
     if (version_compare(&to, &now) > 0)
         ok = ok && add_to_way(nodes, target);

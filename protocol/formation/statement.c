@@ -1,7 +1,6 @@
 #include "protocol/formation/statement.h"
 
 #include <stddef.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "protocol/base/mem.h"

@@ -7,9 +7,9 @@
 
 #include "protocol/base/clock.h"
 
-#define KEY_BYTES 32
-#define WRAPPER_MAX (16 << 20)
-#define PROGRAM_MS (60 * 60 * 1000)
+#define KEY_BYTES   32
+#define WRAPPER_MAX (16L * 1024 * 1024)
+#define PROGRAM_MS  3600000
 
 struct answer {
     unsigned char key[KEY_BYTES];
@@ -80,7 +80,8 @@ bool answers_find(const char *path, const char *const *argv, char out[static ANS
         return false;
     for (size_t i = 0; i < ANSWERS_MAX; i++) {
         memcpy(&a, &answers[i], sizeof a);
-        if (memcmp(a.key, key, sizeof key) != 0 || a.n > ANSWERS_BYTES || clock_ms() - a.at_ms > answers_lifetime_ms(path))
+        if (memcmp(a.key, key, sizeof key) != 0 || a.n > ANSWERS_BYTES ||
+            clock_ms() - a.at_ms > answers_lifetime_ms(path))
             continue;
         sum_of(&a, sum);
         if (memcmp(sum, a.sum, sizeof sum) != 0)

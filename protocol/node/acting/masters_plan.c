@@ -40,8 +40,7 @@ static bool is_fit(const struct node *n, const struct member *m)
 static struct member *choose_next_master(const struct node *n)
 {
     struct member *best = NULL;
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n)) {
         if (!is_fit(n, m))
             continue;
         bool pinned = m->profile.role == ROLE_MASTER, best_pinned = best && best->profile.role == ROLE_MASTER;
@@ -55,8 +54,8 @@ static struct member *choose_next_master(const struct node *n)
 static size_t count_fit(const struct node *n)
 {
     size_t count = 0;
-    for (size_t i = 0; i < n->member_count; i++)
-        count += is_fit(n, n->member[i]);
+    for (EACH_MEMBER(m, n))
+        count += is_fit(n, m);
     return count;
 }
 
@@ -119,9 +118,9 @@ static const struct member *choose_master_to_remove(const struct node *n)
 static uint8_t count_configured(const struct node *n)
 {
     uint8_t most = n->cfg.masters;
-    for (size_t i = 0; i < n->member_count; i++)
-        if (node_lives(n->member[i]) && n->member[i]->masters_wanted > most)
-            most = n->member[i]->masters_wanted;
+    for (EACH_MEMBER(m, n))
+        if (node_lives(m) && m->masters_wanted > most)
+            most = m->masters_wanted;
     return most < MASTERS_WANTED_MAX ? most : MASTERS_WANTED_MAX;
 }
 
@@ -302,15 +301,13 @@ static void go_on(struct node *n)
 {
     struct plan *p = n->plan;
     struct member *m = node_member(n, &p->who);
-    char text[sizeof p->said + 60];
     uint64_t heard = p->heard_ms ? p->heard_ms : p->asked_ms;
     if (!m || m->state == STATE_LEFT || silent_ms(n, m) >= LOST_MS) /* it is busy, so it may be slow */
         give_promotion_up(n, "it is no longer reachable");
     else if (n->now_ms > heard + SILENT_MS)
         give_promotion_up(n, "it does not answer");
     else if (n->now_ms > p->asked_ms + LIMIT_MS) {
-        snprintf(text, sizeof text, "it takes more than 30 minutes; its last message: %s", p->said);
-        give_promotion_up(n, text);
+        give_promotion_up(n, TEXTF("it takes more than 30 minutes; its last message: %s", p->said));
     } else {
         rpc_send(n, m, &p->order);
     }

@@ -84,8 +84,7 @@ void masters_show(const struct node *n, struct node_status *out)
 /* Such a host may be about to become a master. */
 static bool has_newcomer(const struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         bool is_settled = m->profile.phase == PHASE_FAILED ||
                           (m->profile.phase == PHASE_READY && n->now_ms >= m->phase_since_ms + NEWCOMER_MS);
         if ((m->self || node_lives(m)) && !is_settled)

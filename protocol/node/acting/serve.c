@@ -1,12 +1,10 @@
 #include <sodium.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wake.h"
 #include "protocol/node/acting/acting_state.h"
-#include "protocol/wire/field.h"
 
 #define RETRY_MS     2000
 #define REACH_MS     45000 /* then its error is shown, and it runs again */
@@ -42,23 +40,19 @@ static bool name_was_used(const struct node *n, const struct member *m)
 {
     if (m->job->served_nonce)
         return true; /* it joined, or tried to, before */
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *o = n->member[i];
+    for (const EACH_MEMBER(o, n))
         if (o != m && o->has_profile && strcmp(o->profile.name, m->profile.name) == 0)
             return true;
-    }
     return false;
 }
 
 /* A living member of the cluster has this name: letting another in would take its Node over. */
 static const struct member *name_holder(const struct node *n, const struct member *m)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *o = n->member[i];
+    for (const EACH_MEMBER(o, n))
         if (o != m && o->has_profile && (o->self || o->state == STATE_ALIVE || o->state == STATE_SUSPECT) &&
             (o->self || o->profile.cluster_id[0]) && strcmp(o->profile.name, m->profile.name) == 0)
             return o;
-    }
     return NULL;
 }
 
@@ -100,10 +94,8 @@ static void serve_ticket(struct node *n, struct member *m)
     }
     enum network_support support = node_has_joined(n, m) ? NETWORK_SUPPORTED : network_support_of(n, m);
     if (support == NETWORK_TOO_OLD) {
-        char text[sizeof j->grant.refused];
-        snprintf(text, sizeof text, "this cluster does not use Flannel, which needs a newer kpeer on %.63s",
-                 m->profile.name);
-        refuse_ticket(m, text);
+        refuse_ticket(m, TEXTF("this cluster does not use Flannel, which needs a newer kpeer on %.63s",
+                               m->profile.name));
     }
     if (support != NETWORK_SUPPORTED)
         return;
@@ -197,11 +189,9 @@ static void serve_eviction(struct node *n, struct member *m)
         serve_revocation(n, m);
     if (j->token_until_ms || j->gone)
         return;
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *o = n->member[i];
+    for (const EACH_MEMBER(o, n))
         j->gone |= o != m && !o->evicted && o->state != STATE_LEFT && o->has_profile &&
                    strcmp(o->profile.name, m->profile.name) == 0;
-    }
     j->gone |= strcmp(n->cfg.name, m->profile.name) == 0;
     if (j->gone)
         return;
@@ -230,11 +220,9 @@ static bool is_heard(const struct member *m)
 /* Whoever acts now does not know the tokens of who acted before. */
 static void revoke_own_tokens(struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n))
         if (m->job->token_until_ms && n->now_ms >= m->job->retry_ms && (is_heard(m) || is_out(m)))
             serve_revocation(n, m);
-    }
 }
 
 static void serve_tick(struct node *n)
@@ -246,8 +234,7 @@ static void serve_tick(struct node *n)
             revoke_own_tokens(n);
         return;
     }
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n)) {
         if (is_out(m) && m->has_profile)
             serve_eviction(n, m);
         if (!is_heard(m))

@@ -34,8 +34,7 @@ static bool is_acting(const struct node *n)
 
 static void look_in(struct apps *a, uint64_t at_ms)
 {
-    if (at_ms < a->look_ms)
-        a->look_ms = at_ms;
+    a->look_ms = MIN(a->look_ms, at_ms);
 }
 
 /* ---- which hosts there are ---- */
@@ -57,8 +56,7 @@ static bool is_proven(const struct member *m)
 static uint64_t sum_hosts(const struct node *n)
 {
     uint64_t sum = 1;
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         uint64_t one = 14695981039346656037U;
         if (!is_served(n, m))
             continue;
@@ -129,8 +127,8 @@ static bool is_missed(const struct node *n, const struct member *m)
 static void put_missed(const struct node *n, struct pack_writer *w)
 {
     size_t count = 0;
-    for (size_t i = 0; i < n->member_count; i++)
-        count += count < APPS_MISSED_MAX && is_missed(n, n->member[i]);
+    for (EACH_MEMBER(m, n))
+        count += count < APPS_MISSED_MAX && is_missed(n, m);
     pack_put_array(w, count);
     for (size_t i = 0; count > 0; i++)
         if (is_missed(n, n->member[i])) {
@@ -143,8 +141,7 @@ static void put_missed(const struct node *n, struct pack_writer *w)
 static enum apps_versions judge_versions(const struct node *n)
 {
     enum apps_versions versions = APPS_ALL_CURRENT;
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         bool is_master = masters_has(n, &m->id);
         if (m->self || member_can(m, CAN_PROVISION) || !(is_master || is_served(n, m)))
             continue;
@@ -157,11 +154,9 @@ static enum apps_versions judge_versions(const struct node *n)
 
 static bool can_name_readers(const struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n))
         if (!m->self && !m->evicted && masters_has(n, &m->id) && member_lacks(m, CAN_NAME_READERS))
             return false;
-    }
     return true;
 }
 
@@ -177,8 +172,7 @@ static void begin_look(struct node *n)
     pack_put_array(&w, 5);
     pack_put_bool(&w, a->waited);
     pack_put_array(&w, count);
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n)) {
         m->apps->checked &= is_served(n, m) && m->apps->boot == m->profile_boot;
         m->apps->boot = m->profile_boot;
         struct apps_host h = {.proven = is_proven(m), .due = !m->apps->checked};
@@ -251,12 +245,10 @@ static void give_order(struct node *n, struct member *m, const struct apps_host 
 
 static struct member *find_host(const struct node *n, const struct apps_host *h)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n))
         if (is_served(n, m) && strcmp(m->profile.name, h->name) == 0 &&
             strcmp(m->profile.address, h->address) == 0)
             return m;
-    }
     return NULL;
 }
 
@@ -292,8 +284,7 @@ static void take_look(struct node *n, const struct step_result *r)
         look_in(a, n->now_ms);
         return;
     }
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n)) {
         m->apps->checked |= m->apps->used && m->apps->checking && r->code == 0 &&
                             r->repeat.apps_left != APPS_LEFT_RESERVATIONS;
         if (m->apps->used)
@@ -362,8 +353,8 @@ static void await_reports(struct node *n)
 {
     struct apps *a = n->apps;
     bool awaited = false;
-    for (size_t i = 0; i < n->member_count; i++)
-        awaited |= n->member[i]->apps->awaited == a->number && is_served(n, n->member[i]);
+    for (EACH_MEMBER(m, n))
+        awaited |= m->apps->awaited == a->number && is_served(n, m);
     if (awaited && n->now_ms < a->until_ms)
         return;
     a->waited = awaited;
@@ -417,8 +408,8 @@ static void apps_tick(struct node *n)
     if (a->until_ms)
         await_reports(n);
     if (!a->watch && n->now_ms >= a->watch_ms) {
-        for (size_t i = 0; i < n->member_count; i++)
-            n->member[i]->apps->checked = false; /* the API may have been rolled back meanwhile */
+        for (EACH_MEMBER(m, n))
+            m->apps->checked = false; /* the API may have been rolled back meanwhile */
         a->watch = out_run(n, &part_apps, &s, &n->me->id, 0);
     }
     if (!a->step && !a->until_ms && n->now_ms >= a->look_ms)
@@ -442,16 +433,16 @@ static uint64_t apps_wake(struct node *n)
 
 static void apps_free(struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++)
-        free_report(n->member[i]);
+    for (EACH_MEMBER(m, n))
+        free_report(m);
 }
 
 /* The watch and the hosts' orders depend on them too. */
 static void follow_settings(struct node *n, const char *keys)
 {
     (void)keys;
-    for (size_t i = 0; i < n->member_count; i++)
-        apps_recheck(n, n->member[i]);
+    for (EACH_MEMBER(m, n))
+        apps_recheck(n, m);
     if (n->apps->watch)
         out_cancel(n, n->apps->watch);
 }

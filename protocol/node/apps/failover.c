@@ -29,8 +29,7 @@ static size_t put_hosts(const struct node *n, struct pack_writer *w, bool failed
     for (size_t i = 0; i < n->member_count; i++)
         count += is_node(n, n->member[i]) && (n->member[i]->state == STATE_FAILED) == failed;
     pack_put_array(w, count);
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         struct apps_host host = {.note = NULL};
 
         if (!is_node(n, m) || (m->state == STATE_FAILED) != failed)

@@ -71,8 +71,8 @@ void volumes_request(struct node *n, uint64_t request, bool recheck)
     if (v->waiting_count > 1 && !recheck) /* else a volume may have changed since the hosts were asked */
         return;
     rpc_begin(n, &v->call, &(struct rpc){.kind = RPC_VOLUMES, .recheck = recheck}, 0, LIST_MS);
-    for (size_t i = 0; i < n->member_count; i++)
-        set_answer(n->member[i], VOLUMES_SILENT);
+    for (EACH_MEMBER(m, n))
+        set_answer(m, VOLUMES_SILENT);
 }
 
 static bool is_awaited(const struct node *n, const struct member *m)
@@ -111,8 +111,7 @@ static bool is_replaced(const struct node *n, const struct member *m)
 static void answer_users(struct node *n)
 {
     struct volumes_report *report = out_alloc(n, sizeof *report + n->member_count * sizeof report->host[0]);
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n)) {
         if (report && (m->self || (node_in_cluster(n, m) && !is_replaced(n, m))))
             report->host[report->count++] = describe_host(n, m);
         set_answer(m, VOLUMES_SILENT);
@@ -132,8 +131,8 @@ static void volumes_tick(struct node *n)
     for (size_t i = 0; due && i < n->member_count; i++)
         if (n->member[i]->volumes->answer == VOLUMES_SILENT && is_awaited(n, n->member[i]))
             rpc_send(n, n->member[i], &n->volumes->call.rpc);
-    for (size_t i = 0; i < n->member_count; i++)
-        if (is_awaited(n, n->member[i]))
+    for (EACH_MEMBER(m, n))
+        if (is_awaited(n, m))
             return;
     answer_users(n);
 }
@@ -145,8 +144,8 @@ static uint64_t volumes_wake(struct node *n)
 
 static void volumes_free(struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++)
-        set_answer(n->member[i], VOLUMES_SILENT);
+    for (EACH_MEMBER(m, n))
+        set_answer(m, VOLUMES_SILENT);
 }
 
 const struct part part_volumes = {.tick = volumes_tick,

@@ -27,12 +27,10 @@
  * more, nor has a machine that another one has replaced. */
 static bool has_own_pod(const struct node *n, const struct member *m)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *o = n->member[i];
+    for (const EACH_MEMBER(o, n))
         if (o != m && strcmp(o->profile.pod_address, m->reached) == 0 && o->state != STATE_LEFT &&
             view_shows(n, o))
             return false;
-    }
     return m->reached[0] != '\0';
 }
 
@@ -100,12 +98,10 @@ static bool is_outdated(const struct node *n)
 /* A host on its way into the cluster needs its processors, and is to have a share of the next backup. */
 static bool somebody_joins(const struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n))
         if (!m->self && m->state == STATE_ALIVE && m->has_profile && !m->evicted && !m->profile.rehearse &&
             m->profile.phase < PHASE_READY && !health_node_works(n, m))
             return true;
-    }
     return false;
 }
 
@@ -167,12 +163,12 @@ static void copy_one(struct node *n)
 static void answer_user(struct node *n, const struct step_result *r)
 {
     uint64_t request = n->backup->order.request;
-    char text[256];
     n->backup->order.request = 0;
     if (out_requester(n, request) && r->code == 0) { /* a user of another member gets only a text */
-        snprintf(text, sizeof text, "backed up on %s: %.1f MB%s%.140s", n->cfg.name,
-                 (double)r->backup.bytes / 1e6, r->text[0] ? "; warning: " : "", r->text);
-        out_reply(n, request, 0, text, r->hint);
+        out_reply(n, request, 0,
+                  TEXTF("backed up on %s: %.1f MB%s%.140s", n->cfg.name, (double)r->backup.bytes / 1e6,
+                        r->text[0] ? "; warning: " : "", r->text),
+                  r->hint);
         return;
     }
     const struct step_backup *kept = r->code || !request ? NULL : out_copy(n, &r->backup, sizeof r->backup);
@@ -192,13 +188,12 @@ static bool is_busy(const struct node *n)
 void backup_request(struct node *n, struct backup_order order)
 {
     uint64_t request = order.request;
-    char hint[ERR_HINT_BYTES];
     if (!n->committed || !work_is_member(n)) {
         out_reply(n, request, KPEER_ESTATE, "this host is not part of a cluster",
                   "to see what it is waiting for: `sudo kpeer status`");
     } else if (!node_is_acting(n) && order.with_key) {
-        snprintf(hint, sizeof hint, "on %s: `sudo kpeer backup FILE`", n->acting.name);
-        out_reply(n, request, KPEER_ESTATE, "only the master can write a backup to a file", hint);
+        out_reply(n, request, KPEER_ESTATE, "only the master can write a backup to a file",
+                  TEXTF("on %s: `sudo kpeer backup FILE`", n->acting.name));
     } else if (!node_is_acting(n)) {
         forward_change(n, request, &(struct rpc){.kind = RPC_BACKUP, .plan = order.plan});
     } else if (is_moving(n)) {
@@ -292,9 +287,7 @@ bool backup_is_kept_by(const struct node *n, const struct member *m)
 static void note_try(struct node *n, int code)
 {
     struct backup *b = n->backup;
-    b->pause_ms = code && b->pause_ms ? 2 * b->pause_ms : PAUSE_MS;
-    if (b->pause_ms > RETRY_MS)
-        b->pause_ms = RETRY_MS;
+    b->pause_ms = code && b->pause_ms ? MIN(2 * b->pause_ms, RETRY_MS) : PAUSE_MS;
     b->tried_ms = n->now_ms;
 }
 
@@ -375,12 +368,9 @@ static void bring_forward(struct node *n)
         b->outdated_ms = n->now_ms;
     if (somebody_joins(n) && n->now_ms < b->outdated_ms + LATEST_MS)
         return;
-    if (soon < n->start_ms + START_MS)
-        soon = n->start_ms + START_MS;
-    if (soon < b->tried_ms + b->pause_ms)
-        soon = b->tried_ms + b->pause_ms;
-    if (b->due_ms > soon)
-        b->due_ms = soon;
+    soon = MAX(soon, n->start_ms + START_MS);
+    soon = MAX(soon, b->tried_ms + b->pause_ms);
+    b->due_ms = MIN(b->due_ms, soon);
 }
 
 /* How many others keep the newest one; *could: how many there are that could. */
@@ -482,8 +472,7 @@ static void follow_settings(struct node *n, const char *keys)
         return;
     b->upload.plan = 0; /* the last one lacks these settings, and a new repository's password */
     b->upload_ms = 0;
-    if (b->due_ms > n->now_ms + SETTINGS_MS)
-        b->due_ms = n->now_ms + SETTINGS_MS;
+    b->due_ms = MIN(b->due_ms, n->now_ms + SETTINGS_MS);
 }
 
 void backup_show_error(const struct node *n, struct node_status *out)

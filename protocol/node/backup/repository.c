@@ -66,10 +66,7 @@ void repository_keep_status(struct node *n, const struct operation_plan *p)
         (size == r->stored_bytes && memcmp(bytes, r->stored, size) == 0))
         return;
     repository_load(n, &(struct stored){bytes, size});
-    struct action *a = out_action(n, ACT_PERSIST);
-    a->store = STORE_REPOSITORY;
-    a->bytes = out_copy(n, bytes, size);
-    a->n = size;
+    node_store(n, STORE_REPOSITORY, out_copy(n, bytes, size), size);
 }
 
 /* A master without the setting continues with the cluster's Secret. */

@@ -161,9 +161,9 @@ static void tell_keeper(struct node *n, const struct step_result *r)
 {
     char hint[ERR_HINT_BYTES];
     memcpy(hint, r->hint, sizeof hint);
-    for (size_t i = 0; i < n->member_count; i++)
-        if (backup_is_kept_by(n, n->member[i])) {
-            snprintf(hint, sizeof hint, "on %s, which has one: `sudo kpeer restore`", n->member[i]->name);
+    for (EACH_MEMBER(m, n))
+        if (backup_is_kept_by(n, m)) {
+            snprintf(hint, sizeof hint, "on %s, which has one: `sudo kpeer restore`", m->name);
             break;
         }
     end_request(n, r->code, r->text, hint);
@@ -233,10 +233,9 @@ static size_t holder_of(const struct shares_list *list, const struct peer_id *id
 static void give_up(struct node *n)
 {
     struct unseal *o = n->unseal;
-    char text[ERR_TEXT_BYTES];
-    snprintf(text, sizeof text, "%u of %zu members have to agree to open this backup, and %zu did%s%s",
-             o->list->needed, o->list->count, o->have, o->why[0] ? ": " : "", o->why);
-    end_request(n, KPEER_EREFUSED, text,
+    end_request(n, KPEER_EREFUSED,
+                TEXTF("%u of %zu members have to agree to open this backup, and %zu did%s%s", o->list->needed,
+                      o->list->count, o->have, o->why[0] ? ": " : "", o->why),
                 "switch more hosts on; to see which are missing: `sudo kpeer members`");
 }
 

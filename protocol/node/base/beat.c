@@ -25,8 +25,7 @@ void net_answer(struct node *n)
         return;
     n->answering = true;
     uint64_t at = n->now_ms + 1 + node_random(n) % spread;
-    if (at < n->beacon_ms)
-        n->beacon_ms = at;
+    n->beacon_ms = MIN(n->beacon_ms, at);
 }
 
 void net_stir(struct node *n)

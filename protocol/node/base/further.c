@@ -69,8 +69,7 @@ void further_note_change(struct node *n)
 {
     struct further *f = &n->further;
     f->moved_ms = n->now_ms;
-    if (f->compare_ms > n->now_ms + n->cfg.beat_ms)
-        f->compare_ms = n->now_ms + n->cfg.beat_ms;
+    f->compare_ms = MIN(f->compare_ms, n->now_ms + n->cfg.beat_ms);
 }
 
 /* ---- our own ---- */
@@ -119,9 +118,9 @@ const struct gossip_item *further_current(const struct node *n, const struct mem
 void further_push(struct node *n)
 {
     further_note_change(n);
-    for (size_t i = 0; i < n->member_count; i++)
-        if (further_may_send(n, n->member[i]))
-            further_send(n, n->member[i], NULL, 0, false);
+    for (EACH_MEMBER(m, n))
+        if (further_may_send(n, m))
+            further_send(n, m, NULL, 0, false);
 }
 
 void further_introduce(struct node *n, struct member *m)

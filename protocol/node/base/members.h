@@ -103,6 +103,12 @@ struct member {
     struct volumes_part *volumes;
 };
 
+/* for ([const] EACH_MEMBER(m, n)) */
+#define EACH_MEMBER(m, n)                                                                                    \
+    struct member *const *m##_at = (const void *)(n)->member, *(m);                                          \
+    m##_at != (const void *)((n)->member + (n)->member_count) && ((m) = *m##_at, true);                      \
+    m##_at++
+
 static inline bool state_lives(enum member_state state)
 {
     return state == STATE_ALIVE || state == STATE_SUSPECT;

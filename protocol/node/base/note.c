@@ -13,8 +13,7 @@ void note_write(const struct note *note, char *out, size_t bytes)
     if (note->step != STEP_NONE && note->code)
         snprintf(tail, sizeof tail, " (%s: %s)", step_word(note->step), err_word(note->code));
     mem_clip_text(out, bytes - strlen(tail), note->text);
-    size_t n = strlen(out);
-    snprintf(out + n, bytes - n, "%s", tail);
+    mem_append_text(out, bytes, tail, strlen(tail));
 }
 
 static bool find_step(const char *word, size_t n, enum step_kind *out)

@@ -75,10 +75,8 @@ void *out_alloc(struct node *n, size_t bytes_n)
 
 void *out_copy(struct node *n, const void *bytes, size_t bytes_n)
 {
-    void *p = out_alloc(n, bytes_n);
-    if (p && bytes_n)
-        memcpy(p, bytes, bytes_n);
-    return p;
+    void *p = node_copy(n, bytes, bytes_n);
+    return p && out_own(n, p, bytes_n) ? p : NULL;
 }
 
 struct action *out_event(struct node *n, enum event_kind kind, const struct peer_id *member)
@@ -139,9 +137,7 @@ struct action *out_reply(struct node *n, uint64_t request, int code, const char 
 
 void out_no_master(struct node *n, uint64_t request)
 {
-    char text[160];
-    snprintf(text, sizeof text, "the master %s is unreachable", n->acting.name);
-    out_reply(n, request, KPEER_EIO, text,
+    out_reply(n, request, KPEER_EIO, TEXTF("the master %s is unreachable", n->acting.name),
               "check that it is running: `sudo kpeer members`; if it is permanently lost, on a worker: `sudo "
               "kpeer restore`");
 }
@@ -198,8 +194,7 @@ void out_cancel(struct node *n, uint32_t id)
 
 void net_drop_statement(struct node *n, int rc)
 {
-    if (rc == KPEER_ENOMEM)
-        n->no_memory = true;
+    n->no_memory |= rc == KPEER_ENOMEM;
     n->dropped[rc == KPEER_EAUTH ? DROP_FORGED : rc == KPEER_EINVAL ? DROP_MALFORMED : DROP_LIMIT]++;
 }
 

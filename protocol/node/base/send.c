@@ -4,7 +4,6 @@
 #include "protocol/node/base/state.h"
 
 #define RECORD_AGAIN_MS 10000 /* how often a host of another cluster is told of ours */
-#define PUSH_BYTES      (64 * 1024)
 
 void net_begin(struct node *n, struct pack_writer *w, enum message type, size_t fields)
 {
@@ -91,9 +90,9 @@ static bool is_told(const struct member *m)
 
 void net_push(struct node *n, const struct gossip_item *item, bool record)
 {
-    for (size_t i = 0; i < n->member_count; i++)
-        if (is_told(n->member[i]))
-            send_items(n, n->member[i], &item, item ? 1 : 0, record);
+    for (EACH_MEMBER(m, n))
+        if (is_told(m))
+            send_items(n, m, &item, item ? 1 : 0, record);
 }
 
 const struct gossip_item *net_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
@@ -116,8 +115,7 @@ const struct gossip_item *net_state(struct node *n, enum statement_kind kind, co
     int rc = statement_decode(wire, wire_bytes, n->group_id, false, &s, NULL);
     if (rc == 0)
         rc = gossip_put(g, &s);
-    if (rc == KPEER_ENOMEM)
-        n->no_memory = true;
+    n->no_memory |= rc == KPEER_ENOMEM;
     return rc == 1 ? gossip_find(g, &n->me->id, kind, subject) : NULL;
 }
 

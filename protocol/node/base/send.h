@@ -13,6 +13,7 @@ struct member;
 #define NEWS_SOME         4   /* … to so many */
 #define NEWS_MAX          256 /* so much of it: what is beyond, the others find for themselves */
 #define NET_ITEMS_MAX     256 /* statements in one push */
+#define PUSH_BYTES        ((size_t)64 * 1024)
 #define NET_PULL_AGAIN_MS 500
 
 /* One field of a message. */

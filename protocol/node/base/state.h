@@ -14,6 +14,8 @@
 #include "protocol/trust/keyring.h"
 
 #define RUNNING_MAX 48
+#define MIN(a, b)   (((a) < (b)) ? (a) : (b))
+#define MAX(a, b)   (((a) > (b)) ? (a) : (b))
 
 enum drop {
     DROP_FOREIGN,

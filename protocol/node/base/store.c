@@ -4,30 +4,35 @@
 #define SNAPSHOT_MAX (4 * 1024 * 1024)
 #define SNAPSHOT_MS  5000 /* a changed member list is stored this much later */
 
+void node_store(struct node *n, enum store_key key, const uint8_t *bytes, size_t size)
+{
+    struct action *a = out_action(n, ACT_PERSIST);
+    a->store = key;
+    a->bytes = bytes;
+    a->n = size;
+}
+
 void node_persist(struct node *n, enum store_key key, struct pack_writer *w)
 {
     uint8_t *bytes = NULL;
     size_t bytes_n = 0;
-    if (pack_writer_take(w, &bytes, &bytes_n, NULL) != 0) {
+    if (pack_writer_take(w, &bytes, &bytes_n, NULL) != 0)
         n->no_memory = true;
-        return;
-    }
-    if (!out_own(n, bytes, bytes_n))
-        return;
-    struct action *a = out_action(n, ACT_PERSIST);
-    a->store = key;
-    a->bytes = bytes;
-    a->n = bytes_n;
+    else if (out_own(n, bytes, bytes_n))
+        node_store(n, key, bytes, bytes_n);
 }
 
-void node_open_stored(struct pack_reader *r, const struct stored *s, uint32_t fields, uint32_t version)
+bool node_open_stored(struct pack_reader *r, const struct stored *s, uint32_t fields, uint32_t version)
 {
+    if (!s->bytes)
+        return false;
     (void)pack_open(r, s->bytes, s->n, 4, NULL);
     uint32_t found = pack_array(r, 1, 16); /* another version may have other fields */
     if (pack_uint(r, UINT32_MAX) != version)
         pack_fail(r, KPEER_EVERSION, "version");
     if (found != fields)
         pack_fail(r, KPEER_EINVAL, "fields");
+    return true;
 }
 
 void node_put_statements(const struct node *n, struct pack_writer *w, enum statement_kind kind)

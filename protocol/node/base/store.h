@@ -10,8 +10,9 @@
 extern const struct part part_store;
 
 /* Stored state is an array of `fields` values, of which the first is its version. The reader keeps any fault.
- */
-void node_open_stored(struct pack_reader *r, const struct stored *s, uint32_t fields, uint32_t version);
+ * False: nothing is stored. */
+bool node_open_stored(struct pack_reader *r, const struct stored *s, uint32_t fields, uint32_t version);
+void node_store(struct node *n, enum store_key key, const uint8_t *bytes, size_t size);
 void node_persist(struct node *n, enum store_key key, struct pack_writer *w);
 /* Writes all statements of a kind that we keep. */
 void node_put_statements(const struct node *n, struct pack_writer *w, enum statement_kind kind);

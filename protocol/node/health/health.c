@@ -72,8 +72,8 @@ static bool can_mend(const struct health *h)
 static bool is_cause_known(const struct node *n)
 {
     struct health_report report;
-    for (size_t i = 0; i < n->member_count; i++)
-        if (node_lives(n->member[i]) && health_report_of(n, n->member[i], &report) && report.cause[0])
+    for (EACH_MEMBER(m, n))
+        if (node_lives(m) && health_report_of(n, m, &report) && report.cause[0])
             return true;
     return n->health->cause[0];
 }
@@ -166,9 +166,9 @@ void health_clock(struct node *n, int64_t wall_ms)
     h->wall_offset_ms = offset_ms;
     if (!jumped || !n->cfg.health_ms)
         return;
-    for (size_t i = 0; i < n->member_count; i++)
-        if (!n->member[i]->self)
-            n->member[i]->clock_offset_ms -= moved_ms;
+    for (EACH_MEMBER(m, n))
+        if (!m->self)
+            m->clock_offset_ms -= moved_ms;
     if (h->look_ms)
         h->look_ms = n->now_ms;
 }
@@ -180,8 +180,7 @@ static bool find_clock(struct node *n, struct finding *out)
     struct check_fault fault;
     size_t count = 0;
     host[count++] = (struct check_host){&n->self->profile, 0, true, node_is_master(n)};
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         if (!m->self && m->heard && node_lives(m))
             host[count++] =
                 (struct check_host){&m->profile, m->clock_offset_ms, true, masters_has(n, &m->id)};
@@ -372,7 +371,7 @@ static uint32_t certify_run(struct node *n)
     if (!work_has_ticket(n) || !work_has_joined(n))
         return 0;
     struct step s = work_step(n, STEP_CERTIFY);
-    certify_use_ticket(n, &s);
+    work_use_ticket(n, &s);
     return out_run(n, &part_health, &s, &n->me->id, 0);
 }
 

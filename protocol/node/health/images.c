@@ -21,9 +21,9 @@ static void run_sync(struct node *n, const uint8_t *kubeconfig, size_t size)
 /* A host that misses this finds the change in its next health check. */
 void images_announce(struct node *n, uint64_t request)
 {
-    for (size_t i = 0; i < n->member_count; i++)
-        if (member_can(n->member[i], CAN_LOAD_IMAGES))
-            rpc_send(n, n->member[i], &(struct rpc){.kind = RPC_IMAGES});
+    for (EACH_MEMBER(m, n))
+        if (member_can(m, CAN_LOAD_IMAGES))
+            rpc_send(n, m, &(struct rpc){.kind = RPC_IMAGES});
     out_reply(n, request, 0, "", "");
 }
 

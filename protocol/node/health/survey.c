@@ -57,8 +57,7 @@ static bool takes_part(const struct member *m)
 static void name_hosts(struct node *n, struct asking *a)
 {
     a->count = 0;
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         if (!takes_part(m))
             continue;
         a->id[a->count] = m->id;

@@ -119,8 +119,7 @@ void upkeep_retry(struct node *n)
 void upkeep_look_soon(struct node *n)
 {
     struct upkeep *u = n->upkeep;
-    if (u->look_ms > n->now_ms + SOON_MS)
-        u->look_ms = n->now_ms + SOON_MS;
+    u->look_ms = MIN(u->look_ms, n->now_ms + SOON_MS);
 }
 
 static uint64_t upkeep_wake(struct node *n)

@@ -1,5 +1,4 @@
 /* A test pod, for whoever asks for one: asking the control plane, and trying it there. */
-#include <stdio.h>
 #include <string.h>
 
 #include "protocol/check/probe.h"
@@ -67,8 +66,8 @@ static void ask_hosts(struct node *n, uint32_t timeout_ms)
 {
     n->verify->hosts_ms = timeout_ms;
     n->verify->hosts_asked_ms = n->now_ms;
-    for (size_t i = 0; i < n->member_count; i++)
-        rpc_send(n, n->member[i], &(struct rpc){.kind = RPC_VERIFY_HOST, .timeout_ms = timeout_ms});
+    for (EACH_MEMBER(m, n))
+        rpc_send(n, m, &(struct rpc){.kind = RPC_VERIFY_HOST, .timeout_ms = timeout_ms});
 }
 
 /* ---- the control plane's side ---- */
@@ -105,12 +104,12 @@ static void begin_trial(struct node *n, struct member *asker, uint64_t request, 
 {
     struct verify *v = n->verify;
     struct step s = {.kind = STEP_VERIFY, .timeout_ms = limit_timeout(timeout_ms)};
-    char text[sizeof((struct action *)0)->text];
     if (in_line(n, asker, request, timeout_ms))
         return;
     if (v->step) {
-        snprintf(text, sizeof text, "a test pod is already running, for %s", node_name_of(n, &v->asker));
-        refuse_asker(n, asker, request, KPEER_ESTATE, text, "wait for that to finish, and try again");
+        refuse_asker(n, asker, request, KPEER_ESTATE,
+                     TEXTF("a test pod is already running, for %s", node_name_of(n, &v->asker)),
+                     "wait for that to finish, and try again");
         return;
     }
     if (!work_verified_address(n)) {

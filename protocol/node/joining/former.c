@@ -1,7 +1,6 @@
 /* The identity that this host gave up, because another host has it as well. It comes back when this host is
  * where it is at home. Until another host is seen to be, a control plane that was built under it is left as
  * it is: it may be the only one. */
-#include <stdio.h>
 #include <string.h>
 
 #include "protocol/base/fault.h"
@@ -17,9 +16,9 @@ static bool is_settled(const struct work *w)
 
 static const struct member *find_holder(const struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++)
-        if (peer_id_equal(&n->member[i]->id, &n->cfg.former.id))
-            return node_lives(n->member[i]) ? n->member[i] : NULL;
+    for (EACH_MEMBER(m, n))
+        if (peer_id_equal(&m->id, &n->cfg.former.id))
+            return node_lives(m) ? m : NULL;
     return NULL;
 }
 
@@ -101,14 +100,12 @@ void former_show(const struct node *n, struct node_status *out)
     if (!former_is_missed(n))
         return;
     const char *address = n->cfg.former.home.address;
-    char hint[ERR_HINT_BYTES];
-    snprintf(hint, sizeof hint,
-             "if this is a copy: switch the master on; if this is the master: give it the address %s again; "
-             "if that cluster is gone: `sudo kpeer leave --force`, then `sudo kpeer up`",
-             address);
-    status_error(out, MATTER_FORMER, hint,
-                 "this disk was the master's at %s, or is a copy of it, and that master is unreachable",
-                 address);
+    status_error(
+        out, MATTER_FORMER,
+        TEXTF("if this is a copy: switch the master on; if this is the master: give it the address %s again; "
+              "if that cluster is gone: `sudo kpeer leave --force`, then `sudo kpeer up`",
+              address),
+        "this disk was the master's at %s, or is a copy of it, and that master is unreachable", address);
 }
 
 const struct part part_former = {.tick = former_tick, .wake = former_wake, .evicted = true};

@@ -58,8 +58,7 @@ static bool may_join(struct node *n)
     if (!self->has_profile)
         return false;
     host[count++] = (struct check_host){&self->profile, 0, true, false};
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         if (!m->self && m->has_profile && m->state != STATE_FAILED && m->state != STATE_LEFT &&
             (m->profile.cluster_id[0] || comes_before(n, m)))
             host[count++] = (struct check_host){&m->profile, m->clock_offset_ms, m->heard,
@@ -81,22 +80,42 @@ uint32_t work_acting_start(const struct node *n)
     return said ? (uint32_t)(said->version >> 32) : 0;
 }
 
+static bool needs_request(const struct node *n)
+{
+    const struct work *w = n->work;
+    uint32_t start = work_acting_start(n);
+    bool asked = w->ticket_nonce && start == w->ticket_start;
+    return start && !w->have_ticket && !(asked && n->now_ms < w->ticket_asked_ms + WORK_TICKET_WAIT_MS);
+}
+
+static void request_ticket(struct node *n)
+{
+    n->work->ticket_nonce = node_random(n) | 1;
+    n->work->ticket_start = work_acting_start(n);
+    n->work->ticket_asked_ms = n->now_ms;
+}
+
+/* A member's token lets its kubelet request another certificate; the Node stays. */
+void certify_ask(struct node *n)
+{
+    if (!node_is_master(n) && needs_request(n))
+        request_ticket(n);
+}
+
+void certify_end(struct node *n)
+{
+    n->work->ticket_nonce = 0;
+}
+
 void work_ask_ticket(struct node *n)
 {
     struct work *w = n->work;
-    if (!n->committed || node_is_acting(n) || w->joined[0] || !w->prepared || w->have_ticket ||
-        w->main_step || w->need_reset || n->now_ms < w->retry_ms || w->leaving ||
+    if (!n->committed || node_is_acting(n) || w->joined[0] || !w->prepared || w->main_step || w->need_reset ||
+        n->now_ms < w->retry_ms || w->leaving ||
         rename_next(n) != STEP_NONE) /* a token is made for the name that joins */
         return;
-    uint32_t start = work_acting_start(n);
-    bool asked = w->ticket_nonce && start == w->ticket_start;
-    if (!start || (asked && n->now_ms < w->ticket_asked_ms + WORK_TICKET_WAIT_MS))
-        return;
-    if (!may_join(n))
-        return;
-    w->ticket_nonce = node_random(n) | 1;
-    w->ticket_start = start;
-    w->ticket_asked_ms = n->now_ms;
+    if (needs_request(n) && may_join(n))
+        request_ticket(n);
 }
 
 /* It goes on by itself; who wonders meanwhile is to know. */
@@ -159,6 +178,7 @@ void work_use_ticket(struct node *n, struct step *s)
         return;
     w->ticket_used_nonce = w->ticket.nonce;
     w->have_ticket = false;
-    w->ticket_nonce = 0;
+    if (s->kind == STEP_JOIN) /* else the request stands until certify_end */
+        w->ticket_nonce = 0;
     sodium_memzero(&w->ticket, sizeof w->ticket);
 }

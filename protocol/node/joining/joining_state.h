@@ -128,12 +128,9 @@ void work_drop_other_founding(struct node *n);
 
 uint32_t work_acting_start(const struct node *n);
 void work_ask_ticket(struct node *n);
-void work_use_ticket(struct node *n, struct step *s);
 
 /* ---- leave.c ---- */
 
-/* What to do on the only master in place of leaving. */
-void work_leave_hint(const struct node *n, char hint[static ERR_HINT_BYTES]);
 void work_leave_tick(struct node *n);
 void work_leave_done(struct node *n);
 /* Asks the master to drain and delete our Node. Stored, since it may be gone when the master does not answer.

@@ -29,21 +29,18 @@ void work_leave_removal(struct node *n)
 }
 
 /* With three hosts the cluster can do without this one, as soon as others are masters, too. */
-void work_leave_hint(const struct node *n, char hint[static ERR_HINT_BYTES])
+static void refuse_last_master(struct node *n, uint64_t request)
 {
     size_t here = 0;
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n))
         here += m->self || (node_lives(m) && strcmp(m->profile.cluster_id, n->record.cluster_id) == 0);
-    }
-    if (here == 1)
-        snprintf(hint, ERR_HINT_BYTES, "to delete the cluster permanently: `sudo kpeer leave --force`");
-    else
-        snprintf(
-            hint, ERR_HINT_BYTES,
-            "to keep the cluster: %s`sudo kpeer masters 3`; once kpeer members shows three masters: `sudo "
-            "kpeer leave`; to delete it permanently, when the workers have left: `sudo kpeer leave --force`",
-            here < 3 ? "add a third host, then: " : "");
+    const char *keep = TEXTF(
+        "to keep the cluster: %s`sudo kpeer masters 3`; once kpeer members shows three masters: `sudo "
+        "kpeer leave`; to delete it permanently, when the workers have left: `sudo kpeer leave --force`",
+        here < 3 ? "add a third host, then: " : "");
+    out_reply(n, request, KPEER_EREFUSED,
+              "this host is the only control plane: if it leaves, the cluster is deleted",
+              here == 1 ? "to delete the cluster permanently: `sudo kpeer leave --force`" : keep);
 }
 
 /* It is on its way already, and whoever asked last is answered: who asked before may be gone. By force it
@@ -71,10 +68,7 @@ void work_leave(struct node *n, const struct node_event *ev)
     }
     bool alone = node_is_master(n) && n->masters.list.count == 1;
     if (alone && !ev->force) {
-        char hint[ERR_HINT_BYTES];
-        work_leave_hint(n, hint);
-        out_reply(n, ev->request, KPEER_EREFUSED,
-                  "this host is the only control plane: if it leaves, the cluster is deleted", hint);
+        refuse_last_master(n, ev->request);
         return;
     }
     w->leave_request = ev->request;

@@ -56,9 +56,8 @@ void net_outbid(struct node *n, uint64_t boot)
 int node_load_promises(struct node *n, const struct stored *s, struct err *err)
 {
     struct pack_reader r;
-    if (!s->bytes)
+    if (!node_open_stored(&r, s, PROMISES_FIELDS, PROMISES_VERSION))
         return 0;
-    node_open_stored(&r, s, PROMISES_FIELDS, PROMISES_VERSION);
     n->boot = pack_uint(&r, UINT32_MAX);
     n->formation.constituted = pack_bool(&r);
     schema_read(&r, &ballot_schema, &n->formation.mine);

@@ -74,8 +74,7 @@ static bool same_disk(const struct node *n, const struct profile *p)
 
 static bool is_shared(const struct node *n, bool (*same)(const struct node *n, const struct profile *p))
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         bool here = !m->self && (m->state == STATE_ALIVE || m->state == STATE_SUSPECT);
         if (here && m->has_profile && m->profile.phase != PHASE_LEFT && same(n, &m->profile))
             return true;
@@ -122,8 +121,7 @@ void rename_new_name(const struct node *n, char out[static STEP_NAME_BYTES])
     size_t room = STEP_NAME_BYTES - 1 - used;
     if (rest + 1 > room) /* a long domain goes first */
         rest = 0;
-    if (label > room - rest)
-        label = room - rest;
+    label = MIN(label, room - rest);
     snprintf(out, STEP_NAME_BYTES, "%.*s%s%.*s", (int)label, base, tail, (int)rest, dot ? dot : "");
 }
 
@@ -187,7 +185,6 @@ void rename_request(struct node *n, uint64_t request)
 {
     struct work *w = n->work;
     bool was = w->rename_once;
-    char text[160];
     w->rename_once = true;
     enum step_kind next = rename_next(n);
     if (next == STEP_NONE)
@@ -198,10 +195,10 @@ void rename_request(struct node *n, uint64_t request)
                   "remove `name` from kpeer.yaml and omit --name, or choose another one");
         return;
     }
-    snprintf(text, sizeof text, "%s",
-             next == STEP_NONE ? "this host has no duplicate name or machine-id to change"
-                               : "this host gets its own name and machine-id");
-    out_reply(n, request, 0, text, "");
+    out_reply(n, request, 0,
+              next == STEP_NONE ? "this host has no duplicate name or machine-id to change"
+                                : "this host gets its own name and machine-id",
+              "");
 }
 
 /* Stored, so that a crash between the two changes does not leave the second one out. */

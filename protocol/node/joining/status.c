@@ -1,5 +1,4 @@
 /* What a host waits for and what is wrong with it, in words and as an enum matter. */
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -41,9 +40,9 @@ static bool decides_without_us(const struct node *n, const struct member *m)
 /* A set that is decided upon without us, as far as we were told; NULL: none. */
 static const struct electorate *set_of_others(const struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++)
-        if (decides_without_us(n, n->member[i]))
-            return &n->member[i]->ballot->set;
+    for (EACH_MEMBER(m, n))
+        if (decides_without_us(n, m))
+            return &m->ballot->set;
     return NULL;
 }
 
@@ -66,9 +65,9 @@ static void waiting_for_others(const struct node *n, const struct electorate *se
     }
     status_waiting(out, MATTER_DEADLOCK, "an earlier election among %u hosts, of which only %u %s reachable",
                    set->count, here, here == 1 ? "is" : "are");
-    for (size_t i = 0; i < n->member_count; i++)
-        if (decides_without_us(n, n->member[i]))
-            add_host(out, &n->member[i]->id);
+    for (EACH_MEMBER(m, n))
+        if (decides_without_us(n, m))
+            add_host(out, &m->id);
 }
 
 static void waiting_to_settle(const struct node *n, struct node_status *out)
@@ -195,13 +194,12 @@ static void waiting_for(const struct node *n, struct node_status *out)
 
 static void show_lost(const struct node *n, struct node_status *out)
 {
-    char hint[ERR_HINT_BYTES];
     if (n->address[0] || !n->lost_address[0] || !n->work->joined[0])
         return;
-    snprintf(hint, sizeof hint, "give %s its address %s again; check with: `ip address show %s`",
-             n->lost_interface, n->lost_address, n->lost_interface);
-    status_error(out, MATTER_ADDRESS, hint, "this host has lost its address %s on %s", n->lost_address,
-                 n->lost_interface);
+    status_error(out, MATTER_ADDRESS,
+                 TEXTF("give %s its address %s again; check with: `ip address show %s`", n->lost_interface,
+                       n->lost_address, n->lost_interface),
+                 "this host has lost its address %s on %s", n->lost_address, n->lost_interface);
 }
 
 void work_show_step_error(const struct node *n, struct node_status *out)

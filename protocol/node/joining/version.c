@@ -56,8 +56,8 @@ static void at_most(struct version_choice *c, unsigned minor, enum version_why w
 static unsigned newest_installed(const struct node *n)
 {
     unsigned newest = 0, minor = 0;
-    for (size_t i = 0; i < n->member_count; i++)
-        if (has_say(n, n->member[i]) && by_packages(&n->member[i]->profile.facts, &minor) && minor > newest)
+    for (EACH_MEMBER(m, n))
+        if (has_say(n, m) && by_packages(&m->profile.facts, &minor) && minor > newest)
             newest = minor;
     return newest;
 }
@@ -76,8 +76,7 @@ static struct version_choice by_members(const struct node *n)
 {
     struct version_choice c = {.minor = newest_allowed(n)}, wish = {.minor = UINT32_MAX};
     unsigned minor = 0;
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         unsigned newest = m->profile.has_facts ? by_runtime(&m->profile.facts) : kubernetes_newest();
         if (has_say(n, m) && minor_in(m->profile.wanted_version, &minor))
             at_most(&wish, minor, VERSION_WISH, m);
@@ -94,8 +93,7 @@ static struct version_choice by_members(const struct node *n)
 unsigned version_newest(const struct node *n)
 {
     unsigned newest = newest_allowed(n);
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         unsigned here = m->has_profile && m->profile.has_facts ? by_runtime(&m->profile.facts) : newest;
         if (has_say(n, m) && here < newest)
             newest = here;

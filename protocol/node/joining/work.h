@@ -65,7 +65,7 @@ void work_address_changed(struct node *n);
 void work_grant(struct node *n, const struct grant *g);
 void work_leave(struct node *n, const struct node_event *ev);
 void certify_ask(struct node *n); /* requests a ticket; see work_has_ticket */
-void certify_use_ticket(struct node *n, struct step *s);
+void work_use_ticket(struct node *n, struct step *s);
 void certify_end(struct node *n); /* no ticket is needed any more */
 int node_load_promises(struct node *n, const struct stored *s, struct err *err);
 void node_persist_promises(struct node *n);

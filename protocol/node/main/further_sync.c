@@ -7,7 +7,6 @@
 #define SOON_BEATS 10    /* after a change digests are compared at each beat for so long … */
 #define AT_REST_MS 60000 /* … and then so seldom */
 #define PASS_ON    4     /* in a large group news goes on to so many */
-#define PUSH_BYTES (64 * 1024)
 #define FIELDS_MAX 32
 
 /* A master grants something to each member; nobody else may fill the others' memory like that. */

@@ -216,8 +216,7 @@ void net_show_conflict(const struct node *n, struct node_status *out)
     const char *master = n->committed ? n->acting.name : ours->founder_name;
     if (!n->dispatch->conflict_ms)
         return;
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         if (m->self || !node_lives(m) || !m->has_profile ||
             strcmp(m->profile.cluster_id, n->dispatch->other.cluster_id) != 0)
             continue;

@@ -155,9 +155,7 @@ void node_free(struct node *n)
 {
     if (!n)
         return;
-    for (size_t i = 0; i < COUNT_OF(parts); i++) /* some free what members hold */
-        if (parts[i]->free)
-            parts[i]->free(n);
+    PARTS_CALL(n, free, n); /* some free what members hold */
     for (size_t i = 0; i < n->member_count; i++) {
         free(n->member[i]->ballot);
         mem_free_secret(n->member[i], layout_member_bytes);
@@ -182,8 +180,8 @@ static void start_node(struct node *n, const struct node_event *ev)
     n->start_ms = n->now_ms;
     n->start_wall_ms = ev->wall_ms;
     /* Those from the disk have all their time to be heard, too. */
-    for (size_t i = 0; i < n->member_count; i++)
-        n->member[i]->discovered_ms = n->member[i]->phase_since_ms = n->now_ms;
+    for (EACH_MEMBER(m, n))
+        m->discovered_ms = m->phase_since_ms = n->now_ms;
     struct member *self = n->self;
     self->boot = n->boot;
     self->instance = n->instance;
@@ -398,9 +396,7 @@ static void run_parts(struct node *n)
 {
     version_follow(n);
     sequence_publish_profile(n);
-    for (size_t i = 0; i < COUNT_OF(parts); i++)
-        if (parts[i]->tick)
-            parts[i]->tick(n);
+    PARTS_CALL(n, tick, n);
     n->dispatch->is_news = false;
 }
 

@@ -27,8 +27,7 @@ static const struct schema_field promote[] = {
 };
 
 const struct rpc_method rpc_methods[RPC_KINDS] = {
-    [RPC_TASK] = {ARGUMENTS(task), task_serve, operation_task_reply, released_send_task,
-                  released_answer_task},
+    [RPC_TASK] = {ARGUMENTS(task), task_serve, operation_task_reply, RELEASED(task)},
     [RPC_OPERATION] = {ARGUMENTS(operation), operation_serve, operation_reply, NULL, NULL},
     [RPC_VOLUMES] = {ARGUMENTS(volumes), volumes_serve, volumes_reply, RELEASED(volumes)},
     [RPC_KUBECONFIG] = {NO_ARGUMENTS, serve_kubeconfig_call, serve_kubeconfig_reply, RELEASED(kubeconfig)},

@@ -25,8 +25,8 @@ const char *node_drop_word(size_t i)
 size_t node_member_count(const struct node *n)
 {
     size_t count = 0;
-    for (size_t i = 0; i < n->member_count; i++)
-        count += view_shows(n, n->member[i]);
+    for (EACH_MEMBER(m, n))
+        count += view_shows(n, m);
     return count;
 }
 
@@ -136,9 +136,9 @@ void node_status_view(const struct node *n, uint64_t now_ms, struct node_status 
     const struct formation *f = &n->formation;
     memset(out, 0, sizeof *out);
     out->phase = work_phase(n);
-    for (size_t i = 0; i < n->member_count; i++)
-        if (n->member[i]->self)
-            out->role = role_of(n, n->member[i]);
+    for (EACH_MEMBER(m, n))
+        if (m->self)
+            out->role = role_of(n, m);
     memcpy(out->address, n->address, sizeof out->address);
     memcpy(out->interface, n->interface, sizeof out->interface);
     memcpy(out->lost_address, n->lost_address, sizeof out->lost_address);

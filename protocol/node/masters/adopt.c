@@ -9,10 +9,7 @@
 static void tell_commit(struct node *n, const struct committed *c)
 {
     const struct ballot *mine = &n->formation.mine;
-    struct action *a = out_action(n, ACT_PERSIST);
-    a->store = STORE_CLUSTER;
-    a->bytes = n->cluster_blob;
-    a->n = n->cluster_bytes;
+    node_store(n, STORE_CLUSTER, n->cluster_blob, n->cluster_bytes);
     if (FAULT(RECORD_NOT_STORED))
         n->action_count--;
     /* The rest of our set elected and decided before we heard of either: at most we stood in vain. */
@@ -20,7 +17,7 @@ static void tell_commit(struct node *n, const struct committed *c)
         peer_id_is_zero(&mine->vote) || (peer_id_equal(&mine->vote, &n->me->id) && !n->formation.leading);
     if (unaware && !node_is_acting(n) && electorate_equal(&mine->set, &c->set))
         out_event(n, EVENT_ELECTED, &n->acting.id)->term = c->term;
-    a = out_event(n, EVENT_RECORD_COMMITTED, &n->acting.id);
+    struct action *a = out_event(n, EVENT_RECORD_COMMITTED, &n->acting.id);
     a->term = c->term;
     out_text(a, "cluster %s at %s, created by %s", n->record.cluster_id, n->record.endpoint, n->acting.name);
     if (node_is_acting(n))

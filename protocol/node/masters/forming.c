@@ -66,8 +66,7 @@ static void commit_if_decided(struct node *n, const struct formation_input *in)
     int rc = formation_committed(&n->formation, in, c) ? committed_encode(c, &blob, &bytes, NULL) : 0;
     if (blob && node_adopt(n, blob, bytes) == 1)
         net_push(n, NULL, true);
-    if (rc == KPEER_ENOMEM)
-        n->no_memory = true;
+    n->no_memory |= rc == KPEER_ENOMEM;
 }
 
 /* In a large group what others say is looked at together. */

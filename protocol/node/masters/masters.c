@@ -107,9 +107,8 @@ int masters_load(struct node *n, const struct stored *s, struct err *err)
     n->way->unsure = work_has_joined(n);
     if (n->committed)
         masters_begin(n);
-    if (!s->bytes || !n->committed)
+    if (!n->committed || !node_open_stored(&r, s, 6, STORE_VERSION))
         return 0;
-    node_open_stored(&r, s, 6, STORE_VERSION);
     n->control->plane = (enum plane_state)pack_uint(&r, PLANE_GONE);
     pack_str(&r, n->control->plane_at, sizeof n->control->plane_at);
     bool holds = pack_uint(&r, UINT32_MAX) == m->base.succession;
@@ -132,8 +131,8 @@ int masters_load(struct node *n, const struct stored *s, struct err *err)
 static void masters_free(struct node *n)
 {
     free(n->masters.proof);
-    for (size_t i = 0; i < n->member_count; i++)
-        free(n->member[i]->master_ballot);
+    for (EACH_MEMBER(m, n))
+        free(m->master_ballot);
 }
 
 /* ---- telling ---- */
@@ -299,8 +298,7 @@ static bool take_decision(struct node *n, const struct acting_input *in)
     if (!acting_decided(in, &c))
         return false;
     int rc = masters_append(m->proof, m->proof_bytes, &c, &proof, &bytes, NULL);
-    if (rc == KPEER_ENOMEM)
-        n->no_memory = true;
+    n->no_memory |= rc == KPEER_ENOMEM;
     if (rc)
         return false;
     install_master_list(n, proof, bytes, &c.list);

@@ -153,11 +153,9 @@ void succeed_begin(struct node *n, uint64_t request, const struct step_backup *w
 
 static void end_restore(struct node *n, const struct step_result *r)
 {
-    char text[ERR_TEXT_BYTES];
     n->master->restores = false;
-    snprintf(text, sizeof text,
-             "%s restores the cluster at the same time: this host has stopped its own restore",
-             n->master->yields);
+    const char *text = TEXTF(
+        "%s restores the cluster at the same time: this host has stopped its own restore", n->master->yields);
     out_reply(n, n->master->request, r->code,
               !r->code               ? "this host is the master now"
               : n->master->yields[0] ? text
@@ -181,9 +179,9 @@ static void end_restore(struct node *n, const struct step_result *r)
 
 static void say_restoring(struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++)
-        if (net_reachable(n->member[i]))
-            net_send(n, n->member[i], MSG_RESTORING, SEND_NOTHING);
+    for (EACH_MEMBER(m, n))
+        if (net_reachable(m))
+            net_send(n, m, MSG_RESTORING, SEND_NOTHING);
 }
 
 /* Of two that were restored at once, out of each other's sight, the one with the lower id stays. */

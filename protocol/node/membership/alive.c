@@ -41,8 +41,7 @@ void alive_late(struct node *n, uint64_t wake_ms)
         m->suspect_ms += more;
         m->doubted_ms += m->doubted_ms ? more : 0;
     }
-    if (late > LATE_MAX_MS)
-        late = LATE_MAX_MS;
+    late = MIN(late, LATE_MAX_MS);
     if (late < n->alive->late_ms && n->now_ms < n->alive->late_until_ms)
         return;
     if (late != n->alive->late_ms)
@@ -99,8 +98,7 @@ static uint64_t look_ms(const struct node *n, const struct member *m)
 static void look_soon(struct node *n, const struct member *m)
 {
     uint64_t at = look_ms(n, m);
-    if (at < n->alive->alive_ms)
-        n->alive->alive_ms = at;
+    n->alive->alive_ms = MIN(n->alive->alive_ms, at);
 }
 
 void alive_heard(struct node *n, struct member *m)
@@ -188,8 +186,7 @@ static void tell_missed(struct node *n, const struct member *m)
     n->alive->hello.failed = m->id;
     n->alive->hello.failed_instance = m->instance;
     n->alive->missed_ms = n->now_ms;
-    if (at < n->beacon_ms)
-        n->beacon_ms = at;
+    n->beacon_ms = MIN(n->beacon_ms, at);
 }
 
 /* Of whom nobody was told that it is there, nobody is told that it is not. */
@@ -221,8 +218,7 @@ static void unlink_member(struct node *n, struct member *m)
 static void miss_all(struct node *n)
 {
     uint64_t beat = alive_beat_ms(n);
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n)) {
         if (m->state != STATE_ALIVE || m->every_ms || m->next_ms <= beat)
             continue;
         m->next_ms = (uint32_t)beat;
@@ -271,8 +267,7 @@ static void clear_ourselves(struct node *n)
         return;
     n->alive->cleared_ms = n->now_ms;
     n->alive->beacons_sent = 0; /* as at a start, several in a row: one may be lost */
-    if (n->beacon_ms > n->now_ms + 1)
-        n->beacon_ms = n->now_ms + 1;
+    n->beacon_ms = MIN(n->beacon_ms, n->now_ms + 1);
 }
 
 /* Another's finding is a reason to look, no more. */
@@ -342,9 +337,9 @@ static void alive_tick(struct node *n)
     uint32_t alive;
     do { /* the fewer there are, the faster is the beat by which the others are looked at */
         alive = n->alive_count;
-        for (size_t i = 0; i < n->member_count; i++)
-            if (!n->member[i]->self)
-                look_at(n, n->member[i]);
+        for (EACH_MEMBER(m, n))
+            if (!m->self)
+                look_at(n, m);
     } while (n->alive_count != alive);
 }
 
@@ -357,8 +352,7 @@ static uint64_t alive_wake(struct node *n)
     n->alive->alive_ms = UINT64_MAX;
     for (size_t i = 0; i < n->member_count; i++) {
         uint64_t at = look_ms(n, n->member[i]);
-        if (at < n->alive->alive_ms)
-            n->alive->alive_ms = at;
+        n->alive->alive_ms = MIN(n->alive->alive_ms, at);
     }
     return n->alive->alive_ms;
 }

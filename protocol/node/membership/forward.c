@@ -1,4 +1,4 @@
-#include <stdio.h>
+
 
 #include "protocol/node/membership/membership_state.h"
 
@@ -58,13 +58,12 @@ void forward_reply(struct node *n, struct member *from, uint64_t number, const s
 
 static void forward_tick(struct node *n)
 {
-    char text[128];
     for (size_t i = 0; i < PENDING_MAX && !n->stopped; i++) {
         if (!n->forward->pending[i].rpc.number ||
             rpc_repeat(n, &n->forward->pending[i], node_member(n, &n->acting.id)))
             continue;
-        (void)snprintf(text, sizeof text, "the master %s does not answer", n->acting.name);
-        out_reply(n, rpc_end(&n->forward->pending[i]), KPEER_ETIMEOUT, text,
+        out_reply(n, rpc_end(&n->forward->pending[i]), KPEER_ETIMEOUT,
+                  TEXTF("the master %s does not answer", n->acting.name),
                   "check whether it is alive: `sudo kpeer members`; if it has an older kpeer, run the same "
                   "command there");
     }
@@ -74,8 +73,7 @@ static uint64_t forward_wake(struct node *n)
 {
     uint64_t at = UINT64_MAX;
     for (size_t i = 0; i < PENDING_MAX; i++)
-        if (rpc_wake(&n->forward->pending[i]) < at)
-            at = rpc_wake(&n->forward->pending[i]);
+        at = MIN(at, rpc_wake(&n->forward->pending[i]));
     return at;
 }
 

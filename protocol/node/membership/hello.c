@@ -213,8 +213,7 @@ static void net_tick(struct node *n)
 static uint64_t hello_wake(struct node *n)
 {
     uint64_t at = pulse_wake(n);
-    if (n->beacon_ms < at)
-        at = n->beacon_ms;
+    at = MIN(at, n->beacon_ms);
     return n->news_ms && n->news_ms < at ? n->news_ms : at;
 }
 

@@ -36,8 +36,7 @@ static void load_wire(struct node *n, const uint8_t *wire, size_t bytes)
     struct statement s;
     struct rekey k;
     int rc = statement_decode(wire, bytes, n->group_id, true, &s, NULL);
-    if (rc == KPEER_ENOMEM)
-        n->no_memory = true;
+    n->no_memory |= rc == KPEER_ENOMEM;
     if (rc || s.kind != STATEMENT_KEY)
         return;
     if (!peer_id_equal(&s.owner, &n->me->id)) {
@@ -54,9 +53,8 @@ static void load_wire(struct node *n, const uint8_t *wire, size_t bytes)
 int key_load(struct node *n, const struct stored *s, struct err *err)
 {
     struct pack_reader r;
-    if (!s->bytes)
+    if (!node_open_stored(&r, s, 4, KEYS_VERSION))
         return 0;
-    node_open_stored(&r, s, 4, KEYS_VERSION);
     bool evicted = pack_bool(&r);
     uint32_t count = pack_array(&r, 0, GOSSIP_ITEMS_MAX);
     for (uint32_t i = 0; i < count && !pack_bad(&r); i++) {
@@ -91,16 +89,15 @@ void key_start(struct node *n)
     keyring_end(&n->ring, n->wall_ms + n->cfg.key_overlap_ms);
     n->keys->taken_ms = keyring_settled(&n->ring) ? 0 : n->now_ms;
     n->keys->settled_ms = 0;
-    for (size_t i = 0; i < n->member_count; i++)
-        n->member[i]->entitled |= n->member[i]->has_profile;
+    for (EACH_MEMBER(m, n))
+        m->entitled |= m->has_profile;
 }
 
 /* ---- which key for whom ---- */
 
 void key_heard(struct member *m, uint32_t epoch)
 {
-    if (epoch > m->key_epoch)
-        m->key_epoch = epoch;
+    m->key_epoch = MAX(m->key_epoch, epoch);
 }
 
 bool key_accepts(const struct node *n, uint32_t epoch, const struct member *m)
@@ -131,9 +128,9 @@ uint32_t key_beacon(const struct node *n)
      */
     if (keyring_settled(&n->ring) || n->alive->beacons_sent & 1)
         return epoch;
-    for (size_t i = 0; i < n->member_count; i++)
-        if (keeps_key_open(n->member[i]) && n->member[i]->key_epoch < epoch)
-            epoch = n->member[i]->key_epoch;
+    for (EACH_MEMBER(m, n))
+        if (keeps_key_open(m) && m->key_epoch < epoch)
+            epoch = m->key_epoch;
     return keyring_for(&n->ring, epoch)->epoch;
 }
 
@@ -227,11 +224,9 @@ void key_told(struct node *n, const struct peer_id *subject, const struct rekey 
 /* Alive, and has not shown that it knows of several masters. */
 static const struct member *older_agent(const struct node *n)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n))
         if (!m->self && node_lives(m) && !m->further && !m->evicted)
             return m;
-    }
     return NULL;
 }
 
@@ -243,16 +238,15 @@ static bool is_for_master(const struct node *n)
 
 static bool may_lead(struct node *n, uint64_t request)
 {
-    char hint[ERR_HINT_BYTES];
     if (!n->committed)
         out_reply(n, request, KPEER_ESTATE,
                   "there is no cluster yet, so no host is allowed to rotate the key or to evict a host",
                   "to see what it is waiting for: `sudo kpeer status`");
     else if (masters_speak_apart(n) && older_agent(n)) {
-        snprintf(hint, sizeof hint, "install this kpeer on %s, or start %s again and run the command there",
-                 older_agent(n)->name, node_name_of(n, &n->masters.base.master));
         out_reply(n, request, KPEER_ESTATE,
-                  "a member has an older kpeer, which accepts a new key only from the first master", hint);
+                  "a member has an older kpeer, which accepts a new key only from the first master",
+                  TEXTF("install this kpeer on %s, or start %s again and run the command there",
+                        older_agent(n)->name, node_name_of(n, &n->masters.base.master)));
     } else if (work_leaving(n) != LEAVE_NONE)
         out_reply(n, request, KPEER_ESTATE, "this host is leaving", "");
     else
@@ -290,11 +284,9 @@ static void state_key(struct node *n, const struct member *m, const uint8_t raw[
 /* Who said goodbye gets none; who is away does, and finds it when it comes back. */
 static void state_all(struct node *n, const uint8_t raw[static GROUP_KEY_BYTES], uint32_t epoch)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n))
         if (!m->self && m->has_profile && (m->evicted || m->state != STATE_LEFT))
             state_key(n, m, raw, epoch);
-    }
 }
 
 /* One master may rotate without hearing of another's last rotation, which nobody else heard of either. So
@@ -334,7 +326,6 @@ void key_rotate(struct node *n, uint64_t request)
 static void forget_member(struct node *n, uint64_t request, struct member *m)
 {
     static const uint8_t none[GROUP_KEY_BYTES];
-    char text[160];
     if (node_lives(m)) {
         out_reply(n, request, KPEER_ESTATE, "this member is alive",
                   "there: `sudo kpeer leave`; or, if it is not trusted: `sudo kpeer evict HOST`, without "
@@ -346,13 +337,11 @@ static void forget_member(struct node *n, uint64_t request, struct member *m)
     state_key(n, m, none, 0);
     persist_keys(n);
     net_push_kind(n, STATEMENT_KEY);
-    snprintf(text, sizeof text, "%s is forgotten; the group's key stays", m->name);
-    out_reply(n, request, 0, text, "");
+    out_reply(n, request, 0, TEXTF("%s is forgotten; the group's key stays", m->name), "");
 }
 
 void key_evict(struct node *n, uint64_t request, const char *who, bool keep_key)
 {
-    char hint[ERR_HINT_BYTES];
     size_t found = 0;
     struct member *m = node_member_named(n, who, keep_key, &found);
     bool elsewhere = is_for_master(n);
@@ -363,10 +352,9 @@ void key_evict(struct node *n, uint64_t request, const char *who, bool keep_key)
                   found ? "several members have this name" : "there is no such member",
                   "use a name or an id from: `sudo kpeer members -o wide`");
     else if (m->self || peer_id_equal(&m->id, &n->acting.id)) {
-        snprintf(hint, sizeof hint, "on %s: `sudo kpeer leave`", m->name);
         out_reply(n, request, KPEER_EREFUSED,
                   m->self && elsewhere ? "this host cannot evict itself" : "the master cannot be evicted",
-                  hint);
+                  TEXTF("on %s: `sudo kpeer leave`", m->name));
     } else if (elsewhere)
         forward_change(n, request, &(struct rpc){.kind = keep_key ? RPC_FORGET : RPC_EVICT, .member = m->id});
     else if (!m->has_profile)
@@ -410,8 +398,7 @@ static void tell_closed(struct node *n)
     size_t have = 0, away = 0, strange = 0;
     char text[300], more[100] = "";
     uint32_t epoch = keyring_newest(&n->ring);
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         if (m->self || m->evicted || m->state == STATE_LEFT || !m->entitled)
             continue;
         have += m->key_epoch >= epoch;

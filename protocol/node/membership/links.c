@@ -29,8 +29,7 @@ static void net_keep_soon(struct node *n)
     if (!n->links->keep_ms)
         n->links->keep_since_ms = n->now_ms;
     n->links->keep_ms = n->now_ms + (n->links->keep_alone ? KEEP_WAIT_MS : wait_ms);
-    if (n->links->keep_ms > n->links->keep_since_ms + most_ms)
-        n->links->keep_ms = n->links->keep_since_ms + most_ms;
+    n->links->keep_ms = MIN(n->links->keep_ms, n->links->keep_since_ms + most_ms);
 }
 
 void net_link(struct node *n, struct member *m, const struct node_event *ev)

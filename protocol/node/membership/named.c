@@ -62,8 +62,7 @@ static struct member *find_by(struct node *n, const char *who, bool gone, size_t
 {
     struct member *last = NULL;
     *found = 0;
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n)) {
         if (!fits(n, m, who) || (last && gone && node_lives(m)))
             continue;
         if (last && gone && node_lives(last))

@@ -58,8 +58,7 @@ static void choose_neighbours(struct node *n)
     bool close = n->alive_count <= CLOSE_GROUP;
     const struct member *before = close ? NULL : next_on_ring(n, me, n->member_count - 1);
     const struct member *behind = close ? NULL : next_on_ring(n, me, 1);
-    for (size_t i = 0; i < n->member_count; i++) {
-        struct member *m = n->member[i];
+    for (EACH_MEMBER(m, n)) {
         bool watched = m->watched, watches = m->watches;
         m->watched = m == before;
         m->watches = m == behind;
@@ -74,8 +73,7 @@ static void choose_neighbours(struct node *n)
 
 void pulse_soon(struct node *n)
 {
-    if (n->alive->pulse_ms > n->now_ms + CHANGE_MS)
-        n->alive->pulse_ms = n->now_ms + CHANGE_MS;
+    n->alive->pulse_ms = MIN(n->alive->pulse_ms, n->now_ms + CHANGE_MS);
 }
 
 void pulse_tick(struct node *n)
@@ -85,9 +83,9 @@ void pulse_tick(struct node *n)
         return;
     choose_neighbours(n);
     n->alive->pulse_ms = UINT64_MAX;
-    for (size_t i = 0; i < n->member_count; i++)
-        if (n->member[i]->watches) {
-            pulse_send(n, n->member[i], PULSE_NOTHING);
+    for (EACH_MEMBER(m, n))
+        if (m->watches) {
+            pulse_send(n, m, PULSE_NOTHING);
             n->alive->pulse_ms = n->now_ms + beat - beat / 10 + node_random(n) % (beat / 5 + 1);
         }
 }
@@ -100,9 +98,9 @@ uint64_t pulse_wake(const struct node *n)
 /* The member that runs as this instance, as far as it was heard. */
 static struct member *member_running(struct node *n, uint64_t instance)
 {
-    for (size_t i = 0; i < n->member_count; i++)
-        if (n->member[i]->instance == instance)
-            return n->member[i];
+    for (EACH_MEMBER(m, n))
+        if (m->instance == instance)
+            return m;
     return NULL;
 }
 

@@ -78,13 +78,11 @@ bool settings_are_awaited(const struct node *n)
 
     if (work_runs_kubernetes(n))
         return false;
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n))
 
         if (n->now_ms < m->discovered_ms + AWAIT_MS && (!n->committed || masters_has(n, &m->id)) &&
             is_silent(n, m))
             return true;
-    }
     return s->step || s->must_prepare || s->retry_ms;
 }
 
@@ -135,8 +133,7 @@ static const char *find_newest(const struct node *n)
     bool is_acting = node_is_acting(n);
     struct stated_settings stated;
 
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
 
         if (!(is_acting ? may_change(n, m) : masters_has(n, &m->id)) || !node_settings_of(n, &m->id, &stated))
             continue;

@@ -139,10 +139,8 @@ void net_take(struct node *n, const uint8_t *wire, size_t bytes, bool stored)
 {
     struct statement s;
     int rc = statement_decode(wire, bytes, n->group_id, false, &s, NULL);
-    if (rc == 0 && s.kind >= STATEMENT_FURTHER)
-        rc = KPEER_EINVAL; /* an older agent would refuse all that comes with it */
-    if (rc) {
-        net_drop_statement(n, rc);
+    if (rc || s.kind >= STATEMENT_FURTHER) { /* an older agent would refuse all that comes with it */
+        net_drop_statement(n, rc ? rc : KPEER_EINVAL);
         return;
     }
     if (gossip_knows(&n->gossip, &s))
@@ -169,9 +167,8 @@ void net_take(struct node *n, const uint8_t *wire, size_t bytes, bool stored)
 int node_load_members(struct node *n, const struct stored *s, struct err *err)
 {
     struct pack_reader r;
-    if (!s->bytes)
+    if (!node_open_stored(&r, s, 2, MEMBERS_VERSION))
         return 0;
-    node_open_stored(&r, s, 2, MEMBERS_VERSION);
     uint32_t count = pack_array(&r, 0, GOSSIP_ITEMS_MAX);
     for (uint32_t i = 0; i < count && !pack_bad(&r); i++) {
         size_t bytes = 0;

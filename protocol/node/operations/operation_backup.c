@@ -55,9 +55,7 @@ static int choose_hosts(const struct step_context *c, const struct rpc_reply *re
         return err->code;
     for (size_t i = 0; i < c->plan->host_count; i++) {
         const struct step_context host = {c->n, c->plan, &c->plan->host[i]};
-        char quoted[STEP_NAME_BYTES + 2];
-        (void)snprintf(quoted, sizeof quoted, "\"%s\"", host.host->name);
-        host.host->skipped = !strstr((const char *)c->plan->data, quoted);
+        host.host->skipped = !strstr((const char *)c->plan->data, TEXTF("\"%s\"", host.host->name));
         const char *obstacle = !operation_is_alive(&host) ? "it is down"
                                : member_lacks(node_member(c->n, &host.host->id), CAN_OPERATE)
                                    ? "its kpeer is too old"

@@ -51,15 +51,6 @@ static bool has_other_masters(const struct step_context *c)
     return c->n->masters.list.count > 1;
 }
 
-/* A worker that does not fail over now does so at its next health check. */
-static int ignore_failure(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
-{
-    (void)c;
-    (void)reply;
-    (void)err;
-    return 0;
-}
-
 static void record_missed(const struct step_context *c)
 {
     operation_record_missed(c, !c->plan->code && c->plan->options & OPTION_KUBELET);
@@ -72,7 +63,7 @@ static const struct operation_step steps[] = {
     {FOR_CLUSTER, TASK_BACKUP, "taking a backup", .makes = SECRETS | STAGED, .confirms = true},
     {FOR_EACH, TASK_NONE, "reconfiguring the control plane", .applies = operation_is_master},
     {THEN_WORKERS, TASK_CONFIG_AVOID, .silence_ms = AVOID_MS, .applies = has_other_masters,
-     .judge = ignore_failure},
+     .judge = operation_ignore_failure},
     {THEN_HOST, TASK_CONFIG_PLANE, .done = "the control plane has the new configuration", .makes = PLANE},
     {FOR_CLUSTER, TASK_CONFIG_UPLOAD, "updating the ConfigMaps", .makes = KUBEADM_MAP},
     {FOR_CLUSTER, TASK_CONFIG_UPLOAD_KUBELET, .makes = KUBELET_MAP, .applies = changes_kubelet},
@@ -90,7 +81,7 @@ static const struct operation_step cleanup[] = {
     {FOR_EACH, TASK_CONFIG_KUBELET, "rolling back the kubelet", .clears = KUBELET, .after = KUBELET_MAP},
     {FOR_EACH, TASK_NONE, "rolling back the control plane", .after = STAGED, .applies = has_new_plane},
     {THEN_WORKERS, TASK_CONFIG_AVOID, .silence_ms = AVOID_MS, .applies = has_other_masters,
-     .judge = ignore_failure},
+     .judge = operation_ignore_failure},
     {THEN_HOST, TASK_CONFIG_PLANE, .clears = PLANE},
     {FOR_CLUSTER, TASK_CONFIG_END, .clears = SECRETS, .after = APPLIED},
     {FOR_CLUSTER, TASK_CONFIG_CANCEL, .clears = PUBLISHED, .after = SECRETS},

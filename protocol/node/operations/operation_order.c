@@ -1,5 +1,4 @@
 /* A user's order goes to the driver, which starts, confirms or cancels the plan. */
-#include <stdio.h>
 
 #include "protocol/base/fault.h"
 #include "protocol/node/operations/operations_state.h"
@@ -17,8 +16,7 @@ static int compare_hosts(const void *left, const void *right)
 
 static int list_hosts(struct node *n, struct operation_plan *p, struct err *err)
 {
-    for (size_t i = 0; i < n->member_count; i++) {
-        const struct member *m = n->member[i];
+    for (const EACH_MEMBER(m, n)) {
         if (!node_in_cluster(n, m) || !view_shows(n, m))
             continue;
         if (p->host_count == NODES_MAX)
@@ -94,15 +92,13 @@ static int start_plan(struct node *n, const struct member *from, const struct op
 static void change_plan(struct node *n, const struct member *from, const struct operation_order *order)
 {
     struct operation_plan *p = n->operation->plan;
-    char text[OPERATION_TEXT_BYTES];
     if (order->verb == ORDER_CONFIRM && p->state == OPERATION_WAITING) {
         p->options |= order->options;
         p->state = OPERATION_RUNNING;
         operation_proceed(n);
     }
-    (void)snprintf(text, sizeof text, "it was canceled on %s", from->profile.name);
     if (order->verb == ORDER_CANCEL && p->state < OPERATION_CLEANING)
-        operation_stop(n, KPEER_ECANCELED, text, "");
+        operation_stop(n, KPEER_ECANCELED, TEXTF("it was canceled on %s", from->profile.name), "");
     if (order->verb == ORDER_CANCEL && order->options & OPTION_FORCE && p->state == OPERATION_CLEANING) {
         p->state = OPERATION_ENDED;
         operation_proceed(n);

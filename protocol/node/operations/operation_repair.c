@@ -36,8 +36,8 @@ static bool has_most_masters(const struct node *n)
 {
     size_t alive = 0;
 
-    for (size_t i = 0; i < n->member_count; i++)
-        alive += masters_has(n, &n->member[i]->id) && node_lives(n->member[i]);
+    for (EACH_MEMBER(m, n))
+        alive += masters_has(n, &m->id) && node_lives(m);
     return alive > n->masters.list.count / 2;
 }
 
@@ -266,11 +266,9 @@ static int judge_undamaged(const struct step_context *c, const struct rpc_reply 
     order.needed = order.restarts = true;
     store_order(c, &order);
     add_note(c, reply->text);
-    char note[ERR_TEXT_BYTES];
-    (void)snprintf(note, sizeof note, "no damage was found: %s%s",
-                   order.edit[0] ? "revert the edit of " : "restart the kubelet and the container runtime",
-                   order.edit);
-    add_note(c, note);
+    add_note(c, TEXTF("no damage was found: %s%s",
+                      order.edit[0] ? "revert the edit of " : "restart the kubelet and the container runtime",
+                      order.edit));
     return 0;
 }
 

@@ -68,15 +68,6 @@ static bool has_api(const struct step_context *c)
     return !(c->host->changes & API_STOPPED);
 }
 
-/* The agent retries a failed backup, and `status` reports it. */
-static int ignore_failure(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
-{
-    (void)c;
-    (void)reply;
-    (void)err;
-    return 0;
-}
-
 #define ON_MASTERS(...) FOR_ALL, __VA_ARGS__, .applies = operation_is_master
 
 static const struct operation_step steps[] = {
@@ -106,7 +97,7 @@ static const struct operation_step cleanup[] = {
      .applies = has_api},
     {FOR_CLUSTER, TASK_NONE, .clears = OPERATION_SUSPENDED, .after = UNSETTLED},
     {FOR_CLUSTER, TASK_BACKUP, "backing up the restored state", .clears = UNSAVED, .after = UNSETTLED,
-     .judge = ignore_failure},
+     .judge = operation_ignore_failure},
     {FOR_ALL, TASK_ROLLBACK_END, .clears = STAGED, .after = UNSETTLED | PAUSED},
 };
 

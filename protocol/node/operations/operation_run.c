@@ -331,8 +331,8 @@ static bool take_over(struct node *n)
     if (!o->driver_ms) {
         o->driver_ms = o->sync_ms = n->now_ms;
         o->behind = true;
-        for (size_t i = 0; i < n->member_count; i++)
-            n->member[i]->plan->instance = 0;
+        for (EACH_MEMBER(m, n))
+            m->plan->instance = 0;
     }
     if (!operation_is_committed(n) || (o->behind && n->now_ms < o->driver_ms + TAKEOVER_MS) ||
         n->now_ms < n->start_ms + TAKEOVER_MS)

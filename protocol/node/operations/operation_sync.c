@@ -49,10 +49,7 @@ static void keep_bytes(struct node *n, uint8_t *bytes, size_t size)
     o->bytes_n = size;
     n->plan_stored_ms = o->sync_ms = n->now_ms;
     o->behind = true;
-    struct action *a = out_action(n, ACT_PERSIST);
-    a->store = STORE_OPERATION;
-    a->bytes = bytes ? out_copy(n, bytes, size) : NULL;
-    a->n = size;
+    node_store(n, STORE_OPERATION, bytes ? out_copy(n, bytes, size) : NULL, size);
 }
 
 void operation_store(struct node *n)
@@ -194,10 +191,9 @@ void operation_say(struct node *n, const struct operation_host *host, const char
     (void)snprintf(line, sizeof line, "%s%s", host->name, host->name[0] ? ": " : "");
     mem_clip_text(line + strlen(line), sizeof line - strlen(line), text);
     show_progress(n, &host->id, line);
-    for (size_t i = 0; i < n->member_count; i++)
-        if (takes_part(n, n->member[i]))
-            net_send(n, n->member[i], MSG_PLAN_PROGRESS, SEND_BIN(host->id.b, sizeof host->id.b),
-                     SEND_TEXT(line));
+    for (EACH_MEMBER(m, n))
+        if (takes_part(n, m))
+            net_send(n, m, MSG_PLAN_PROGRESS, SEND_BIN(host->id.b, sizeof host->id.b), SEND_TEXT(line));
 }
 
 void operation_on_progress(struct node *n, struct member *m, enum message type, struct pack_reader *r)

@@ -88,3 +88,9 @@ int operation_keep_notes(const struct step_context *c, const struct rpc_reply *r
     operation_add_notes(c, unchecked, strlen(unchecked));
     return 0;
 }
+
+int operation_ignore_failure(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
+{
+    (void)c, (void)reply, (void)err;
+    return 0;
+}

@@ -92,5 +92,7 @@ void operation_add_notes(const struct step_context *c, const char *text, size_t 
 /* Judges: the first keeps a task_result in the host, the second adds the reply's lines to the notes. */
 int operation_keep_result(const struct step_context *c, const struct rpc_reply *reply, struct err *err);
 int operation_keep_notes(const struct step_context *c, const struct rpc_reply *reply, struct err *err);
+/* For what the agent retries anyway: a backup, or the switch of a worker to another master. */
+int operation_ignore_failure(const struct step_context *c, const struct rpc_reply *reply, struct err *err);
 
 #endif

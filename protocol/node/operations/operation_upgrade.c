@@ -202,11 +202,9 @@ static int end_change(const struct step_context *c, const struct rpc_reply *repl
 
 static int report_version(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
 {
-    char text[2 * STEP_VERSION_BYTES];
     (void)err;
-    (void)snprintf(text, sizeof text, "upgraded to %s", c->host->version);
     if (!reply->code)
-        operation_say(c->n, c->host, text);
+        operation_say(c->n, c->host, TEXTF("upgraded to %s", c->host->version));
     return reply->code;
 }
 

@@ -130,7 +130,7 @@ static void run_step(struct node *n, const struct task_order *order, const struc
     if (!about->self && task_has(order->kind, TASK_ON_MASTER))
         memcpy(s.node_name, about->profile.name, sizeof s.node_name);
     if (order->kind == TASK_REPAIR_JOIN)
-        certify_use_ticket(n, &s);
+        work_use_ticket(n, &s);
     t->step = out_run(n, &part_task, &s, &n->me->id, 0);
     t->busy = t->step != 0;
 }
