@@ -55,8 +55,13 @@ static bool has_other_hosts(const struct health *h)
 bool health_network(struct health *h)
 {
     bool only_with_peers;
+    struct cni_fault fault;
     const char *lost = cni_find_loss(h->ctx, &h->node, &only_with_peers);
 
+    /* A network that started while the Node had another address keeps that one. */
+    if (!lost && h->node.network_ip[0] && strcmp(h->node.internal_ip, h->step->address) == 0 &&
+        !cni_of(h->ctx)->verify_node(h->ctx, &h->node, h->step->address, &fault) && fault.restart_helps)
+        lost = fault.text;
     if (!lost || (only_with_peers && !has_other_hosts(h)))
         return true;
     h->remedy = REMEDY_RESTART_NETWORK;

@@ -170,6 +170,20 @@ def drift(bed: Bed) -> None:
     bed.user.probe.wait()
 
 
+def wrong_node_address(bed: Bed) -> None:
+    """Without its flags, the kubelet takes the NAT address. A Flannel that starts then keeps it."""
+    def reports_nat(path: str) -> bool:
+        return "10.0.2.15" in bed.master.kubectl("get", "node", bed.master.name, "-o", f"jsonpath={{{path}}}").out
+
+    bed.master.sh("rm /var/lib/kubelet/kubeadm-flags.env; systemctl restart kubelet").expect(0)
+    wait_until("the Node has the NAT address", lambda: reports_nat(".status.addresses"), SECONDS)
+    bed.master.kubectl("-n", "kube-flannel", "delete", "pods", f"--field-selector=spec.nodeName={bed.master.name}",
+                       seconds=SECONDS).expect(0)
+    wait_until("Flannel has it", lambda: reports_nat(".metadata.annotations"), SECONDS)
+    bed.cure(bed.master)
+    wait_until("Flannel has the host's address", lambda: not reports_nat(".metadata.annotations"), SECONDS)
+
+
 def newer_claim(bed: Bed) -> None:
     """The backup lacks a claim, and has the databases' earlier pods."""
     bed.concerned |= {"shop", *DATABASES}
@@ -283,6 +297,7 @@ ONE_MASTER: dict[str, Case] = {
     "webhook": dead_webhook,
     "tab": tab_in_manifest,
     "drift": drift,
+    "node-address": wrong_node_address,
     "newer-claim": newer_claim,
     "power-cut": power_cut,
     "wrong-flag": wrong_flag,

@@ -47,6 +47,17 @@ static void test_flannel(void **state)
     world_write(&w, "/proc/net/route", own, 0644);
     world_write(&w, "/etc/kubernetes/manifests/kube-apiserver.yaml", "", 0600);
     expect("vxlan", NULL); /* a master may be alone */
+
+    struct step_result result = {0};
+    struct health h = {
+        &w.ctx, &(struct step){.address = "192.168.56.11"}, &result,
+        .node = {.internal_ip = "10.0.2.15", .network_ip = "10.0.2.15", .network_backend = "host-gw"}};
+    assert_true(health_network(&h)); /* a restart would give it the same address */
+    strcpy(h.node.internal_ip, h.step->address);
+    assert_false(health_network(&h));
+    assert_int_equal(h.remedy, REMEDY_RESTART_NETWORK);
+    strcpy(h.node.network_ip, h.step->address);
+    assert_true(health_network(&h));
 }
 
 static void expect_controllers(const char *tcp, const char *tcp6, const char *words)
