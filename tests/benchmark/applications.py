@@ -241,8 +241,8 @@ def section(results: list[Result]) -> list[str]:
         "master.",
         *table(["fault", "lost commits", "second writers", "failed Jobs", "restarts", "new pods", "longest silence",
                 "largest difference of silence", "machine's load", "aim"], map(harm_cells, results)),
+        *(["", *notes] if notes else []), "", report.DETAILS,
         "", "The longest silence of each Service, in seconds:",
         *table(["fault", *(f"`{name}`" for name in services)],
                ([ROWS[result.row][0], *(" / ".join(f"{result.reports[way].services[name].silence:.1f}" for way in WAYS)
-                                        for name in services)] for result in results)),
-        *(["", *notes] if notes else [])]
+                                        for name in services)] for result in results))]

@@ -173,6 +173,7 @@ def section(figures, phases, cpu):
         lines.append(report.line([row, *(report.cell(each, report.seconds) for each in sums.values()),
                                   ahead(sums[KPEER], {way: sums[way] for way in (SEQUENTIAL, PARALLEL)}),
                                   verdict(sums[KPEER], sums[SEQUENTIAL], sums[PARALLEL])]))
+    lines += ["", report.DETAILS]
     for way in phases:
         lines += ["", report.line([way, "median", "spread"]), report.line(["---"] * 3)]
         for what, samples in phases[way].items():

@@ -7,6 +7,7 @@ import subprocess
 from .figures import Aim, Refused, ahead
 
 PROGRAMS = {"kpeer": "kpeer", "kpeer-alone": "kpeer, membership only", "serf": "Serf, mDNS", "serf-joined": "Serf, by address"}
+DETAILS = "### Details"  # the rest of a section is only in the report of a run
 MINE, INSTEAD, RIVALS = "kpeer", "kpeer-alone", ("serf", "serf-joined")
 
 
@@ -125,6 +126,23 @@ def table(figures, size, rows):
         ours = mine(figures, size, row.key)
         lines.append(line([row.words, *(cell(each, row.show) for each in sums.values()), ahead(ours, rivals),
                            aim.verdict(ours, rivals, row.show) if aim else ""]))
+    return lines
+
+
+SUMMARY = {"converge": "all know each other after a common start", "join-known": "all know a new host",
+           "kill-last": "all notice a killed agent", "cut-last": "all notice a host that is cut off",
+           "halves-heal": "two halves reunite", "rest-pss": "idle: memory of a host",
+           "rest-cpu": "idle: CPU time of a host", "rest-bytes": "idle: traffic of a host"}
+
+
+def summary(figures):
+    """The main rows for all sizes: the medians of kpeer / Serf with mDNS."""
+    sizes = [size for size in figures.sizes() if size > 1]
+    lines = [line(["hosts", *map(str, sizes)]), line(["---"] * (len(sizes) + 1))]
+    for row in (each for each in ROWS if each.key in SUMMARY):
+        pairs = [(mine(figures, size, row.key), figures.summary(size, "serf", row.key)) for size in sizes]
+        lines.append(line([SUMMARY[row.key], *(" / ".join("–" if isinstance(each, Refused) else row.show(each.median)
+                                                          for each in pair) for pair in pairs)]))
     return lines
 
 
