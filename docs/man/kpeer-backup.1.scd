@@ -42,6 +42,63 @@ members than the master it prints a _message_. _repository_ has _location_, _mad
 _damage_, _settings\_warning_, _inherited_ (backups that *--adopt* would take) and, once, _password_.
 Each claim has _claim_, _made_, _bytes_, _pause_ms_, _warning_ (why it may be inconsistent) and _error_.
 
+# CONSISTENCY
+
+kpeer copies the files that are changing, then freezes the pod to copy the last differences. restic reads the other
+files in place, and kpeer verifies afterwards that they stayed unchanged. If they did not, it tries up to three more
+times and copies more, at worst everything that the disk has room for. Volumes without a write in the last 10 s are
+first tried without a copy or a pause.
+
+A pause is shorter than _backup.pause_ if a liveness probe would restart the pod, and ends even if kpeer is killed.
+After an inconsistent copy, later backups avoid useless pauses:
+
+- If the pause was too short, the pod is paused only after a trial without a pause is fast enough.
+- Without room for the changing files, it is not paused.
+- If other files changed during every attempt of two backups, it is paused once a day. Make room for a copy of the
+  whole volume.
+
+Eight commands of _kpeer/backup-command_ run at a time. kpeer waits 5 minutes for each, and 15 for all.
+
+# LARGE UPLOADS
+
+A host uploads for about three quarters of _backup.interval_, new and unfinished claims last. Then the backup is
+completed for the other claims. An unfinished claim counts as failed, with the amount that is stored. The next backup
+continues it without reading the stored files again, and *kpeer backup* repeats until it is complete. Its pod is
+paused only at the end.
+
+After a lost connection, a restart or another operation, restic sends at most about 10 minutes of data again. So kpeer
+frees the space of expired backups only after the upload, unless the repository is full or 14 days have passed.
+
+Two kinds of volume delay the next backup:
+
+- A single file that takes longer than an interval is read from its start each time, and then sent for at least 25
+  minutes.
+- A volume whose changes alone take longer gets the time that it needs.
+
+# THE CREDENTIALS FILE
+
+- _export_, quotes, comments, _RESTIC_PASSWORD_FILE_: kpeer reads them.
+- _RESTIC_CACERT_, _RESTIC_TLS_CLIENT_CERT_, _RCLONE_CONFIG_, _AWS_SHARED_CREDENTIALS_FILE_,
+  _GOOGLE_APPLICATION_CREDENTIALS_: kpeer sends the whole file to each host with volumes, but not the files that it
+  names in turn.
+- _RESTIC_REPOSITORY_, _RESTIC_REPOSITORY_FILE_: kpeer expects the value of _backup.repository_. Here, a _rest:_ URL
+  may have a password.
+- _$VARIABLE_, _$(command)_, backslashes: kpeer expands nothing, and creates no repository until the value is in
+  single quotes. An existing repository keeps working, with a warning.
+- _RESTIC_CACHE_DIR_, _TMPDIR_, _GOGC_ and the like: kpeer uses its own values.
+- _RESTIC_PASSWORD_COMMAND_, your scripts' variables: kpeer refuses the file, and names the line.
+
+# LOCKS AND RESOURCES
+
+kpeer removes a stale lock after 30 minutes, or at once if the master's own restic left it. A restore ignores locks,
+and works from a read-only drive.
+
+restic runs at a low priority. kpeer stops it if it takes half of a host's memory, or if a disk nears the kubelet's
+eviction threshold.
+
+The cluster's backup is skipped if it would leave less than 256 MB of disk free, or push the disk below one of the
+kubelet's default eviction thresholds (15 % and 10 % free).
+
 # FLAGS
 
 *--adopt*

@@ -49,6 +49,14 @@ refuses changes that it cannot make in a running cluster, such as _dnsDomain_ an
 *export* prints the configuration in force, with its patches, as a file for *apply*. It needs the same rights, and is
 refused while an operation is in progress. With *-o json*: _documents_.
 
+# LIMITS OF COPIED FILES
+
+- _kubeadm.yaml_ is limited to 128 KiB, and so are all patches together. Mounted files are limited to 512 KiB and 256
+  files; *kpeer backup* warns about the rest.
+- Logs, sockets, hidden files, system files and your own static pods are not copied. From directories such as
+  _/etc/ssl/certs_, only files that a flag names are copied.
+- A copy of a file from a private directory is readable only by root.
+
 # FLAGS
 
 *--skip-unreachable*

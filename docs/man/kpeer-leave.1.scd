@@ -42,6 +42,12 @@ Leaving a dry run does not affect the host's real agent or its unit.
 
 With *-o json* it prints one event per line (*kpeer-events*(1)), and _{"left": true}_ last.
 
+# MOUNTS
+
+kpeer never deletes across a mount point, whether for *kpeer leave*, a volume or a purge. *kpeer leave* unmounts the
+pods' volumes first. If _/var/lib/etcd_, _/var/lib/kubelet_ or _/etc/kubernetes/pki_ is a mount point, it removes only
+Kubernetes' files from it.
+
 # FLAGS
 
 *--abandon-pods*

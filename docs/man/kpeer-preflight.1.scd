@@ -151,6 +151,26 @@ Checks that *--fix* repairs:
 	ufw and firewalld allow the required traffic. For unmanaged iptables and nftables rules, it prints the commands to run.
 	It warns about nft rules that make a table unreadable for iptables.
 
+# THE GROUP
+
+Before they elect a master, the hosts must have:
+
+- unique names, machine-ids, product UUIDs and MAC addresses
+- no conflicting Kubernetes minor versions, pod networks or Service networks
+- pod and Service networks that overlap neither each other nor a host's network
+- clocks within 30 s of the median
+- at least one host that can be a master
+
+# LEFTOVERS OF ANOTHER CLUSTER
+
+The printed command depends on what was found:
+
+- kubeadm's manifests or kubeconfigs, a pod network's files or interfaces: it archives etcd's data and your static
+  pods in _/root_, then removes the leftovers.
+- Flannel's routes inside _pod_cidr_: it flushes them.
+- other data in _/var/lib/etcd_ on a master, or only _admin.conf_: it moves it.
+- a running k3s, RKE2, k0s, MicroK8s or Canonical Kubernetes: it stops it and keeps its data.
+
 # FLAGS
 
 *--fix*

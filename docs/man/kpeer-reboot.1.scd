@@ -24,6 +24,28 @@ A Node that you had cordoned stays cordoned.
 
 With *-o json* it prints _dry_run_, _message_ (what the checks found), and _hosts_ in their order, each with _name_, _id_, _role_ and _needed_.
 
+# CHECKS BEFORE A DRAIN
+
+This command, *upgrade* and *leave* refuse because of:
+
+- A pod without a controller: the pod would be lost.
+- A Job that the eviction would fail, by its _backoffLimit_ or _podFailurePolicy_.
+- A PodDisruptionBudget that allows no eviction even with all pods healthy; two budgets for one pod.
+- A budget that lets fewer pods be down than are *tied* to the host: no other host can run them, because of a volume,
+  an affinity, a taint, a spread constraint or lack of room. The error names a *volumes move* if one would help.
+- A budget that needs a pod that is failing, is missing, has not been ready for 10 minutes, cannot be scheduled or is
+  on a host that is down.
+- The budget of a database's primary, if its operator cannot switch over: a replica is tied to the same host, or
+  fails.
+
+They only list:
+
+- A budget that an operator may lift after the cordon: that of a database's primary with replicas, or of Longhorn.
+- An operator's budget for tied pods that each have their own Deployment, as Rook's disks do. The drain waits while
+  Ceph heals. Do not use *--force*, which overrides that.
+- A budget that needs pods that are still starting; any other running Job.
+- _emptyDir_ data, which is lost; _hostPath_ data, which stays behind; a tied pod, which is down meanwhile.
+
 # FLAGS
 
 *--needed*

@@ -87,6 +87,24 @@ restore. Custom resources in the groups of _k8s.io_, such as VolumeSnapshots, ge
 The command waits up to two minutes for a namespace that is terminating, and for a webhook that does not respond. It
 exits with 1 if an object or a volume failed. Repeat it to complete the restore, also after an interruption.
 
+# OBJECTS IN A RESTORED NAMESPACE
+
+- The namespace gets the labels and annotations of the backup, unless it has its own.
+- A Service has its cluster IP, node ports and floating address, unless they are taken.
+- A custom resource has its status and its finished Jobs, so its operator finds its data and repeats no finished task.
+- A controller's pods and ReplicaSets are created by that controller, without the history for *kubectl rollout undo*.
+- A Job or a single pod starts again, unless it had finished or belongs to a CronJob.
+- A ServiceAccount has new tokens. If _default_ has no settings, it gets those of the backup.
+- Owner references have the owners' new UIDs. References to cluster-scoped owners are removed.
+- A missing CustomResourceDefinition is created if the namespace has such resources.
+- Other cluster-scoped objects, events, objects of aggregated APIs are not restored.
+
+Only a failed claim or an operator's Secret or Job holds back StatefulSets and custom resources, which would replace
+it.
+
+To read the backup, kpeer briefly runs a second etcd and API server without a network. They need 350 MB of available
+memory.
+
 # FLAGS
 
 *--to* _backup_

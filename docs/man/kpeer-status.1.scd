@@ -92,6 +92,12 @@ With *-o json* it prints one object with these fields:
 	The health check or preflight failed, or a step failed three times in a row. The agent retries preflight every 30
 	seconds, and a step with a backoff of up to two minutes. *kpeer up* retries at once.
 
+# THE ADMISSION CHECK
+
+_admission_ creates the pod _kpeer-admission-test_ in the namespace _default_ as a server-side dry run, which stores
+nothing. A policy that denies this pod is no fault. Webhooks that do not select it are not checked. With _admission_
+in _ignore_preflight_, the request is not sent.
+
 # FLAGS
 
 None. For global flags, see *kpeer*(1).

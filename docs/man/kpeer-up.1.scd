@@ -52,6 +52,18 @@ With *-o json* it prints one event per line (*kpeer-events*(1)), and this host's
 line _{"invitation": {"code": …, "seconds": …, "replaced": …}}_, with the installation command, if any, as
 _"install"_.
 
+# DEFAULTS OF A NEW CLUSTER
+
+In new clusters of Kubernetes 1.31 or later, CoreDNS has a startup probe on _/ready_, so DNS is available sooner.
+Before 1.34, a kubelet's restart can interrupt DNS on its host for a few seconds.
+
+In a new cluster, kube-proxy requests 100m of CPU on each host, unless the master has only one CPU. Without a request
+it starts slowly on a busy master, and DNS waits for it. _kubeadm upgrade_ removes the request.
+
+Clusters created with Kubernetes before 1.31, or by kpeer 0.4.0, have a _nodeStatusUpdateFrequency_ of 3 seconds
+instead of 10, so a Node is Ready sooner. That is also the timeout of its heartbeats. If API requests can take longer
+for a minute, set it to _10s_.
+
 # FLAGS
 
 *--ask-key*

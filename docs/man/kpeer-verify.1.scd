@@ -62,6 +62,27 @@ refused if its last test began less than a second ago. The master logs each test
 It needs root. With *-o json* it prints one object: _passed_, and _checks_, each with _check_, _level_, _detail_ and
 _next_.
 
+# MTU
+
+_mtu_ fails if full-size packets reach no other host, and warns if they reach only some. In a two-host cluster both
+hosts fail, and the one with the small MTU reports it. It also fails if ping reaches pods on other hosts and TCP
+reaches none of them. Lost UDP is a warning, and so is lost TCP with another pod network.
+
+# OBJECTS IN KPEER-SYSTEM
+
+- DaemonSet _kpeer-probe_: the idle pod on each host.
+- Service and Endpoints _kpeer-probe_: point to the API servers. The port changes about every 20 seconds, to detect a
+  dead Service proxy whose old rules still work.
+- Service _kpeer-probe-pods_: headless; lists the idle pods for _mtu_.
+- Role and RoleBinding _kpeer-probe_, also in _default_: let kubelets read the Endpoints here and those of the API
+  server. Created only if Kubernetes does not allow that already.
+- ConfigMap _kpeer-displaced_: records how ready the workloads were before a drain.
+- ConfigMap _kpeer-node-NAME_: records which labels and taints kpeer has set on that Node.
+- Secret, Role, RoleBinding and Service _kpeer-registries_: distribute the setting _registries_. The kubelets of
+  running members may read the Secret; the empty Service signals that it exists.
+- NetworkPolicies _kpeer-probe_, _kpeer-verify_: let the probes pass a default-deny policy, except on the port that
+  _network-policy_ tests.
+
 # FLAGS
 
 *--timeout* _duration_

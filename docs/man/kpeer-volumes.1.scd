@@ -66,6 +66,22 @@ reason. Run *give* and *remove* on the volume's host. Both refuse a volume that 
 	Restores the claim from the backup repository, with the other claims of its pod, after a confirmation. The default
 	_host_ is the claim's own if it is ready. A deleted claim is created again. Replaced data is kept as a _released_ volume.
 
+# RESTORING
+
+*--all* checks all claims, asks once, and restores one application at a time. Its replicas stop together on all hosts,
+whatever their disruption budget allows, and none starts before all have their data. An application is the claims of
+one pod (now or in the backup), controller or Helm release, and those whose names differ only in a final number. kpeer
+splits one with more than 64 claims or 16 hosts, and warns.
+
+Without *--from*, kpeer refuses and shows the candidates if the newest backup is of a recreated claim, less than half
+as large as an earlier one, inconsistent, unsigned while an earlier one is signed by a master, or of another cluster.
+*--from latest* takes it anyway. A claim that kpeer has restored does not count as recreated: its annotation
+_kpeer/restored-from_ has the earlier UID.
+
+The host needs room for the data beside any that it replaces. *--force* skips that estimate. Before version 0.15,
+restic fills the holes of sparse files. After a restart, a restore continues with the unfinished claim, and from
+restic 0.17 on with its missing files. A restore that failed or was canceled starts over.
+
 # FLAGS
 
 *--all*, *--missing*

@@ -32,6 +32,28 @@ A URL's login and query, like all *notify* values, are a secret: only *sudo kpee
 one. Other users can still read a variable of the agent's service, a configuration file with mode 0644, and the
 arguments of apt while it downloads a signing key. To avoid that, put a mirror's login into _/etc/apt/auth.conf.d_.
 
+# A HOST'S OWN VALUES
+
+- When you change a cluster setting in a master's file and run *sudo kpeer up*, the cluster follows. Removing it there
+  unsets it, unless *config set* has set it.
+- *config set* does not override a master's file. To move a setting out of that file, first *config set* it, then
+  remove it there and run *sudo kpeer up*.
+- A flag or variable of *kpeer up* stops overriding the cluster once the cluster has had that value.
+- Of a host with _role: worker_, a new cluster takes only the sources of packages and images, such as _mirror_. If two
+  hosts differ, one with _role: master_ wins.
+- A host with its own mirror ignores the cluster's mirror URLs, with their keys and CA. Its own _ignore_preflight_
+  adds to the cluster's.
+- Hosts often differ in _volumes_, _packages.extra_, _packages.runtime_ and _images.digests_, so a file's value stays
+  on its host.
+
+# A HOST'S OWN REGISTRIES
+
+- A host has its own entry for a registry: that entry replaces the cluster's on this host.
+- A master's file has entries: they are shared too, and stay if that master is lost. *kpeer config unset registries*
+  removes those that no current master has.
+- _ignore_preflight: [registries]_: kpeer neither shares nor configures registries on that host.
+- _fix: false_: that host does not get the entries.
+
 # KEYS
 
 *state_dir*

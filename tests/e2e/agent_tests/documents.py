@@ -3,13 +3,13 @@
 import re
 
 from harness.agree import all_ready, master_of, nodes_of, worker_of
-from harness.document import block, furnish, invite, lines, play, play_on_all
+from harness.document import block, furnish, invite, lines, play
 from harness.lab import KEY, wait_until
 from harness.run import seldom
 
 VERSION = "v1.36.3"  # a patch release of the tutorial's minor version
 # The machine below the lab may have cgroup v1, which this version refuses.
-TUTORIAL_CONFIG = "expect: 3\nkubernetes: 1.36\npod_cidr: 10.10.0.0/16\nignore_preflight: [cgroups]\n"
+TUTORIAL_CONFIG = "ignore_preflight: [cgroups]\n"
 
 
 def raise_hosts(trial, count):
@@ -45,18 +45,13 @@ def test_tutorial(trial):
         host.put("/etc/standin/kubernetes-version", f"{VERSION}\n")
         host.put("/etc/kpeer/kpeer.yaml", TUTORIAL_CONFIG)
         host.remove("/etc/standin/forbid-token-argv")  # by hand it is there for all to see
-    text = block("tutorial key")
-    for host, address in zip(three[1:], ("192.168.10.211", "192.168.10.212"), strict=True):
-        assert text.count(address) == 1, text
-        text = text.replace(address, host.address)
-    play(lab, three[0], text)
-    assert has_keys(three)
     three[2].put("/etc/standin/images-absent", "*\n")
     play(lab, three[2], block("tutorial images"))
     images = three[2].run("ctr", "-n", "k8s.io", "images", "ls", "-q").out
     assert f"registry.k8s.io/kube-proxy:{VERSION}" in images and "aliyuncs" not in images, images
-    play_on_all(three, block("tutorial up"))
+    invite(lab, three[0], three[1:], *lines("tutorial up"))
     master, worker = master_of(three), worker_of(three)
+    assert has_keys(three) and master is three[0]
 
     play(lab, master, block("tutorial kubeconfig"))
     console = next(host for host in three if host not in (master, worker))

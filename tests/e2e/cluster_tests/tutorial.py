@@ -1,4 +1,4 @@
-"""Kubernetes 1.23 from the legacy repository, with the tutorial's pod range and a worker with 1 CPU and 1 GB."""
+"""Kubernetes 1.23 from the legacy repository, with another pod range and a worker with 1 CPU and 1 GB."""
 
 from harness.agree import master_of, nodes_of
 from harness.lab import Skip, kubernetes

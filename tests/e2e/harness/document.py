@@ -72,12 +72,6 @@ def play(lab, host, text, seconds=100, **instead):
     return job.wait(10).expect(0)
 
 
-def play_on_all(hosts, text, seconds=120):
-    """At once."""
-    jobs = [host.start("bash", "-ec", text) for host in hosts]
-    return [job.wait(seconds).expect(0) for job in jobs]
-
-
 def invite(lab, host, others, inviting, invited):
     """A code is shown on one host, and taken on the others: the code of the document stands for it."""
     job = host.start("bash", "-ec", inviting)
