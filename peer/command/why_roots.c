@@ -44,6 +44,12 @@ static bool add_error(struct why *w, const json_t *member, const char *names)
     return true;
 }
 
+bool why_damage_explains(const struct why *w, const char *check)
+{
+    return !w->ready && find_error(w, w->self, "programs files") && !find_error(w, w->self, DEEPER_FAULTS) &&
+           strcmp(check, "filesystems") != 0 && strcmp(check, "disk") != 0;
+}
+
 /* A damaged file explains nothing on other hosts while its own host works. */
 static bool add_broken_master(struct why *w)
 {

@@ -138,7 +138,8 @@ static void find_unfit(struct why *w)
 
         if (*writer_text(w->self, "cluster") && strcmp(name, "leftovers") == 0)
             return; /* the journal is lost, so the checks take this member for a new host */
-        if (!follows_another(red, check) && !(mends_itself(w) && executor_can_mend(name)))
+        if (!follows_another(red, check) && !why_damage_explains(w, name) &&
+            !(mends_itself(w) && executor_can_mend(name)))
             why_add(w, name, w->here, writer_text(check, "next"), "%s", writer_text(check, "detail"));
     }
 }

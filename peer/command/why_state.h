@@ -124,6 +124,8 @@ bool why_is_reported(const struct why *w, const char *check);
 
 /* Rules of why_roots.c. */
 void why_find_roots(struct why *w);
+/* Whether this host has damage that is to be repaired before this failed preflight check. */
+bool why_damage_explains(const struct why *w, const char *check);
 void why_find_masters_down(struct why *w);
 /* The subject has a fault of its own, which no fault of this member explains. */
 bool why_is_unrelated(const struct why *w, const json_t *member);

@@ -85,7 +85,8 @@ static void tell_refused(struct check_run *s, const char *file, const char *name
         snprintf(next, sizeof(next), "remove %.60s from %.80s", names, file);
         check_tell(s, FINDING_RED, next, "the kubelet refuses %.60s", names);
     } else {
-        check_tell(s, FINDING_RED, "see what the kubelet is started with: `systemctl cat kubelet`",
+        check_tell(s, FINDING_RED,
+                   check_repair_or(s, "see what the kubelet is started with: `systemctl cat kubelet`"),
                    "the kubelet refuses its flags: %.60s", said);
     }
 }

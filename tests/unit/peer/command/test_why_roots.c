@@ -43,6 +43,8 @@ static json_t *make_member(const char *name, const char *errors, json_t *conditi
     return member;
 }
 
+static const char *failed_check; /* of preflight, while the Node is not verified */
+
 /* Asked on the worker. `own` NULL: it has restarted, and its Node is not verified. */
 static void expect(const char *own, const char *masters, const char *text, const char *next)
 {
@@ -63,6 +65,13 @@ static void expect(const char *own, const char *masters, const char *text, const
             status, "step",
             json_pack("{s:s,s:b,s:i}", "name", "prove-node", "runs", true, "for_ms", STUCK_MS));
     }
+    if (failed_check) {
+        json_object_set_new(status, "facts", json_pack("{s:s}", "error", "step"));
+        json_object_set_new(picture, "checks",
+                            json_pack("[{s:s,s:s,s:s,s:s}]", "check", failed_check, "level", "red", "detail",
+                                      failed_check, "next", "fix it"));
+        failed_check = NULL;
+    }
     assert_int_equal(why_judge(picture, NULL, &answer, NULL), 0);
     const json_t *cause = json_object_get(answer, "cause");
     assert_string_equal(TEXTF("%.*s", (int)strlen(text), writer_text(cause, "text")), text);
@@ -71,6 +80,12 @@ static void expect(const char *own, const char *masters, const char *text, const
 
 static void test_a_cause_comes_before_its_effects(void **state)
 {
+    failed_check = "kubelet-flags";
+    expect("files", "", "files", PROBE_REPAIR);
+    failed_check = "kubelet-flags";
+    expect("kubelet", "", "kubelet-flags", "fix it");
+    failed_check = "disk";
+    expect("files", "", "disk", "fix it");
     expect("stopped files", "", "files", PROBE_REPAIR);
     expect("files disk", "", "disk", probes[PROBE_DISK].next);
     expect("", "etcd api-write", "master reports: etcd", REPAIR_MASTER);
