@@ -119,3 +119,11 @@ unsigned kubernetes_newest_for(const char *runtime)
             return table[i].minor;
     return 0;
 }
+
+/* Every four months one minor version gets its last patch: 1.36 in June 2027 (kubernetes.io/releases). */
+bool kubernetes_is_end_of_life(const char *version, int year, int month)
+{
+    const struct kubernetes *k = kubernetes_is_unknown(version) ? NULL : kubernetes_of(version);
+
+    return k && (year - 2027) * 12 + month - 6 > ((int)k->minor - 36) * 4;
+}

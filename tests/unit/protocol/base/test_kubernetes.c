@@ -77,12 +77,29 @@ static void test_runtimes(void **state)
     }
 }
 
+/* The months are those of kubernetes.io/releases. */
+static void test_end_of_life(void **state)
+{
+    static const struct {
+        const char *version;
+        int year, month;
+    } ends[] = {{"1.23", 2023, 2}, {"v1.34.3", 2026, 10}, {"v1.35.9", 2027, 2}, {"1.36", 2027, 6}};
+
+    for (size_t i = 0; i < COUNT_OF(ends); i++) {
+        assert_false(kubernetes_is_end_of_life(ends[i].version, ends[i].year, ends[i].month));
+        assert_true(kubernetes_is_end_of_life(ends[i].version, ends[i].year, ends[i].month + 1));
+    }
+    assert_false(kubernetes_is_end_of_life("1.60", 2030, 1));
+    assert_false(kubernetes_is_end_of_life("", 2030, 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rows),
         cmocka_unit_test(test_newer_than_the_table),
         cmocka_unit_test(test_runtimes),
+        cmocka_unit_test(test_end_of_life),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
