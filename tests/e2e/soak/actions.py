@@ -73,7 +73,7 @@ def move(life: Life) -> None:
 def replace_user(life: Life) -> None:
     """A backup has the removed user, for later restores."""
     def add() -> None:
-        life.user = life.pick().kpeer("users", "add", "alice", "--role", "view", seconds=SECONDS).expect(0).out
+        life.kubeconfig = life.pick().kpeer("users", "add", "alice", "--role", "view", seconds=SECONDS).expect(0).out
 
     def is_listed() -> bool:
         return "alice" in life.pick().kpeer("users", seconds=SECONDS).expect(0).out
@@ -85,9 +85,9 @@ def replace_user(life: Life) -> None:
     life.fault = fault
     life.run(life.pick(), "kpeer", "users", "remove", "alice", effect=lambda: not is_listed())
     life.await_idle()
-    if life.user:
-        wait_until("the token is refused", lambda: not api.accepts(life.masters()[0], life.user), 60)
-        life.revoked.append(life.user)
+    if life.kubeconfig:
+        wait_until("the token is refused", lambda: not api.accepts(life.masters()[0], life.kubeconfig), 60)
+        life.revoked.append(life.kubeconfig)
     add()
 
 
@@ -218,7 +218,7 @@ def recover(life: Life) -> None:
     for host in life.hosts:
         life.firmware.switch_off(host)
     life.hosts[:], life.version, life.shared, life.claims = backup.hosts, backup.version, backup.shared, {}
-    life.user, life.revoked = "", []  # no host remembers the removals
+    life.kubeconfig, life.revoked = "", []  # no host remembers the removals
     life.wipe(*life.hosts)
     if not life.is_bare:
         life.prepare_runtime(*life.hosts)

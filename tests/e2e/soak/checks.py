@@ -113,10 +113,10 @@ def bound_volumes(life: Life) -> dict[str, Object]:
 def check_all(life: Life, began: float, containers: dict[str, set[str]]) -> None:
     check_health(life)
     assert not any(api.accepts(life.masters()[0], each) for each in life.revoked), "a removed user has access"
-    if life.user and not api.accepts(life.masters()[0], life.user):
+    if life.kubeconfig and not api.accepts(life.masters()[0], life.kubeconfig):
         assert ALL in life.concerned, "the user has lost access"
         life.pick().kpeer("users").expect(0, "alice +lost")  # newer than a restored backup
-        life.user = ""
+        life.kubeconfig = ""
     volumes = wait_until(f"{[*life.claims]} are bound",
                          lambda: set(life.claims) <= set(found := bound_volumes(life)) and found, 10)
     life.claims = {name: check_claim(life, name, volume) for name, volume in volumes.items()}

@@ -88,7 +88,7 @@ class Life:
         self.version, self.settings, self.kubelet, self.password = upgrade.OWN, "", KUBELET, ""
         self.has_files = True  # else the hosts have no settings of their own
         self.shared: dict[str, str] = {}  # by `kpeer config set`
-        self.user = ""  # the kubeconfig from `kpeer users add`
+        self.kubeconfig = ""  # from `kpeer users add`
         self.revoked: list[str] = []  # earlier ones
         self.claims: dict[str, Claim] = {}  # what must exist
         self.reserved: dict[str, Claim] = {}  # by volume: newer than a rollback, so kept with the policy Retain
