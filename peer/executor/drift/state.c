@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/formats/yamljson.h"
 #include "peer/executor/node/services.h"
 #include "peer/executor/system/look.h"
 #include "protocol/base/mem.h"
@@ -32,6 +34,28 @@ bool state_database_is_lost(const struct exec_ctx *ctx)
     return maps && (strstr(maps, "/meta.db (deleted)") || strstr(maps, "/metadata.db (deleted)"));
 }
 
+/* runc's record outlives the bundle, which containerd deletes if it cannot reconnect to the shim. */
+bool state_has_lost_task(const struct exec_ctx *ctx)
+{
+    cleanup_list struct file_list tasks = file_list(exec_at(ctx, "/run/containerd/runc/k8s.io"), "*");
+
+    for (size_t i = 0; i < tasks.count; i++) {
+        const char *id = tasks.of[i].name;
+        if (files_exists(ctx, TEXTF("/run/containerd/io.containerd.runtime.v2.task/k8s.io/%s", id)))
+            continue;
+        json_auto_t *task =
+            json_load_file(TEXTF("%s/state.json", tasks.of[i].path), JSON_DECODE_INT_AS_REAL, NULL);
+        const char *root = yamljson_text(task, "config.rootfs");
+        if (!*root || files_exists(ctx, root))
+            continue;
+        cleanup_free char *groups = look_text(
+            ctx, TEXTF("/proc/%.0f/cgroup", json_number_value(json_object_get(task, "init_process_pid"))));
+        if (groups && strstr(groups, id))
+            return true;
+    }
+    return false;
+}
+
 void drift_check_state(struct exec_ctx *ctx, struct step_result *result)
 {
     cleanup_glob glob_t files = state_list(ctx, STATE_CHECKPOINTS);
@@ -43,6 +67,8 @@ void drift_check_state(struct exec_ctx *ctx, struct step_result *result)
     if (state_database_is_lost(ctx))
         text_print(fault,
                    "containerd's database was deleted or replaced: its next start loses all containers");
+    if (state_has_lost_task(ctx))
+        text_print(fault, "containerd has lost track of running containers, so they may run twice");
     if (fault[0])
         probe_add(result, probe_finding(PROBE_FILES, FINDING_RED, fault, NULL));
 }

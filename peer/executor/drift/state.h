@@ -20,4 +20,7 @@ bool state_is_garbled(const char *path);
 /* Whether containerd runs with a database that was deleted or replaced. */
 bool state_database_is_lost(const struct exec_ctx *ctx);
 
+/* Whether a container still runs that containerd takes for exited. */
+bool state_has_lost_task(const struct exec_ctx *ctx);
+
 #endif

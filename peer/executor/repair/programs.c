@@ -3,7 +3,9 @@
 
 #include <string.h>
 
+#include "peer/executor/drift/state.h"
 #include "peer/executor/network/cni.h"
+#include "peer/executor/node/maintenance.h"
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/repair/node.h"
 
@@ -50,6 +52,11 @@ int repair_programs(struct repair *r, struct err *err)
     }
     if (!json_object_size(packages))
         return 0;
+    if (r->order.may_reset_runtime &&
+        state_has_lost_task(r->ctx)) { /* else it starts second copies at once */
+        maintenance_own_stop(r->ctx, true);
+        (void)exec_systemctl(r->ctx, "stop", "kubelet", NULL);
+    }
     const char *version = yamljson_text(programs, "kubelet.version");
     if (packages_reinstall(r->ctx, packages, *version ? version : yamljson_text(programs, "kubelet.found"),
                            err))

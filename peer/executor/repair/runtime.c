@@ -172,7 +172,7 @@ static const char *find_damage(const struct daemon *d)
     if (state_database_is_lost(d->ctx))
         return "containerd's database was deleted or replaced";
     int code = list_objects(d, "containers", &containers);
-    if (code == 0 && orphans_exist(d->ctx, containers.out))
+    if (code == 0 && (orphans_exist(d->ctx, containers.out) || state_has_lost_task(d->ctx)))
         return "containerd has lost track of running containers";
     if (code == 0 && d->overlay)
         code = list_objects(d, "snapshots", &snapshots);

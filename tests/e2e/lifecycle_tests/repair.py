@@ -137,6 +137,13 @@ def corrupt_runtime(bed: Bed) -> None:
     bed.cure(bed.worker)
 
 
+def lost_shim(bed: Bed) -> None:
+    """containerd takes the running containers for exited. The databases must not run twice."""
+    bed.concerned |= {bed.worker.name, "stateless", "pair"}
+    bed.worker.sh("rm /usr/bin/containerd-shim-runc-v2; systemctl restart containerd").expect(0)
+    bed.cure(bed.worker)
+
+
 def delete(bed: Bed, *words: str) -> None:
     bed.master.kubectl("delete", *words, seconds=SECONDS).expect(0)
     bed.cure(bed.worker)
@@ -292,6 +299,7 @@ ONE_MASTER: dict[str, Case] = {
     "reset-master": lambda bed: reset(bed, bed.master),
     "reset-worker": lambda bed: reset(bed, bed.worker),
     "corrupt-runtime": corrupt_runtime,
+    "lost-shim": lost_shim,
     "no-proxy": lambda bed: delete(bed, "-n", "kube-system", "daemonset,configmap", "kube-proxy"),
     "no-flannel": lambda bed: delete(bed, "namespace", "kube-flannel"),
     "webhook": dead_webhook,

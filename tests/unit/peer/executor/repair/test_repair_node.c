@@ -250,6 +250,15 @@ static void test_orphans_are_unknown_containers(void **state)
     put_file(TEXTF("/proc/%d/status", getpid()), "Name:\tweb\nPPid:\t99999999\n", 0600);
     assert_true(orphans_exist(&ctx, "def\n"));
     assert_false(orphans_exist(&ctx, "abc\ndef\n"));
+
+    put_file("/run/containerd/runc/k8s.io/abc/state.json",
+             "{\"init_process_pid\":7,\"config\":{\"rootfs\":\"/run/other/abc/rootfs\"}}", 0600);
+    put_file("/proc/7/cgroup", "0::/system.slice/cron.service\n", 0600);
+    assert_false(state_has_lost_task(&ctx)); /* its PID was reused */
+    put_file("/proc/7/cgroup", "0::/kubepods.slice/cri-containerd-abc.scope\n", 0600);
+    assert_true(state_has_lost_task(&ctx));
+    put_file("/run/other/abc/rootfs/pause", "", 0600);
+    assert_false(state_has_lost_task(&ctx));
 }
 
 static void test_image_names_outlive_the_database(void **state)
