@@ -123,9 +123,10 @@ void api_follow(const struct exec_ctx *ctx, const char *path, bool (*follow)(voi
 }
 
 /* Returns the response's status, or a negative error code. */
-static int ask_on_socket(const struct exec_ctx *ctx, int fd, const char *address, const char *path, const char *own_file, struct err *err)
+static int ask_on_socket(const struct exec_ctx *ctx, int fd, const char *address, const char *path,
+                         const char *own_file, struct err *err)
 {
- const struct web_client own = {.ca = exec_at(ctx, KUBE_CA_CERT), .own_file = own_file};
+    const struct web_client own = {.ca = exec_at(ctx, KUBE_CA_CERT), .own_file = own_file};
     struct web_answer a;
     int code = web_ask(fd, &(struct web_request){.address = address, .path = path, .client = &own}, &a, err);
 

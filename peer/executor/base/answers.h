@@ -3,9 +3,9 @@
  *
  * Making a host ready asks kubeadm a dozen times for its version, from workers that know nothing of each
  * other, and each time costs a start of the program. An answer is kept by the program's file (inode, size,
- * times) and arguments, for ANSWERS_MS if the file may be a wrapper around what changes, else for an hour. Memory
- * that the executor shares with its workers; a slot that two write at once is no answer. spawn.c is the one
- * user.
+ * times) and arguments, for ANSWERS_MS if the file may be a wrapper around what changes, else for an hour.
+ * Memory that the executor shares with its workers; a slot that two write at once is no answer. spawn.c is
+ * the one user.
  */
 #ifndef KPEER_ANSWERS_H
 #define KPEER_ANSWERS_H

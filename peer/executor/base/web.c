@@ -243,7 +243,7 @@ static bool is_set_up(SSL_CTX *tls, const struct web_client *client)
     const char *key_file = client->key_file ? client->key_file : client->own_file;
     return tls && SSL_CTX_load_verify_file(tls, client->ca) == 1 &&
            (!client->own_file || (SSL_CTX_use_certificate_chain_file(tls, client->own_file) == 1 &&
-           SSL_CTX_use_PrivateKey_file(tls, key_file, SSL_FILETYPE_PEM) == 1));
+                                  SSL_CTX_use_PrivateKey_file(tls, key_file, SSL_FILETYPE_PEM) == 1));
 }
 
 static int start_tls(struct link *l, const struct web_request *r, struct err *err)

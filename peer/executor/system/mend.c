@@ -24,9 +24,12 @@ int mend_sysctl(struct exec_ctx *ctx, const char *path, const char *value, struc
 int mend_run(struct exec_ctx *ctx, enum executor_tool tool, const char *const *argv, bool read_only,
              struct spawn_result *res, struct err *err)
 {
-    const struct exec_run run = {
-        .tool = tool, .argv = argv, .timeout_ms = RUN_MS, .quiet = true, .read_only = read_only,
-.constant = read_only && tool == TOOL_KUBELET};
+    const struct exec_run run = {.tool = tool,
+                                 .argv = argv,
+                                 .timeout_ms = RUN_MS,
+                                 .quiet = true,
+                                 .read_only = read_only,
+                                 .constant = read_only && tool == TOOL_KUBELET};
 
     memset(res, 0, sizeof(*res));
     if (ctx->cfg->root[0] && !ctx->cfg->tools[tool][0])
