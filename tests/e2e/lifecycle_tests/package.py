@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from harness.lab import Host, Lab
 from harness.package import make
-from harness.released import WITH_REPOSITORY, released
+from harness.released import BEFORE_REPAIR, released
 from harness.run import Trial
 from soak import checks, script
 from soak.life import SECONDS, Life
@@ -17,7 +17,7 @@ class PackagedLife(Life):
     """Bare hosts that get kpeer from a package."""
 
     def form(self, program: pathlib.Path, is_bare: bool) -> None:
-        self.package = released(WITH_REPOSITORY, "kpeer.deb")
+        self.package = released(BEFORE_REPAIR, "kpeer.deb")
         super().form(program, is_bare=True)
 
     def install(self, host: Host) -> None:
