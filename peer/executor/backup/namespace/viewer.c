@@ -54,6 +54,7 @@ static int start_program(const struct exec_ctx *ctx, const struct parts_folder *
                                        "--adjust=1000",
                                        "--",
                                        "nsenter",
+                                       "--net=/proc/self/ns/net", /* util-linux 2.41 requires a namespace */
                                        TEXTF("--root=/proc/%d/root", (int)component),
                                        TEXTF("--wd=%s", parts->path)};
     for (size_t i = 0; *words; i++)
