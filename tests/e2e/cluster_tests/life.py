@@ -1,15 +1,16 @@
-"""One short life of the soak test, in which restores follow other changes."""
+"""One short life of the soak test on Debian 13, in which a restore, a repair and an upgrade follow other changes."""
 
 from harness.run import Trial
 from soak import script
 
 LIFE = """
-start 1
+start-bare 1
 deploy 2
 backup 3
 move 4 hang-up
 restore-namespace 5
-lose-master 6
+damage-etcd 7
+upgrade 8
 """
 
 

@@ -35,9 +35,13 @@ def connect(lab):
     with Lab.guard:
         lab.mirrors = Mirrors(lab, "--public", "--images", all_images())
     for host in lab.hosts:
-        host.put("/etc/hosts", host.get("/etc/hosts") + f"{network.HOST_ONLY}.1 {' '.join(public.NAMES)}\n")
-        host.put(CA, lab.mirrors.ca.read_text())
-        host.run("update-ca-certificates").expect(0)
+        connect_host(host)
+
+
+def connect_host(host):
+    host.put("/etc/hosts", host.get("/etc/hosts") + f"{network.HOST_ONLY}.1 {' '.join(public.NAMES)}\n")
+    host.put(CA, host.lab.mirrors.ca.read_text())
+    host.run("update-ca-certificates").expect(0)
 
 
 def block_upstream(host):

@@ -9,7 +9,8 @@ from .workload import Object
 
 COMMAND = re.compile(r"""\b(?:sudo |(?=sudoedit |kubectl ))((?:'[^']*'|"[^"]*"|(?![;,] | +[(#]).)+)""")
 ONLY_READS = re.compile(r"(journalctl|dmesg|df|du|ls|cat|tail|ss) |systemctl (status|cat)|crictl .*\b(ps|logs)\b|"
-                        r"kubectl .*\b(get|describe|logs) |kpeer (status|events|members|report|verify)|.* --dry-run")
+                        r"kubectl .*\b(get|describe|logs) |kpeer (status|events|members|report|verify|volumes$)|"
+                        r".* --dry-run")
 EDITS = re.compile(r"sudoedit |kubectl .*\bedit ")
 RESET = re.compile(r"kubeadm reset|kpeer leave|--reset")
 NOTHING = "nothing to repair"

@@ -5,16 +5,19 @@ import shutil
 import time
 from collections.abc import Iterator
 
+from harness import debian
 from harness.lab import Host, Lab
 from harness.package import make
 from harness.released import BEFORE_REPAIR, released
 from harness.run import Trial
 from soak import checks, script
-from soak.life import SECONDS, Life
+from soak.life import PACKAGES, SECONDS, Life
 
 
 class PackagedLife(Life):
     """Bare hosts that get kpeer from a package."""
+
+    bare_release = "bookworm"  # the packages are built on it
 
     def form(self, program: pathlib.Path, is_bare: bool) -> None:
         self.package = released(BEFORE_REPAIR, "kpeer.deb")
@@ -22,6 +25,7 @@ class PackagedLife(Life):
 
     def install(self, host: Host) -> None:
         super().install(host)
+        debian.add(host, *PACKAGES)
         self.install_package(host)
 
     def install_package(self, host: Host) -> None:

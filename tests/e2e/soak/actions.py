@@ -5,6 +5,7 @@ import re
 import time
 from collections.abc import Callable
 
+from cluster_tests.readme import config_for
 from harness import api
 from harness.lab import KEY, Host, Lab, wait_until
 from harness.operations import install
@@ -220,8 +221,7 @@ def recover(life: Life) -> None:
     life.hosts[:], life.version, life.shared, life.claims = backup.hosts, backup.version, backup.shared, {}
     life.kubeconfig, life.revoked = "", []  # no host remembers the removals
     life.wipe(*life.hosts)
-    if not life.is_bare:
-        life.prepare_runtime(*life.hosts)
+    life.prepare_runtime(*life.hosts)
     job = backup.master.start("sh", "-c", 'echo "$0" | "$@"', life.password, "kpeer", "restore", "--yes",
                               "--backup-repository", REPOSITORY, "--to", made)
     life.workload.wait_for("a code is shown",
@@ -229,8 +229,6 @@ def recover(life: Life) -> None:
     assert job.running(), job.wait()
     life.lab.form("--code", re.findall(r"--code (\S+)", job.text())[0], seconds=SECONDS,
                   hosts=[host for host in life.hosts if host is not backup.master])
-    if life.is_bare:
-        life.prepare_runtime(*life.hosts)
     job.wait(SECONDS).expect(0)
     life.concerned.add(ALL)
     life.expect_restored(made, backup.claims)
@@ -268,6 +266,9 @@ def upgrade_kubernetes(life: Life) -> None:
     upgrade.offer(life.lab, upgrade.OWN, upgrade.NEXT)
     life.concerned.add(ALL)
     life.version = upgrade.NEXT
+    for host in life.hosts if config_for(life.version) else ():
+        life.configure(host)
+        host.kpeer("up", seconds=SECONDS).expect(0)
     drain(life, life.pick(), ["--force"], "upgrade", upgrade.NEXT, seconds=4 * SECONDS,
           effect=lambda: upgrade.versions(life.cluster.master) == {f"v{upgrade.NEXT}"})
 
@@ -334,12 +335,12 @@ def evict(life: Life) -> None:
     life.replace(host)
 
 
-def damage_host(life: Life) -> None:
-    """No host has a registry, and only bare hosts have packages. A restore in place loses the objects that are newer
+def damage_host(life: Life, case: damage.Case | None = None) -> None:
+    """Only bare hosts can download images and packages again. A restore in place loses the objects that are newer
     than the last backup, but no data: a newer application is deployed again, and must find its volume."""
-    excluded = {"runtime-state", "containers", "images", *(() if life.is_bare else ("programs", "plugins"))}
+    excluded = set() if life.is_bare else {"runtime-state", "containers", "images", "programs", "plugins"}
     user = User(Probe(life.hosts))
-    case = damage.draw(user.probe, life.chance.randrange(1 << 20), damage.CATEGORIES.keys() - excluded)
+    case = case or damage.draw(user.probe, life.chance.randrange(1 << 20), damage.CATEGORIES.keys() - excluded)
     attempt = damage.Attempt(user, life.firmware, case)
     life.concerned.add(ALL)
     life.remarks.append(str(case))
@@ -352,6 +353,11 @@ def damage_host(life: Life) -> None:
         assert SHOP not in life.backups[max(life.backups)].claims, "the repair has lost a claim that its backup has"
         life.reserved[life.claims[SHOP].volume] = life.claims[SHOP]
         deploy(life)
+
+
+def damage_etcd(life: Life) -> None:
+    damage_host(life, damage.Case(1, life.chance.choice(life.masters()).name, "restart", {damage.DATABASE: "truncate"}))
+    assert re.match("cured.*kpeer repair", life.remarks[-1]), life.remarks
 
 
 @dataclasses.dataclass(frozen=True)
@@ -399,5 +405,6 @@ ACTIONS = {
     "leave": Action(leave, 1.5, (), Life.workers),
     "evict": Action(evict, 1, (), lambda life: life.workers() and life.is_backed_up()),
     "damage": Action(damage_host, 4, (), lambda life: life.is_current),
+    "damage-etcd": Action(damage_etcd, 0, (), lambda life: life.is_current),
     "recover": Action(recover, 0),
 }

@@ -9,7 +9,8 @@ import subprocess
 import time
 from collections.abc import Callable, Iterable
 
-from harness import api, debian
+from cluster_tests.readme import config_for
+from harness import api, debian, internet
 from harness.agree import all_ready
 from harness.cluster import Cluster, operation_of
 from harness.lab import KEY, Done, Host, Job, Lab, wait_until, write_program
@@ -25,7 +26,7 @@ CREDENTIALS = "/etc/kpeer/backup-credentials"
 PACKAGES = ("restic", "rsync", "libpopt0")
 REFUSED = 6
 ALL = "*"
-# The hosts have no registry, so a full disk must not cost them their images.
+# Full hosts have no registry, so a full disk must not cost them their images.
 KUBELET = """apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 evictionHard: {memory.available: 100Mi}
@@ -82,6 +83,8 @@ class QuickWorkload(Workload):
 class Life:
     """`share` is a directory that all hosts mount, as from a NAS."""
 
+    bare_release = "trixie"
+
     def __init__(self, trial: Trial, share: str) -> None:
         self.trial, self.share = trial, pathlib.Path(share)
         self.hosts: list[Host] = []
@@ -107,10 +110,12 @@ class Life:
     def form(self, program: pathlib.Path, is_bare: bool) -> None:
         self.program, self.is_bare = program.read_bytes(), is_bare
         self.has_files = is_bare or not self.is_current
-        options = {"disk": "12G", "bind": [f"{self.share}:{RECORDS}:rw", f"{upgrade.VERSIONS}:/opt/versions"]}
-        self.lab: Lab = self.trial.bare(3, mirrors=True, **options) if is_bare else self.trial.full(3, **options)
+        options = {"disk": "12G", "bind": f"{self.share}:{RECORDS}:rw"}
+        self.lab: Lab = (self.trial.bare(3, release=self.bare_release, **options) if is_bare
+                         else self.trial.full(3, **options))
         self.hosts = list(self.lab.hosts)
         if is_bare:
+            internet.connect(self.lab)
             upgrade.offer(self.lab, upgrade.OWN)
         for host in self.hosts:
             self.install(host)
@@ -153,7 +158,7 @@ class Life:
 
     def configure(self, host: Host) -> None:
         backup = f"backup:\n  repository: {REPOSITORY}\n  credentials_file: {CREDENTIALS}\n{self.settings}"
-        host.configure((upgrade.CONFIG if self.is_bare else "") + (backup if self.has_files else ""))
+        host.configure((self.is_bare and config_for(self.version) or "") + (backup if self.has_files else ""))
         host.put(KUBEADM_FILE, self.kubelet)
         host.put(CREDENTIALS, "", 0o600)
         self.sync(host)
@@ -162,13 +167,14 @@ class Life:
         host.remove("/usr/bin/kpeer")
         write_program(host.path("/usr/bin/kpeer"), self.program)
         write_program(host.path(PROGRAM), (BUILT / "workload").read_bytes())
-        (debian.add if self.is_bare else debian.offer)(host, *PACKAGES)
-        for version in (upgrade.OWN, upgrade.NEXT) if self.is_bare else ():
-            upgrade.offer_images(host, version)
+        if not self.is_bare:
+            debian.offer(host, *PACKAGES)
+        elif not host.has(internet.CA):
+            internet.connect_host(host)
         self.configure(host)
 
     def prepare_runtime(self, *hosts: Host) -> None:
-        for host in hosts:
+        for host in () if self.is_bare else hosts:  # bare hosts pull the image
             wait_until("containerd runs", lambda: host.run("ctr", "version").status == 0, SECONDS)
             load_images(host, "workload")
         self.sync(*hosts)
@@ -186,11 +192,8 @@ class Life:
     def join(self, host: Host) -> None:
         host.put(KEY, self.masters()[0].get(KEY), 0o600)
         self.sync(host)
-        if not self.is_bare:
-            self.prepare_runtime(host)
+        self.prepare_runtime(host)
         self.lab.form(hosts=[host], seconds=SECONDS)
-        if self.is_bare:
-            self.prepare_runtime(host)
 
     # --- data ---
 

@@ -75,8 +75,8 @@ def _up(instance, args):
         raise UsageError("--cloned needs two interfaces: clones differ in their host-only hardware address alone")
     if args.standin and args.kind != "light":
         raise UsageError("--standin is for light hosts: the others take the real programs")
-    if args.release and args.kind != "full":
-        raise UsageError("--release goes with --full")
+    if args.release and args.kind != "full" and (args.kind != "bare" or args.release == "testing"):
+        raise UsageError("--release goes with --full, or with --bare for bookworm and trixie")
     if args.flaw and args.kind != "bare":
         raise UsageError("--flaw is for bare hosts")
     options = state.Options(
@@ -323,7 +323,8 @@ def _add_up(commands):
                     help="a file system for each host, which loses unsynced data at `stop`")  # fmt: skip
     up.add_argument("--cache", metavar="DIR",
                     help="where full and bare hosts come from (default: what `full/build --where` tells)")  # fmt: skip
-    up.add_argument("--release", choices=kubernetes.RELEASES, help="Debian of full hosts (default: $LAB_RELEASE or bookworm)")
+    up.add_argument("--release", choices=kubernetes.RELEASES,
+                    help="Debian of full or bare hosts (default: bookworm, or $LAB_RELEASE for full hosts)")
     _add_size_options(up)
 
 

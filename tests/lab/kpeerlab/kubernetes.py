@@ -18,7 +18,7 @@ DEBIAN = "1.20.2"
 CURRENT = "1.33.4"
 SEED = "1.23.6"  # the last minor version with Docker's shim
 CONDA = ("1.31.4", "1.32.3", CURRENT, "1.34.3")  # what upgrades go through, one patch of each minor version
-RELEASES = ("bookworm", "trixie", "testing")  # the first one is that of bare hosts, and of the images' tools
+RELEASES = ("bookworm", "trixie", "testing")  # the first one is the default, and that of the images' tools
 PROGRAMS = (
     "kubeadm kubelet kubectl kube-apiserver kube-controller-manager kube-scheduler kube-proxy "
     "etcd etcdctl etcdutl coredns flanneld flannel crictl"

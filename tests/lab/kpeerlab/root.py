@@ -87,7 +87,10 @@ def _standin_programs(folder):
 
 
 def check_cache(options):
-    if not options.cached("stamps/ready").exists():
+    if options.kind == "bare" and options.release == "trixie":
+        if not options.cached("stamps/debs").exists():
+            raise CannotHere(f"no bare hosts with Debian 13 in {options.cache}: run tests/lab/full/build --bare-trixie")
+    elif not options.cached("stamps/ready").exists():
         release = "" if options.release == "bookworm" else f" --release {options.release}"
         raise CannotHere(f"no complete cache of full hosts in {options.cache}: run tests/lab/full/build{release}")
 
@@ -139,8 +142,8 @@ def make_disk(instance, host, options):
 def _copy_bare(disk, options):
     """A whole root of the host's own, trusting the mirror of the cache's packages, with the flaws asked for."""
     disk.mkdir(parents=True)
-    run("cp", "-a", f"{options.cache}/bare/.", str(disk))
-    keyring = pathlib.Path(options.cache) / "debs/debian/keyring.gpg"
+    run("cp", "-a", f"{options.cached('bare')}/.", str(disk))
+    keyring = options.cached("debs") / "debian/keyring.gpg"
     if keyring.exists():
         shutil.copy(keyring, disk / "usr/share/keyrings/lab-archive-keyring.gpg")
     for name in options.flaws:

@@ -43,7 +43,7 @@ class Options:
         return self.kind != "light"
 
     def cached(self, name):
-        """What the cache has under this name for full hosts of the release."""
+        """What the cache has under this name for hosts of the release."""
         return pathlib.Path(self.cache) / (name if self.release == "bookworm" else f"{name}-{self.release}")
 
 
