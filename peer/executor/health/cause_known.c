@@ -186,9 +186,7 @@ static int word_step(const struct pod_failure *f, enum remedy remedy, const char
                         PROBE_REPAIR "; if the image name is wrong, on a master: `%s rollout undo %s`",
                         kubectl, f->owner);
     case FIX_HOST:
-        return snprintf(next, ERR_HINT_BYTES,
-                        "`sudo kpeer preflight --fix`; then on a master: `%s delete pod %s`", kubectl,
-                        f->name);
+        return snprintf(next, ERR_HINT_BYTES, "`sudo kpeer preflight --fix`; then: " PROBE_REPAIR);
     case RAISE_MEMORY:
         return word_memory_step(f, kubectl, next);
     case CHECK_NODES:

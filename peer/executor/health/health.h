@@ -101,6 +101,10 @@ void health_pods(struct health *h);
 /* What applications need, from inside the probe pod (probes.h). Only where nothing else was found. */
 void health_apps(struct health *h);
 
+/* If a new pod gets no sandbox, restarts the probe pod once. The next check then shows whether the host is at
+ * fault, or only that pod. */
+void health_new_pods(struct health *h);
+
 /* Labels the Node for the NetworkPolicy controller, and warns about policies that are not enforced. */
 void health_policy(struct health *h);
 

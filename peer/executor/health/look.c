@@ -67,6 +67,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
         health_pods(&h);
         health_controllers(&h);
         health_apps(&h);
+        health_new_pods(&h);
         health_policy(&h);
         mounts_check(&h);
     }

@@ -9,11 +9,14 @@
 #include "peer/executor/health/probes.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/kube/last_words.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/node/sandboxes.h"
 
 #define BRIDGE      "/sys/class/net/" CNI_BRIDGE
-#define CLOSED_PORT 9 /* nothing listens in the pod: to be refused by it is its answer */
+#define CLOSED_PORT 9  /* nothing listens in the pod: to be refused by it is its answer */
+#define RETRY_S     20 /* the kubelet tries a failed sandbox again within 15 s */
 /* A restart ends such a pod permanently, or counts against its Job's backoffLimit. */
 #define RUN_TO_COMPLETION                                                                                    \
     ",spec.restartPolicy%21%3DAlways,status.phase%21%3DSucceeded,status.phase%21%3DFailed"
@@ -76,7 +79,9 @@ bool health_probe_pod(struct health *h, struct parse_pod *pod)
         return pod_answers(pod->ip) || report_silent_pod(h, pod->ip);
     suggest_remedy(h, REMEDY_RESTART_PROBE);
     if (pod->found)
-        return health_fail(h, PROBE_POD_NETWORK, NULL, "the probe pod does not run: %.130s", pod->state);
+        return health_fail(h, PROBE_POD_NETWORK, NULL, "the probe pod does not run: %.130s",
+                           strcmp(pod->state, "Running") != 0 ? pod->state
+                                                              : "it has stopped, and has not started again");
     return health_fail(h, PROBE_POD_NETWORK, NULL, "there is no probe pod on this host");
 }
 
@@ -94,6 +99,33 @@ void health_apps(struct health *h)
 
     if (!*health_first_fault(h->result) && probes_find_pod(h->ctx, h->step, &pod) && pod.running)
         (void)probes_run(h->ctx, h->step, pod.uid, NULL, h->result);
+}
+
+/* The API's timestamps sort as text. */
+static bool has_waiting_pod_newer_than_probe(const json_t *pods)
+{
+    const json_t *probe = yamljson_find(pods, "metadata.labels.app", PROBE_NAME);
+    const char *started = yamljson_text(probe, "status.containerStatuses.0.state.running.startedAt");
+
+    for (size_t i = 0; *started && i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        if (yamljson_is(pod, "status.phase", "Pending") &&
+            !parse_has_condition(pod, "PodReadyToStartContainers", "True") &&
+            strcmp(yamljson_text(pod, "status.startTime"), started) > 0)
+            return true;
+    }
+    return false;
+}
+
+void health_new_pods(struct health *h)
+{
+    char said[LAST_WORDS_BYTES] = "";
+
+    if (!*health_first_fault(h->result) &&
+        has_waiting_pod_newer_than_probe(json_object_get(h->pods, "items")))
+        last_words_kubelet_about(h->ctx, time(NULL) - RETRY_S, "CreatePodSandbox", said);
+    if (said[0])
+        sandboxes_each(h->ctx, "^" PROBE_NAME, sandbox_remove);
 }
 
 /* Not without an API server: the kubelet may need it to start a container again. */

@@ -93,12 +93,11 @@ static bool check_identity(const struct proof *p, struct health *h)
                     "the Node %s is another host's (system UUID %.40s, here %.40s)", node->name,
                     node->system_uuid, p->self.product_uuid[0] ? p->self.product_uuid : p->self.machine_id);
     else if (node->internal_ips != 1 || strcmp(node->internal_ip, p->step->address) != 0)
-        health_fail(
-            h, PROBE_IDENTITY,
-            "if this host had that address before: give it back, or `sudo kpeer leave`, then `sudo kpeer "
-            "up`; else kubelet runs without --node-ip: look for KUBELET_EXTRA_ARGS in /etc/default/kubelet",
-            "the Node's InternalIP is %s (%zu of them), it must be only %s",
-            node->internal_ip[0] ? node->internal_ip : "not set", node->internal_ips, p->step->address);
+        health_fail(h, PROBE_IDENTITY,
+                    PROBE_REPAIR "; or correct --node-ip in KUBELET_EXTRA_ARGS of /etc/default/kubelet",
+                    "the Node's InternalIP is %s (%zu of them), it must be only %s",
+                    node->internal_ip[0] ? node->internal_ip : "not set", node->internal_ips,
+                    p->step->address);
     else if (!node->pod_cidr[0] && cni_of(p->ctx)->uses_node_range)
         health_fail(h, PROBE_IDENTITY,
                     "on the master: `kubectl get events -A --field-selector reason=CIDRNotAvailable`; a "

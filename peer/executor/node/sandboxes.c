@@ -56,6 +56,14 @@ void sandbox_end(struct exec_ctx *ctx, const char *id)
         exec_say(ctx, NULL, -1, "%s", err.text);
 }
 
+void sandbox_remove(struct exec_ctx *ctx, const char *id)
+{
+    const char *const argv[] = {"", "--runtime-endpoint", kubeadm_cri_socket(ctx), "rmp", "-f", id, NULL};
+    cleanup_result struct spawn_result res = {0};
+
+    (void)exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL);
+}
+
 /* Stopping a sandbox kills its containers at once. If only its pause process exits, the kubelet stops them,
  * with their hooks and grace periods. */
 static void restart_gracefully(struct exec_ctx *ctx, const char *id)

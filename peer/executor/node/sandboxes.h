@@ -24,4 +24,8 @@ void sandbox_end(struct exec_ctx *ctx, const char *id);
  * an array of Pods. Does not wait for that. */
 void sandboxes_restart_networked(struct exec_ctx *ctx, const json_t *kept);
 
+/* The kubelet starts its pod again at once: it computes a back-off from exited containers, and those go too.
+ */
+void sandbox_remove(struct exec_ctx *ctx, const char *id);
+
 #endif

@@ -66,9 +66,9 @@ int repair_kubelet_state(struct repair *r, struct err *err)
     return set_files_aside(r, STATE_CHECKPOINTS, NULL, err);
 }
 
-static json_t *run_crictl(struct exec_ctx *ctx, const char *verb, const char *first, const char *second)
+static json_t *inspect_sandbox(struct exec_ctx *ctx, const char *id)
 {
-    const char *const argv[] = {"", "--runtime-endpoint", kubeadm_cri_socket(ctx), verb, first, second, NULL};
+    const char *const argv[] = {"", "--runtime-endpoint", kubeadm_cri_socket(ctx), "inspectp", id, NULL};
     cleanup_result struct spawn_result res = {0};
 
     return exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL)
@@ -76,7 +76,6 @@ static json_t *run_crictl(struct exec_ctx *ctx, const char *verb, const char *fi
                : json_loads(res.out, JSON_DECODE_INT_AS_REAL, NULL);
 }
 
-/* The kubelet computes a back-off from the exited containers, which go with their sandbox. */
 static void recreate_pod(struct repair *r, const char *space, const char *name)
 {
     const char *const argv[] = {
@@ -89,9 +88,9 @@ static void recreate_pod(struct repair *r, const char *space, const char *name)
         exec_ask(r->ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL))
         return;
     for (const char *at = res.out; text_next_word(&at, TEXT_BLANKS, id, sizeof id);) {
-        json_auto_t *sandbox = run_crictl(r->ctx, "inspectp", id, NULL);
+        json_auto_t *sandbox = inspect_sandbox(r->ctx, id);
         if (yamljson_is(sandbox, "status.metadata.namespace", space))
-            json_decref(run_crictl(r->ctx, "rmp", "-f", id));
+            sandbox_remove(r->ctx, id);
     }
 }
 
@@ -121,7 +120,7 @@ int repair_static_pod(struct repair *r, const char *component, struct err *err)
 
 static void reserve_address(struct exec_ctx *ctx, const char *id)
 {
-    json_auto_t *sandbox = run_crictl(ctx, "inspectp", id, NULL);
+    json_auto_t *sandbox = inspect_sandbox(ctx, id);
     const char *address = yamljson_text(sandbox, "status.network.ip");
 
     if (*address && yamljson_is(sandbox, "status.state", "SANDBOX_READY"))
@@ -229,6 +228,32 @@ static void await_system_pods(struct repair *r, struct health *h, json_t *images
         ;
 }
 
+/* A system pod may be ready, and still not work. After an outage of the API server, the Service proxy may
+ * only be waiting to reconnect: that is no damage, but a restart ends it. */
+static void repair_ready_pods(struct repair *r, struct health *h, json_t *images)
+{
+    const json_t *pods = json_object_get(h->pods, "items");
+    struct pod_failure failure;
+
+    h->result->finding_count = 0;
+    if (pods)
+        health_apps(h);
+    const char *fault = health_first_fault(h->result);
+    bool lacks_services = probe_is(fault, PROBE_SERVICE) || probe_is(fault, PROBE_API_SERVICE);
+    for (size_t i = 0; *fault && i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        enum pod_role role = cause_role(pod);
+
+        if (role == POD_OTHER || role == POD_PLANE || !parse_has_condition(pod, "Ready", "True"))
+            continue;
+        add_images(pod, images);
+        if (lacks_services && role != POD_DNS &&
+            (cause_find_failure(r->ctx, pod, true, time(NULL), &failure) ||
+             (r->applies && role == POD_PROXY)))
+            recreate_pod(r, failure.space, failure.name);
+    }
+}
+
 /* Verifying images is slow, so it is done only if nothing else explains a failing pod. */
 int repair_pods(struct repair *r, struct err *err)
 {
@@ -254,6 +279,8 @@ int repair_pods(struct repair *r, struct err *err)
     }
     if (r->applies)
         await_system_pods(r, &h, images, 2 * STARTING_MS);
+    if (!is_explained)
+        repair_ready_pods(r, &h, images);
     json_decref(h.pods);
     return is_explained ? 0 : repair_images(r, images, err);
 }

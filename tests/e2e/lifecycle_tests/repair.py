@@ -144,6 +144,22 @@ def lost_shim(bed: Bed) -> None:
     bed.cure(bed.worker)
 
 
+def no_new_pods(bed: Bed, command: str) -> None:
+    """The running pods are not affected."""
+    bed.concerned |= {bed.worker.name, "stateless", "pair"}
+    bed.worker.sh(f"systemctl stop containerd && cd /var/lib/containerd/*.overlayfs && {command} && "
+                  "systemctl start containerd").expect(0)
+    bed.cure(bed.worker, must_act=False)
+    assert "kpeer repair" in str(bed.remarks), bed.remarks
+
+
+def broken_proxy_image(bed: Bed) -> None:
+    """kube-proxy stays ready, but cannot write its rules."""
+    bed.concerned |= {bed.worker.name, "stateless", "pair"}
+    bed.worker.sh("truncate -s 0 /var/lib/containerd/*/snapshots/*/fs/usr/lib/*/xtables/libxt_comment.so").expect(0)
+    bed.cure(bed.worker)
+
+
 def delete(bed: Bed, *words: str) -> None:
     bed.master.kubectl("delete", *words, seconds=SECONDS).expect(0)
     bed.cure(bed.worker)
@@ -300,6 +316,9 @@ ONE_MASTER: dict[str, Case] = {
     "reset-worker": lambda bed: reset(bed, bed.worker),
     "corrupt-runtime": corrupt_runtime,
     "lost-shim": lost_shim,
+    "lost-snapshots": lambda bed: no_new_pods(bed, "truncate -s 0 metadata.db"),
+    "no-pause": lambda bed: no_new_pods(bed, "rm snapshots/*/fs/pause"),
+    "proxy-image": broken_proxy_image,
     "no-proxy": lambda bed: delete(bed, "-n", "kube-system", "daemonset,configmap", "kube-proxy"),
     "no-flannel": lambda bed: delete(bed, "namespace", "kube-flannel"),
     "webhook": dead_webhook,

@@ -133,7 +133,7 @@ static void test_service_proxy(void **state)
     explain("service", POD(PROXY, RUNNING), rules);
     expect("cannot write its packet filter rules; last error: \"Failed to execute iptables-restore\": exit "
            "status 2: Ext",
-           "`sudo kpeer preflight --fix`; then on a master: " KUBECTL "delete pod p");
+           "`sudo kpeer preflight --fix`; then: `sudo kpeer repair`");
     explain("", POD(PROXY, RUNNING), rules); /* it has recovered */
     expect("", "");
     explain("service", POD(PROXY, RUNNING), LINE "E1226 17:00:00.000000 1 server.go:1] may be incomplete\n");

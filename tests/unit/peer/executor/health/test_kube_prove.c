@@ -285,7 +285,7 @@ static void test_wrong_address(void **state)
 {
     put_node(UUID, "True", "10.0.2.15", "192.168.56.12");
     not_proven("InternalIP is 10.0.2.15");
-    proven_when_mended("if this host had that address before: give it back");
+    proven_when_mended("sudo kpeer repair");
 }
 
 static void test_wrong_flannel(void **state)
@@ -399,6 +399,29 @@ static void test_a_repair_spares_jobs_and_kills_nothing(void **state)
     health_mend_network(&ctx, &step, &result);
     assert_string_equal(get_file("/asked"), "-n k8s.io tasks kill aaaaaaaaaaaa\n");
     assert_non_null(strstr(told, "the pod default/b keeps running"));
+}
+
+static bool restarts_probe(const char *pod_start, const char *kubelet_error)
+{
+    json_auto_t *pods =
+        json_pack("{s:[{s:{s:{s:s}},s:{s:[{s:{s:{s:s}}}]}},{s:{s:s,s:s}}]}", "items", "metadata", "labels",
+                  "app", "kpeer-probe", "status", "containerStatuses", "state", "running", "startedAt",
+                  "2027-01-01T06:00:00Z", "status", "phase", "Pending", "startTime", pod_start);
+
+    snprintf(cfg.tools[TOOL_JOURNALCTL], sizeof cfg.tools[0], "%s/journalctl", root);
+    put_program("/journalctl",
+                TEXTF("#!/bin/sh\necho 'E0101 06:49:56.912183   10316 kuberuntime_manager.go:1252] %s'\n",
+                      kubelet_error));
+    health_new_pods(&(struct health){.ctx = &ctx, .step = &step, .result = &result, .pods = pods});
+    return strstr(get_file("/asked"), "rmp -f") != NULL;
+}
+
+static void test_a_failed_sandbox_restarts_the_probe_once(void **state)
+{
+    put_sandboxes();
+    assert_false(restarts_probe("2027-01-01T06:01:00Z", "\"Error syncing pod, skipping\""));
+    assert_false(restarts_probe("2027-01-01T05:59:00Z", "\"CreatePodSandbox for pod failed\""));
+    assert_true(restarts_probe("2027-01-01T06:01:00Z", "\"CreatePodSandbox for pod failed\""));
 }
 
 static void test_no_pod_is_restarted_without_an_api_server(void **state)
@@ -667,6 +690,7 @@ int main(void)
         PROVE_TEST(test_another_network),
         PROVE_TEST(test_another_network_is_not_repaired),
         PROVE_TEST(test_cni_none_without_a_network),
+        PROVE_TEST(test_a_failed_sandbox_restarts_the_probe_once),
         PROVE_TEST(test_no_node),
         PROVE_TEST(test_no_pod_range),
         PROVE_TEST(test_no_api_server),
