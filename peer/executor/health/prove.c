@@ -94,7 +94,8 @@ static bool check_identity(const struct proof *p, struct health *h)
                     node->system_uuid, p->self.product_uuid[0] ? p->self.product_uuid : p->self.machine_id);
     else if (node->internal_ips != 1 || strcmp(node->internal_ip, p->step->address) != 0)
         health_fail(h, PROBE_IDENTITY,
-                    PROBE_REPAIR "; or correct --node-ip in KUBELET_EXTRA_ARGS of /etc/default/kubelet",
+                    PROBE_REPAIR "; or correct --node-ip in KUBELET_EXTRA_ARGS of /etc/default/kubelet; if "
+                                 "this host had that address before, give it back",
                     "the Node's InternalIP is %s (%zu of them), it must be only %s",
                     node->internal_ip[0] ? node->internal_ip : "not set", node->internal_ips,
                     p->step->address);
