@@ -68,6 +68,14 @@ bool health_network(struct health *h)
     return health_fail(h, PROBE_FLANNEL, NULL, "%s", lost);
 }
 
+/* The API server forbids deleting this namespace. It keeps running if its etcd restarts without data. */
+static bool is_etcd_emptied(struct exec_ctx *ctx)
+{
+    return ctx->kind == STEP_HEALTH && files_exists(ctx, HEALTH_API_MANIFEST) &&
+           !maintenance_node_is_deleted(ctx) &&
+           api_get(ctx, API_QUICK, "/api/v1/namespaces/kube-system", NULL, NULL) == KPEER_ENOTFOUND;
+}
+
 bool health_read_node(struct health *h)
 {
     const char *name = h->step->node_name;
@@ -84,6 +92,8 @@ bool health_read_node(struct health *h)
     } else if (code && status <= WEB_OK) {
         h->ctx->api_down |= h->ctx->kind == STEP_HEALTH;
         tell_api(h, code, &why);
+    } else if (h->node_missing && is_etcd_emptied(h->ctx)) {
+        health_fail(h, PROBE_ETCD, NULL, "this master's etcd has lost its data");
     } else if (h->node_missing) {
         health_fail(h, PROBE_NODE, "`sudo systemctl restart kubelet`  # it registers its Node when it starts",
                     "the cluster has no Node %s%s", name,

@@ -89,6 +89,7 @@ static void test_a_cause_comes_before_its_effects(void **state)
     expect("stopped files", "", "files", PROBE_REPAIR);
     expect("files disk", "", "disk", probes[PROBE_DISK].next);
     expect("", "etcd api-write", "master reports: etcd", REPAIR_MASTER);
+    expect("node", "etcd", "master reports: etcd", REPAIR_MASTER);
     expect("api", "kubelet files", "master reports: files", REPAIR_MASTER);
     expect("flannel", "components", "master reports: components", REPAIR_MASTER);
     expect(NULL, "api-write", "master reports: api-write", REPAIR_MASTER);
