@@ -43,6 +43,16 @@ void sandboxes_each(struct exec_ctx *ctx, const char *name, sandbox_act *act)
     sandboxes_each_id(list_ids(ctx, name, &res), ctx, act);
 }
 
+json_t *sandbox_inspect(struct exec_ctx *ctx, const char *id)
+{
+    const char *const argv[] = {"", "--runtime-endpoint", kubeadm_cri_socket(ctx), "inspectp", id, NULL};
+    cleanup_result struct spawn_result res = {0};
+
+    return exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL)
+               ? NULL
+               : json_loads(res.out, JSON_DECODE_INT_AS_REAL, NULL);
+}
+
 void sandbox_end(struct exec_ctx *ctx, const char *id)
 {
     const struct exec_run run = {
@@ -78,12 +88,7 @@ static void restart_gracefully(struct exec_ctx *ctx, const char *id)
 
 static void restart_if_networked(struct exec_ctx *ctx, const char *id, const json_t *kept)
 {
-    const char *const argv[] = {"crictl", "--runtime-endpoint", kubeadm_cri_socket(ctx), "inspectp", id,
-                                NULL};
-    cleanup_result struct spawn_result res = {0};
-    json_auto_t *sandbox = exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL) == 0
-                               ? json_loadb(res.out, res.out_bytes, 0, NULL)
-                               : NULL;
+    json_auto_t *sandbox = sandbox_inspect(ctx, id);
     if (strcmp(yamljson_text(sandbox, "status.state"), "SANDBOX_READY") != 0 ||
         strcmp(yamljson_text(sandbox, "status.linux.namespaces.options.network"), "POD") != 0) /* else NODE */
         return;

@@ -17,6 +17,9 @@ void sandboxes_each_id(const char *listing, struct exec_ctx *ctx, sandbox_act *a
 /* Calls `act` for each pod whose name matches the regular expression; "": for all of them. */
 void sandboxes_each(struct exec_ctx *ctx, const char *name, sandbox_act *act);
 
+/* What `crictl inspectp` prints, or NULL. */
+json_t *sandbox_inspect(struct exec_ctx *ctx, const char *id);
+
 /* Kills the pod's containers without a grace period. */
 void sandbox_end(struct exec_ctx *ctx, const char *id);
 

@@ -66,16 +66,6 @@ int repair_kubelet_state(struct repair *r, struct err *err)
     return set_files_aside(r, STATE_CHECKPOINTS, NULL, err);
 }
 
-static json_t *inspect_sandbox(struct exec_ctx *ctx, const char *id)
-{
-    const char *const argv[] = {"", "--runtime-endpoint", kubeadm_cri_socket(ctx), "inspectp", id, NULL};
-    cleanup_result struct spawn_result res = {0};
-
-    return exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL)
-               ? NULL
-               : json_loads(res.out, JSON_DECODE_INT_AS_REAL, NULL);
-}
-
 static void recreate_pod(struct repair *r, const char *space, const char *name)
 {
     const char *const argv[] = {
@@ -88,7 +78,7 @@ static void recreate_pod(struct repair *r, const char *space, const char *name)
         exec_ask(r->ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL))
         return;
     for (const char *at = res.out; text_next_word(&at, TEXT_BLANKS, id, sizeof id);) {
-        json_auto_t *sandbox = inspect_sandbox(r->ctx, id);
+        json_auto_t *sandbox = sandbox_inspect(r->ctx, id);
         if (yamljson_is(sandbox, "status.metadata.namespace", space))
             sandbox_remove(r->ctx, id);
     }
@@ -120,7 +110,7 @@ int repair_static_pod(struct repair *r, const char *component, struct err *err)
 
 static void reserve_address(struct exec_ctx *ctx, const char *id)
 {
-    json_auto_t *sandbox = inspect_sandbox(ctx, id);
+    json_auto_t *sandbox = sandbox_inspect(ctx, id);
     const char *address = yamljson_text(sandbox, "status.network.ip");
 
     if (*address && yamljson_is(sandbox, "status.state", "SANDBOX_READY"))
