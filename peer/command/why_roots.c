@@ -80,7 +80,8 @@ void why_find_roots(struct why *w)
     if (w->ready || !*writer_text(w->subject, "cluster") || find_error(w, w->subject, DEEPER_FAULTS) ||
         add_error(w, w->subject, HOST_FAULTS))
         return;
-    if (find_error(w, w->subject, "node") && add_cluster_error(w, "etcd")) /* which stores the Node */
+    if (strstr(writer_text(find_error(w, w->subject, "node"), "cause"), PROBE_NO_NODE) &&
+        add_cluster_error(w, "etcd"))
         return;
     bool has_fault = why_has_report(w->subject) || find_error(w, w->subject, NODE_FAULTS);
     bool lacks_api = find_error(w, w->subject, "api api-write") ||

@@ -96,6 +96,7 @@ struct probe {
 };
 
 #define PROBE_REPAIR     "`sudo kpeer repair`"
+#define PROBE_NO_NODE    "the cluster has no Node"
 #define PROBE_NO_NETWORK "no pod network is installed: the Node is not Ready, and pods cannot start"
 #define PROBE_INSTALL_NETWORK                                                                                \
     "install one, such as Cilium or Calico (see docs/networking.md), then: `sudo kpeer up`"

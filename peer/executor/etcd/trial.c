@@ -117,6 +117,11 @@ int64_t trial_live_revision(const struct exec_ctx *ctx, const char *address)
     return revision > 0 && accepts_write(&member) ? revision : 0;
 }
 
+int64_t trial_live_read(const struct exec_ctx *ctx)
+{
+    return read_revision(&(struct server){ctx, DIAL_HOST, .address = LOOPBACK});
+}
+
 /* ---- the copy ---- */
 
 static int check_space(const struct stat *file, struct err *err)

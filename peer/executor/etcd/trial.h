@@ -12,6 +12,9 @@
 /* The revision of a running member (NULL: this host's), if it has a quorum and the cluster's data; else 0. */
 int64_t trial_live_revision(const struct exec_ctx *ctx, const char *address);
 
+/* The revision of this host's member, without a write. 0: it is empty. -1: no response, or no quorum. */
+int64_t trial_live_read(const struct exec_ctx *ctx);
+
 /* These set *revision to 0 if the data is damaged or is not a cluster's; an error says nothing about the
  * data. Afterwards TRIAL_DIR/etcd.db is a snapshot of it. trial_end is due. */
 

@@ -5,6 +5,7 @@
 
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/etcd/trial.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/kubeadm/kubeadm.h"
@@ -183,7 +184,9 @@ void cause_explain(struct health *h)
     const json_t *pods = find_suspects(check) ? h->pods : NULL;
     if (!pods && !*check) { /* after a reboot, no probe runs before the API server does */
         cause_explain_plane(h, true);
-        if (h->result->text[0])
+        if (files_exists(h->ctx, CAUSE_MANIFESTS "/etcd.yaml") && trial_live_read(h->ctx) < 0)
+            health_fail(h, PROBE_ETCD, NULL, CAUSE_NO_QUORUM);
+        else if (h->result->text[0])
             health_fail(h, PROBE_SYSTEM_POD, "", "the control plane on this host does not run");
     }
     if (!pods || cause_explain_pods(h, pods, time(NULL)) || !probe_is(check, PROBE_CLUSTER_DNS) ||

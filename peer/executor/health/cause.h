@@ -18,6 +18,7 @@
 
 #define CAUSE_BACKOFF_S 360 /* a little more than the longest pause between two starts of a container */
 #define CAUSE_KUBECTL   "sudo kubectl --kubeconfig /etc/kubernetes/admin.conf"
+#define CAUSE_NO_QUORUM "this master's etcd member does not respond, or has no quorum"
 #define CAUSE_MANIFESTS "/etc/kubernetes/manifests"
 
 enum pod_role {

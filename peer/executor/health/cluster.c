@@ -85,9 +85,7 @@ static bool admits_pods(struct health *h)
 static bool reaches_own_etcd(struct health *h)
 {
     return api_get(h->ctx, API_QUICK | API_OWN, "/healthz/etcd", NULL, NULL) == 0 ||
-           h->ctx->api_status != WEB_SERVER_ERROR ||
-           health_fail(h, PROBE_API_WRITE, NULL,
-                       "this master's etcd member does not respond, or has no quorum");
+           h->ctx->api_status != WEB_SERVER_ERROR || health_fail(h, PROBE_API_WRITE, NULL, CAUSE_NO_QUORUM);
 }
 
 void cluster_check_writes(struct health *h)

@@ -96,7 +96,7 @@ bool health_read_node(struct health *h)
         health_fail(h, PROBE_ETCD, NULL, "this master's etcd has lost its data");
     } else if (h->node_missing) {
         health_fail(h, PROBE_NODE, "`sudo systemctl restart kubelet`  # it registers its Node when it starts",
-                    "the cluster has no Node %s%s", name,
+                    PROBE_NO_NODE " %s%s", name,
                     maintenance_node_is_deleted(h->ctx) ? " any more: it was deleted" : "");
     } else if (status == 401 || status == 403) {
         health_fail(h, PROBE_NODE, NULL, "the API server refuses this host's kubelet (%d)", status);

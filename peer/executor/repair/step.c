@@ -4,6 +4,7 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/etcd/etcd.h"
+#include "peer/executor/etcd/trial.h"
 #include "peer/executor/repair/node.h"
 #include "peer/executor/repair/cluster.h"
 #include "peer/executor/repair/parts.h"
@@ -33,16 +34,17 @@ static int check_disks(struct repair *r, struct err *err)
     return 0;
 }
 
-/* The parts of the whole cluster. */
+/* The parts of the whole cluster. With its objects recreated, an empty etcd would look sound. */
 static int repair_cluster(struct repair *r, struct err *err)
 {
-    struct err why = {0};
+    bool is_ready = !api_get(r->ctx, API_TEXT | (r->applies ? API_BRIEF : API_QUICK), "/readyz", NULL, NULL);
+    bool is_empty = trial_live_read(r->ctx) == 0;
 
-    if (api_get(r->ctx, r->applies ? API_BRIEF | API_TEXT : API_QUICK | API_TEXT, "/readyz", NULL, &why) == 0)
+    if (is_ready && !is_empty)
         return repair_objects(r, err);
     if (!r->applies && (r->order.needed || r->report[0]))
         return 0; /* the repair of the host may bring it back */
-    err_set(err, KPEER_EIO, "%s", why.text);
+    err_set(err, KPEER_EIO, is_empty ? "etcd has lost its data" : "the API server is not ready");
     return err_hint(err, "`sudo kpeer repair %s`", r->step->node_name);
 }
 

@@ -105,6 +105,17 @@ def emptied_etcd(bed: Bed) -> None:
     bed.cure(bed.master)
 
 
+def emptied_live_etcd(bed: Bed) -> None:
+    """The API server keeps running. A repair of the worker must not fill the empty etcd."""
+    bed.may_restore = True
+    bed.concerned.add(ALL)
+    bed.master.sh(f"rm -rf {ETCD}/member").expect(0)
+    signal_pods(bed.master, "etcd")
+    wait_until("why names etcd", lambda: "lost its data" in bed.user.ask(bed.worker)[0], SECONDS)
+    bed.user.type(bed.worker, REPAIR).expect(1, f"kpeer repair {bed.master.name}")
+    bed.cure(bed.worker)
+
+
 def stale_ca(bed: Bed) -> None:
     """etcd starts with a CA file that has no certificate, and then rejects every client."""
     before = bed.master.pods("etcd")
@@ -129,6 +140,13 @@ def reset(bed: Bed, host: Host) -> None:
     bed.concerned |= {host.name, "stateless", "pair"}  # the failover may replace these
     host.run("kubeadm", "reset", "-f", seconds=SECONDS).expect(0)
     bed.cure(host)
+
+
+def reset_without_copies(bed: Bed) -> None:
+    bed.worker.sh("systemctl stop kpeer && rm /var/lib/kpeer/executor/known-good.json && kubeadm reset -f && "
+                  "systemctl start kpeer", seconds=SECONDS).expect(0)
+    reset(bed, bed.worker)
+    assert "joining again" in str(bed.user.transcript)
 
 
 def corrupt_runtime(bed: Bed) -> None:
@@ -290,6 +308,20 @@ def masters_off(bed: Bed) -> None:
     bed.cure(bed.master, must_act=False)
 
 
+def forced(bed: Bed) -> None:
+    """The only master with sound data is given up, and then returns with it."""
+    bed.may_restore = True
+    bed.concerned.add(ALL)
+    bed.firmware.switch_off(bed.hosts[2])
+    zero(bed.hosts[:2])
+    wait_until("the repair is refused", lambda: "--force" in bed.user.type(bed.master, REPAIR).text, SECONDS)
+    bed.user.type(bed.master, f"{REPAIR} --force").expect(0)
+    note = bed.user.probe.write()
+    bed.firmware.switch_on(bed.hosts[2])
+    bed.cure(bed.hosts[2])
+    assert bed.user.probe.has(note), "the old data has replaced the new"
+
+
 def damaged_before_upgrade(bed: Bed) -> None:
     """The new kpeer has never seen the master's files."""
     bed.may_restore = True
@@ -310,10 +342,12 @@ ONE_MASTER: dict[str, Case] = {
     "healthy": healthy,
     "corrupt-etcd": corrupt_etcd,
     "emptied-etcd": emptied_etcd,
+    "emptied-live-etcd": emptied_live_etcd,
     "stale-ca": stale_ca,
     "quota": quota,
     "reset-master": lambda bed: reset(bed, bed.master),
     "reset-worker": lambda bed: reset(bed, bed.worker),
+    "rejoin": reset_without_copies,
     "corrupt-runtime": corrupt_runtime,
     "lost-shim": lost_shim,
     "lost-snapshots": lambda bed: no_new_pods(bed, "truncate -s 0 metadata.db"),
@@ -337,6 +371,7 @@ THREE_MASTERS: dict[str, Case] = {
     "two-of-three": lambda bed: corrupt_members(bed, 2),
     "three-of-three": lambda bed: corrupt_members(bed, 3),
     "masters-off": masters_off,
+    "forced": forced,
 }
 UPGRADED: dict[str, Case] = {"before-upgrade": damaged_before_upgrade, "after-upgrade": damaged_after_upgrade}
 NAMES = [*ONE_MASTER, *THREE_MASTERS, *UPGRADED]

@@ -16,7 +16,7 @@
 #define STUCK_MS      70000
 #define REPAIR_MASTER "`sudo kpeer repair master`"
 
-/* Adds a condition for each name in `errors`. Its cause is its name. */
+/* Adds a condition for each name in `errors`. Its cause is its name, or what follows a colon. */
 static json_t *make_member(const char *name, const char *errors, json_t *conditions)
 {
     json_t *member =
@@ -25,13 +25,14 @@ static json_t *make_member(const char *name, const char *errors, json_t *conditi
     char *rest = TEXTF("%s", errors);
 
     while (rest && *rest) {
-        const char *check = strsep(&rest, " ");
+        char *cause = strsep(&rest, strchr(rest, ':') ? "" : " ");
+        const char *check = strsep(&cause, ":");
         const struct probe *probe = probe_find(check);
         const char *next = probe->next ? probe->next : "fix it";
 
-        json_array_append_new(conditions,
-                              json_pack("{s:s,s:s,s:s,s:s,s:s,s:s}", "name", check, "host", name, "severity",
-                                        "error", "source", "health", "cause", check, "next", next));
+        json_array_append_new(conditions, json_pack("{s:s,s:s,s:s,s:s,s:s,s:s}", "name", check, "host", name,
+                                                    "severity", "error", "source", "health", "cause",
+                                                    cause ? cause : check, "next", next));
         json_object_set_new(member, "note", json_string(check));
         if (!(probe->flags & PROBE_DAMAGE))
             json_object_set_new(member, "phase", json_string("failed"));
@@ -89,7 +90,7 @@ static void test_a_cause_comes_before_its_effects(void **state)
     expect("stopped files", "", "files", PROBE_REPAIR);
     expect("files disk", "", "disk", probes[PROBE_DISK].next);
     expect("", "etcd api-write", "master reports: etcd", REPAIR_MASTER);
-    expect("node", "etcd", "master reports: etcd", REPAIR_MASTER);
+    expect("node:" PROBE_NO_NODE, "etcd", "master reports: etcd", REPAIR_MASTER);
     expect("api", "kubelet files", "master reports: files", REPAIR_MASTER);
     expect("flannel", "components", "master reports: components", REPAIR_MASTER);
     expect(NULL, "api-write", "master reports: api-write", REPAIR_MASTER);
@@ -100,6 +101,7 @@ static void test_a_cause_comes_before_its_effects(void **state)
 static void test_the_hosts_own_fault_comes_first(void **state)
 {
     expect("runtime", "etcd", "runtime", PROBE_REPAIR);
+    expect("node", "etcd", "node", PROBE_REPAIR);
     expect("node", "system-pod", "node", PROBE_REPAIR);
     expect("flannel", "files admission", "flannel", PROBE_REPAIR);
     expect(NULL, "system-pod", "prove-node has run", PROBE_REPAIR);
