@@ -10,7 +10,6 @@ data:
   Corefile: |
     .:1053 {
         health :8080
-        whoami
     }
 ---
 apiVersion: v1
