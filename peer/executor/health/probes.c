@@ -49,9 +49,11 @@ static enum outcome probe_cluster_dns(struct probing *p)
 
     inside_read_resolver(inside_file(&p->pod, "etc", "resolv.conf", O_RDONLY), &r);
     if (!r.servers || !r.services[0])
-        return probes_report(p, OUTCOME_FAILED,
-                             "set clusterDNS and clusterDomain in /var/lib/kubelet/config.yaml",
-                             "the resolv.conf of pods does not name the cluster's DNS");
+        return probes_report(
+            p, OUTCOME_FAILED,
+            PROBE_REPAIR
+            "; if /var/lib/kubelet/config.yaml lacks clusterDNS or clusterDomain, set them first",
+            "the resolv.conf of pods does not name the cluster's DNS");
     snprintf(name, sizeof name, "kubernetes.default.%s", r.services);
     for (size_t i = 0; i < r.servers; i++) {
         code = dns_query_repeat(&(struct dial){p->pod.netns, r.server[i], p->wait_ms, 0}, name, p->api);

@@ -1,4 +1,5 @@
 /* What the kubelet and CNI keep about pods, and pods that do not run although their objects are sound. */
+#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -7,6 +8,7 @@
 #include "peer/executor/drift/programs.h"
 #include "peer/executor/drift/state.h"
 #include "peer/executor/health/cause.h"
+#include "peer/executor/health/inside.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/network/cni.h"
@@ -218,6 +220,22 @@ static void await_system_pods(struct repair *r, struct health *h, json_t *images
         ;
 }
 
+/* A sandbox keeps its resolv.conf, even if that is damaged or the kubelet's settings were corrected. If an
+ * edit may be the cause, the check reports nothing, so that the repair reverts the edit. */
+static void repair_probe_resolver(struct repair *r, const json_t *pods, const char *fault)
+{
+    const json_t *probe = yamljson_find(pods, "metadata.labels.app", PROBE_NAME);
+    struct inside_resolver resolver;
+    struct inside pod;
+
+    if (!*fault || r->answer.edit[0] || !inside_open(r->ctx, yamljson_text(probe, "metadata.uid"), &pod))
+        return;
+    inside_read_resolver(inside_file(&pod, "etc", "resolv.conf", O_RDONLY), &resolver);
+    inside_close(&pod);
+    if (!resolver.servers || !resolver.services[0] || (r->applies && probe_is(fault, PROBE_CLUSTER_DNS)))
+        recreate_pod(r, PROBE_NAMESPACE, yamljson_text(probe, "metadata.name"));
+}
+
 /* A system pod may be ready, and still not work. After an outage of the API server, the Service proxy may
  * only be waiting to reconnect: that is no damage, but a restart ends it. */
 static void repair_ready_pods(struct repair *r, struct health *h, json_t *images)
@@ -242,6 +260,7 @@ static void repair_ready_pods(struct repair *r, struct health *h, json_t *images
              (r->applies && role == POD_PROXY)))
             recreate_pod(r, failure.space, failure.name);
     }
+    repair_probe_resolver(r, pods, fault);
 }
 
 /* Verifying images is slow, so it is done only if nothing else explains a failing pod. */

@@ -178,6 +178,13 @@ def broken_proxy_image(bed: Bed) -> None:
     bed.cure(bed.worker)
 
 
+def broken_resolver(bed: Bed, edit: str) -> None:
+    """The probe pod stays ready. Its file is a mount, so it is changed in place."""
+    bed.worker.sh(f"cd {RUNTIME}/*.cri/sandboxes && for file in $(grep -l kpeer-system */resolv.conf); do "
+                  f"sed '{edit}' $file > /tmp/edited && cat /tmp/edited > $file; done").expect(0)
+    bed.cure(bed.worker)
+
+
 def delete(bed: Bed, *words: str) -> None:
     bed.master.kubectl("delete", *words, seconds=SECONDS).expect(0)
     bed.cure(bed.worker)
@@ -353,6 +360,8 @@ ONE_MASTER: dict[str, Case] = {
     "lost-snapshots": lambda bed: no_new_pods(bed, "truncate -s 0 metadata.db"),
     "no-pause": lambda bed: no_new_pods(bed, "rm snapshots/*/fs/pause"),
     "proxy-image": broken_proxy_image,
+    "empty-resolver": lambda bed: broken_resolver(bed, "d"),
+    "wrong-resolver": lambda bed: broken_resolver(bed, r"s/\.10$/.1/"),
     "no-proxy": lambda bed: delete(bed, "-n", "kube-system", "daemonset,configmap", "kube-proxy"),
     "no-flannel": lambda bed: delete(bed, "namespace", "kube-flannel"),
     "webhook": dead_webhook,
