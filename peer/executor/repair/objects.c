@@ -95,6 +95,23 @@ static int restore_settings(struct exec_ctx *ctx, json_t *settings, struct err *
     return 0;
 }
 
+/* After failing to create pods, a controller backs off for up to 1000 s. Any update ends that. It overwrites
+ * this one, so nothing of it stays. */
+static void wake_controllers(struct exec_ctx *ctx, const struct system_object *account, const char *plural)
+{
+    const char *path = TEXTF("/apis/apps/v1/namespaces/%s/%s", account->space, plural);
+    json_auto_t *patch = json_pack("{s:{s:i}}", "status", "observedGeneration", 0);
+    json_auto_t *items = json_array();
+
+    (void)api_list(ctx, API_BRIEF, path, items, NULL);
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        if (yamljson_is(item, "spec.template.spec.serviceAccountName", account->name))
+            (void)api_patch(ctx, API_BRIEF, TEXTF("%s/%s/status", path, yamljson_text(item, "metadata.name")),
+                            patch, NULL);
+    }
+}
+
 /* New pods get valid tokens and the restored configuration, without a back-off. */
 static int repair_component(struct repair *r, const struct objects_survey *s, enum system_component component,
                             json_t *settings, struct err *err)
@@ -116,7 +133,14 @@ static int repair_component(struct repair *r, const struct objects_survey *s, en
     }
     if (lacks_cure && regenerate_missing(r, s, component, err))
         return err->code;
-    return restarts && pods ? api_delete_each(r->ctx, API_RETRY, pods, "?gracePeriodSeconds=2", err) : 0;
+    if (restarts && pods && api_delete_each(r->ctx, API_RETRY, pods, "?gracePeriodSeconds=2", err))
+        return err->code;
+    for (const struct system_object *row = system_objects; restarts && row->kind; row++)
+        if (row->component == component && strcmp(row->kind, "ServiceAccount") == 0) {
+            wake_controllers(r->ctx, row, "replicasets");
+            wake_controllers(r->ctx, row, "daemonsets");
+        }
+    return 0;
 }
 
 static int repair_faults(struct repair *r, const struct objects_survey *s, struct err *err)

@@ -129,6 +129,20 @@ static void test_each_deleted_object_returns_with_its_edits(void **state)
     assert_int_equal(run_repair(true), 0);
 }
 
+static void test_a_restored_account_wakes_only_its_workloads(void **state)
+{
+    static const char items[] =
+        "items: [{metadata: {name: dns}, spec: {template: {spec: {serviceAccountName: coredns}}}}, "
+        "metadata: {name: other}]";
+
+    edit_object(API_SYSTEM_APPS "/replicasets", items);
+    edit_object(API_SYSTEM_APPS "/daemonsets", items);
+    json_object_del(api, API_SYSTEM "/serviceaccounts/coredns");
+    assert_int_equal(run_repair(true), 3);
+    assert_non_null(json_object_get(api, API_SYSTEM_APPS "/replicasets/dns/status"));
+    assert_non_null(json_object_get(api, API_SYSTEM_APPS "/daemonsets/dns/status"));
+}
+
 static void test_garbled_objects_are_reverted(void **state)
 {
     edit_object(API_SYSTEM "/configmaps/kubelet-config", "data: {kubelet: '{{'}");
@@ -196,6 +210,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_each_deleted_object_returns_with_its_edits, create_cluster,
+                                        remove_root),
+        cmocka_unit_test_setup_teardown(test_a_restored_account_wakes_only_its_workloads, create_cluster,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_garbled_objects_are_reverted, create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_replaced_components_stay_away, create_cluster, remove_root),
