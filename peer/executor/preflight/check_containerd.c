@@ -217,7 +217,8 @@ static void tell_running(struct check_run *s, const struct containerd_wish *wish
     else if (has_config && !exec_has_program(config.runc) &&
              (config.runc[0] == '/' || exec_has_program("containerd-shim-runc-v2")))
         check_tell(s, FINDING_RED,
-                   "install it (`sudo apt-get install runc`), or correct BinaryName in " FILE_NAME,
+                   check_repair_or(
+                       s, "install it (`sudo apt-get install runc`), or correct BinaryName in " FILE_NAME),
                    "containerd starts containers with %.60s, which is not installed", config.runc);
     else
         check_tell(s, FINDING_GREEN, "", "containerd is configured as the kubelet requires%s",
@@ -268,7 +269,9 @@ static void look_containerd(struct check_run *s)
         tell_faults(s, &f, &wish, c.count);
     else
         check_tell(s, FINDING_WARN,
-                   e.hint[0] ? e.hint : "check the effective configuration: `sudo containerd config dump`",
+                   e.hint[0] ? e.hint
+                             : check_repair_or(
+                                   s, "check the effective configuration: `sudo containerd config dump`"),
                    "%s: %.120s", c.count ? c.files[0].path : FILE_NAME, e.text);
 }
 

@@ -118,7 +118,9 @@ static void look_programs(struct check_run *s)
         check_tell(s, FINDING_GREEN, "",
                    "the programs that kubeadm, the kubelet and kpeer call are installed");
     else
-        check_tell(s, FINDING_RED, TEXTF("`sudo apt-get install %s`", packages), "missing: %s", missing);
+        check_tell(s, FINDING_RED,
+                   TEXTF("`sudo apt-get install %s%s`", s->member ? "--reinstall " : "", packages),
+                   "missing: %s", missing);
 }
 
 const struct check check_kubeadm = {

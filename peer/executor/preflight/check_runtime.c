@@ -38,8 +38,8 @@ static void look_container_runtime(struct check_run *s)
                    "the container runtime does not run: no socket of containerd, CRI-O or cri-dockerd");
     else
         check_tell(s, FINDING_RED,
-                   s->ctx->cfg->packages.install ? "`sudo kpeer preflight --fix`"
-                                                 : "`sudo apt-get install containerd`",
+                   check_repair_or(s, s->ctx->cfg->packages.install ? "`sudo kpeer preflight --fix`"
+                                                                    : "`sudo apt-get install containerd`"),
                    "there is no container runtime");
 }
 

@@ -162,6 +162,14 @@ def lost_shim(bed: Bed) -> None:
     bed.cure(bed.worker)
 
 
+def lost_runc(bed: Bed) -> None:
+    """Preflight may notice first. For apt, the package is still installed."""
+    bed.worker.sh("rm $(command -v runc)").expect(0)
+    found = bed.worker.kpeer("preflight", "-o", "json").json()["checks"]
+    assert [each["next"] for each in found if each["check"] == "containerd"] == ["sudo kpeer repair"], found
+    bed.cure(bed.worker)
+
+
 def no_new_pods(bed: Bed, command: str) -> None:
     """The running pods are not affected."""
     bed.concerned |= {bed.worker.name, "stateless", "pair"}
@@ -357,6 +365,7 @@ ONE_MASTER: dict[str, Case] = {
     "rejoin": reset_without_copies,
     "corrupt-runtime": corrupt_runtime,
     "lost-shim": lost_shim,
+    "lost-runc": lost_runc,
     "lost-snapshots": lambda bed: no_new_pods(bed, "truncate -s 0 metadata.db"),
     "no-pause": lambda bed: no_new_pods(bed, "rm snapshots/*/fs/pause"),
     "proxy-image": broken_proxy_image,
