@@ -45,7 +45,8 @@ void sandboxes_each(struct exec_ctx *ctx, const char *name, sandbox_act *act)
 
 json_t *sandbox_inspect(struct exec_ctx *ctx, const char *id)
 {
-    const char *const argv[] = {"", "--runtime-endpoint", kubeadm_cri_socket(ctx), "inspectp", id, NULL};
+    const char *const argv[] = {"crictl", "--runtime-endpoint", kubeadm_cri_socket(ctx), "inspectp", id,
+                                NULL};
     cleanup_result struct spawn_result res = {0};
 
     return exec_ask(ctx, TOOL_CRICTL, argv, CALL_MS, &res, NULL)
