@@ -73,7 +73,7 @@ static bool is_etcd_emptied(struct exec_ctx *ctx)
 {
     return ctx->kind == STEP_HEALTH && files_exists(ctx, HEALTH_API_MANIFEST) &&
            !maintenance_node_is_deleted(ctx) &&
-           api_get(ctx, API_QUICK, "/api/v1/namespaces/kube-system", NULL, NULL) == KPEER_ENOTFOUND;
+           api_get(ctx, API_QUICK, API_SYSTEM, NULL, NULL) == KPEER_ENOTFOUND;
 }
 
 bool health_read_node(struct health *h)
