@@ -110,7 +110,8 @@ static void look_cgroups(struct check_run *s)
     if (missing[0])
         check_tell(s, FINDING_RED, next, unified ? "cgroup v2 lacks %s" : "cgroup v1 lacks %s", missing);
     else if (!unified && rules && !rules->cgroup_v1)
-        check_tell(s, FINDING_RED, V2_ALONE, "this host has cgroup v1");
+        check_tell(s, FINDING_RED, V2_ALONE,
+                   "this host has cgroup v1, but this Kubernetes version requires v2");
     else if (unusable)
         check_tell(s, FINDING_RED, "mount it read-write; in a container, allow that on the parent host",
                    "%s %s", unusable, problem);
@@ -121,7 +122,7 @@ static void look_cgroups(struct check_run *s)
 
 const struct check check_cgroups = {
     .name = CGROUPS_CHECK,
-    .why = "the kubelet needs them to enforce limits",
+    .why = "the kubelet needs cgroups to enforce limits",
     .kubeadm = CGROUPS_KUBEADM,
     .look = look_cgroups,
 };
