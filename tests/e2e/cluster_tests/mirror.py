@@ -9,7 +9,7 @@ from harness.lab import wait_until
 from harness.run import Trial, seldom
 from install_tests.formation import UP_SECONDS
 
-from .readme import WARNING, install, page
+from .readme import assert_no_warnings, install, page
 
 
 @seldom
@@ -30,8 +30,7 @@ def test_one_flag_is_enough(trial: Trial) -> None:
     code = CODE.search(second.kpeer("up", "--invite").expect(0).text)[1]
     ups.append(late.kpeer("up", "--code", code, seconds=2 * UP_SECONDS).expect(0, "ready: "))
     all_ready(lab.hosts)
-    for done in ups:
-        assert not WARNING.search(done.text), done
+    assert_no_warnings(lab, *ups)
 
     play(lab, late, "\n".join(rest))
     commands, url = re.search(r"deploy a test app:\n(.*)\nand open (\S+)", ups[-1].text, re.S).groups()

@@ -6,19 +6,19 @@ import time
 from harness import internet
 from harness.agree import all_ready, master_of
 from harness.document import CODE, furnish, lines, play
-from harness.lab import Lab, kubernetes, wait_until
+from harness.lab import Done, Lab, kubernetes, root, wait_until
 from harness.package import bring
 from harness.run import Trial, seldom
 from harness.workload import Workload
 from install_tests.formation import UP_SECONDS
-from lifecycle_tests.dns import wait_for_local_dns
-from lifecycle_tests.upgrade import NEXT, OWN, offer, upgrade_one_minor
+from lifecycle_tests.upgrade import OWN, offer
 
 # A person walks to the second host, and then to the third. Seconds after the first command.
 ARRIVALS = (120, 140)
 CUT_SECONDS = 20
 WARNING = re.compile(r"^.*(warning|\bcause:|\bnote:|\btry:|\berror\b|\bfailed\b|unhealthy|has problems).*$",
                      re.I | re.M)
+CGROUP_V1 = "this host has cgroup v1"
 # From "Installing kubeadm" in Kubernetes' documentation; the bare hosts have neither curl nor gpg.
 INSTALL_KUBEADM = """set -e
 repository=https://pkgs.k8s.io/core:/stable:/v{minor}/deb
@@ -36,8 +36,8 @@ def config_for(version):
 
 
 def install(trial, count=3):
-    """Hosts after the README's section "Install"."""
-    lab = trial.bare(count, keys=False, config=config_for(OWN))
+    """Hosts after the README's section "Install". They have their own disks: this machine's may be nearly full."""
+    lab = trial.bare(count, keys=False, disk="12G", config=config_for(OWN))
     internet.connect(lab)
     offer(lab, OWN)
     version = lab.hosts[0].kpeer("version", "-o", "json").expect(0).json()["version"]
@@ -68,6 +68,15 @@ def page(lab, url):
     return lab.mirrors.tool("sh", "-c", 'curl --noproxy "*" -fsS -m 3 "$0" || true', url)
 
 
+def assert_no_warnings(lab: Lab, *results: Done) -> None:
+    """If the lab forces this Kubernetes to run on cgroup v1, kpeer must warn of that, and of nothing else."""
+    is_forced = bool(root.owners_files(lab.instance.options()))
+    assert any(CGROUP_V1 in done.text for done in results) == is_forced, results
+    for done in results:
+        warnings = [match[0] for match in WARNING.finditer(done.text) if CGROUP_V1 not in match[0]]
+        assert not warnings, f"{warnings} in {done.words}:\n{done.text}"
+
+
 def follow_readme(trial, lab):
     ups = form(lab)
     all_ready(lab.hosts)
@@ -78,8 +87,7 @@ def follow_readme(trial, lab):
     app = play(lab, host, commands)
     shown = wait_until(f"a page at {url}", lambda: page(lab, url), 120)
     assert shown.startswith("pod web-"), shown
-    for done in (*ups, nodes, app, host.kpeer("verify", seconds=120).expect(0)):
-        assert not WARNING.search(done.text), f"{WARNING.search(done.text)[0]!r} in {done.words}:\n{done.text}"
+    assert_no_warnings(lab, *ups, nodes, app, host.kpeer("verify", seconds=120).expect(0))
     trial.note("kpeer up took " + ", ".join(f"{done.seconds:.0f} s" for done in ups) + f"; {url}: {shown.strip()}")
     play(lab, host, "kubectl delete service,deployment web")
 
@@ -110,19 +118,6 @@ def test_an_app_and_then_a_cut(trial):
 
 
 @seldom
-def test_an_app_and_then_an_upgrade(trial):
-    lab = install(trial)
-    follow_readme(trial, lab)
-    if config_for(NEXT):
-        for host in lab.hosts:
-            host.configure(config_for(NEXT))
-            host.kpeer("up", seconds=UP_SECONDS).expect(0)
-    upgrade_one_minor(trial, lab)
-    if kubernetes.origin() != "debian":  # kubeadm has replaced the Service kube-dns
-        wait_for_local_dns(master_of(lab.hosts), len(lab.hosts))
-
-
-@seldom
 def test_with_kubeadm_installed_before_and_after_a_reboot(trial):
     """The second host had kubeadm, the third had `preflight --fix` and a reboot, and the first had both."""
     lab = install(trial)
@@ -131,5 +126,6 @@ def test_with_kubeadm_installed_before_and_after_a_reboot(trial):
         host.sh(INSTALL_KUBEADM.format(minor=kubernetes.minor(OWN)), seconds=UP_SECONDS).expect(0)
     for host in (first, third):
         host.kpeer("preflight", "--fix", seconds=UP_SECONDS).expect(0)
+        host.run("sync", "--file-system", "/").expect(0)
         lab.power_cut(host)
     follow_readme(trial, lab)

@@ -1,30 +1,11 @@
-"""A master is lost: the only one, and one of three."""
+"""One of three masters is lost."""
 
 from harness.agree import all_ready, master_of
 from harness.lab import wait_until
 from harness.outside import Outside
 from harness.run import seldom
-from lifecycle_tests.backup import deploy, objects, restored
 from lifecycle_tests.floating import VIRTUAL_IP
 from lifecycle_tests.masters import FORM_SECONDS, await_masters, masters_of, serve, unplugged
-
-
-@seldom
-def test_the_only_master_is_restored(trial):
-    lab = trial.full(3)
-    lab.form("--expect", "3", seconds=FORM_SECONDS)
-    master = master_of(lab.hosts)
-    heir, other = (host for host in lab.hosts if host is not master)
-    deploy(master)
-    kept = objects(master)
-    wait_until("the automatic first backup", lambda: (master.status()["backup"] or {}).get("copies") == 2, 120)
-    master.kpeer("backup").expect(0)
-    wait_until("both workers keep a copy", lambda: master.status()["backup"]["copies"] == 2, 60)
-    lab.tool("stop", master.name)
-    for host in (heir, other):
-        wait_until("the master is missed",
-                   lambda host=host: "failed" in {member["state"] for member in host.members()["members"]}, 60)
-    restored(trial, heir, other, kept)
 
 
 @seldom

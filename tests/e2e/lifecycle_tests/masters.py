@@ -285,20 +285,11 @@ def test_all_addresses_change(trial):
     follow(trial, lab, "across a power cut", lambda: shift_while_off(lab), reboots=True)
 
 
-def test_all_addresses_of_three_masters_change(trial):
-    lab = with_masters(trial, 4, 3)
-    follow(trial, lab, "all addresses", lambda: shift(lab, lab.hosts))
-
-
-def test_a_backup_does_not_block_a_move(trial: Trial) -> None:
-    lab = with_masters(trial, 3, 3)
-    follow(trial, lab, "with a backup", lambda: shift_with_backup(lab))
-    lab.hosts[0].kpeer("backup", seconds=120).expect(0)
-
-
-def test_addresses_change_in_other_ways(trial):
+def test_addresses_of_three_masters_change(trial):
     lab = with_masters(trial, 4, 3)
     masters = masters_in(lab)
+    follow(trial, lab, "all addresses", lambda: shift_with_backup(lab))
+    lab.hosts[0].kpeer("backup", seconds=120).expect(0)
     follow(trial, lab, "one master", lambda: shift(lab, masters[:1]))
     follow(trial, lab, "two masters", lambda: shift(lab, masters[1:]))
     follow(trial, lab, "two masters swap", lambda: rotate(lab, masters[:2]))

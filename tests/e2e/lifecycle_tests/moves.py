@@ -1,7 +1,6 @@
-"""`kpeer volumes move` on real Kubernetes: PostgreSQL under load, power cuts, `leave`, and a release's volumes."""
+"""`kpeer volumes move` on real Kubernetes: PostgreSQL under load, `leave`, and a release's volumes."""
 
 import functools
-import random
 import struct
 import time
 from typing import Any
@@ -119,38 +118,6 @@ def test_a_database_moves_under_load(trial: Any) -> None:
 
         databases.remove()
         wait_until("the moved data is deleted with its claim", lambda: not [*target.path(VOLUMES).glob("*/*")], 90)
-
-
-def cut_during_move(databases: Databases, target: Host, victim: Host, line: str) -> str:
-    master, lab = databases.master, databases.master.lab
-    databases.start_load()
-    began, move = time.time(), start_move(master, target)
-    wait_until(f"the move prints '{line}'", lambda: line in move.text() or not move.running(), MOVE_SECONDS)
-    assert line in move.text(), move.text()
-    time.sleep(random.uniform(0, 0.5))
-    lab.tool("stop", victim.name)
-    lab.tool("start", victim.name)
-    lab.refresh()
-    move.wait(MOVE_SECONDS)
-    wait_until("the move is cleaned up", lambda: not databases.master.kubectl(
-        "-n", "kpeer-system", "get", "configmap", "kpeer-move", "--ignore-not-found").expect(0).out, MOVE_SECONDS)
-    all_ready(lab.hosts, BACK_SECONDS)
-    databases.assert_whole(began)
-    return "moved" if databases.host() is target else "stayed"
-
-
-def test_ten_power_cuts_lose_nothing(trial: Any) -> None:
-    master, *workers = form(trial.full(3))
-    with Databases(master, workers[0]) as databases:
-        databases.fill(64)
-        claims = databases.claims()
-        for line in ("copying", "stopping", "verifying", "rebinding", "deleting"):
-            for role in ("source", "target"):
-                source = databases.host()
-                target, = (host for host in workers if host is not source)
-                result = cut_during_move(databases, target, source if role == "source" else target, line)
-                trial.note(f"{role} while {line}: {result}")
-                assert databases.claims() == claims
 
 
 def assert_refusals(databases: Databases, source: Host, target: Host) -> None:

@@ -12,6 +12,7 @@ from harness.lab import SLACK, Lab, Skip, kubernetes, wait_until
 from harness.run import Trial
 from install_tests import images
 
+from .dns import wait_for_local_dns
 from .masters import BACK_SECONDS, await_masters
 
 VERSIONS = kubernetes.cache() / "versions"
@@ -184,12 +185,6 @@ def upgrade_while_serving(trial, lab, way, at_first_drain=lambda lab: None):
     assert_upgraded(lab, way[-1])
 
 
-def upgrade_one_minor(trial, lab):
-    """For any cluster of bare hosts with mirrors, if its registry or its archives have the images of NEXT and web."""
-    offer(lab, OWN, NEXT)
-    upgrade_while_serving(trial, lab, [NEXT])
-
-
 def test_one_minor(trial: Trial) -> None:
     """Each host pins the version. One then pins the new patch, one the new minor version, and one nothing."""
     lab = formed(trial, before=lambda lab: [host.configure(f"kubernetes: {OWN}\n{CONFIG}") for host in lab.hosts])
@@ -199,7 +194,9 @@ def test_one_minor(trial: Trial) -> None:
         host.kpeer("up", seconds=UP_SECONDS).expect(0, "restarting the agent")
         host.kpeer("preflight", "--fix", seconds=UP_SECONDS).expect(0)
         assert_has(host, OWN)
-    upgrade_one_minor(trial, lab)
+    upgrade_while_serving(trial, lab, [NEXT])
+    if kubernetes.origin() != "debian":  # kubeadm has replaced the Service kube-dns
+        wait_for_local_dns(master_of(lab), len(lab.hosts))
 
 
 def delete_next_images(lab: Lab) -> None:
