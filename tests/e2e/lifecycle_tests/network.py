@@ -126,9 +126,11 @@ def test_restores_install_neither_flannel_nor_kube_proxy(trial):
         job.wait(UP_SECONDS).expect(0, NO_NETWORK)
     replace_kube_proxy(first)
     network.install(first, pause_image(OWN))
-    for host, agent in zip(lab.hosts, agents):
+    for agent in agents:
         agent.wait().expect(0)
-        assert NO_NETWORK not in up(host).expect(0).text
+    wait_until("both notice it", lambda: all(NO_NETWORK not in host.kpeer("status").text for host in lab.hosts), 30)
+    for host in lab.hosts:
+        assert NO_NETWORK not in (done := up(host).expect(0)).text, done
     before = daemonsets(first)
     code = first.kpeer("backup", BACKUP, "-o", "json", seconds=200).expect(0).json()["code"]
     backup = first.path(BACKUP).read_bytes()
@@ -136,7 +138,7 @@ def test_restores_install_neither_flannel_nor_kube_proxy(trial):
     def restore_on(host):
         host.path(BACKUP).write_bytes(backup)
         host.kpeer("restore", "--yes", BACKUP, text=code + "\n", seconds=UP_SECONDS).expect(0)
-        assert NO_NETWORK not in up(host).expect(0).text
+        assert NO_NETWORK not in (done := up(host).expect(0)).text, done
         assert daemonsets(host) == before, (daemonsets(host), before)
         assert "flannel" not in host.sh("ip -br link; ls /etc/cni/net.d").expect(0).out
 

@@ -38,8 +38,8 @@ def test_from_inside_pods(trial):
     trial.note(f"formed in {time.monotonic() - began:.1f} s")
     master, worker = master_of(lab.hosts), worker_of(lab.hosts)
     if int(kubernetes.version().split(".")[1]) >= 31:
-        period = "jsonpath={.spec.template.spec.containers[0].readinessProbe.periodSeconds}"
-        assert master.kubectl("get", "deployment", "coredns", "-n", "kube-system", "-o", period).out == "2"
+        period = "jsonpath={.spec.template.spec.containers[0].startupProbe.periodSeconds}"
+        assert master.kubectl("get", "deployment", "coredns", "-n", "kube-system", "-o", period).out == "1"
     for host in (worker, master):
         found = verified(trial, host, master, 0)
         (level, detail), = found.pop("network-policy")  # the lab has no image of the controller
