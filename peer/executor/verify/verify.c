@@ -104,6 +104,22 @@ static void choose_nodes(struct trial *t)
     }
 }
 
+/* The pods of a deleted Node stay ready until Kubernetes collects them, up to a minute later. The hosts would
+ * report such a probe pod as unreachable. */
+static void delete_orphaned_probes(const struct trial *t)
+{
+    json_auto_t *pods = json_array();
+
+    (void)api_list(t->ctx, API_ONCE, PROBE_PATH "/pods?labelSelector=app%3D" PROBE_NAME, pods, NULL);
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        const char *node = yamljson_text(pod, "spec.nodeName"), *name = yamljson_text(pod, "metadata.name");
+
+        if (node[0] && !yamljson_find(t->listed, "metadata.name", node))
+            (void)api_delete(t->ctx, API_ONCE, TEXTF(PROBE_PATH "/pods/%s?gracePeriodSeconds=0", name), NULL);
+    }
+}
+
 static int check_placed_pod(struct trial *t, uint64_t begun_ms, struct err *err)
 {
     char node[STEP_NAME_BYTES];
@@ -141,6 +157,7 @@ static int run_trial(struct trial *t, unsigned life_s, struct err *err)
     if (rc != 0)
         return rc;
     choose_nodes(t);
+    delete_orphaned_probes(t);
     rc = trial_create(t, life_s, err);
     if (rc == 0)
         rc = trial_await(t, is_placed, NULL, PLACE_MS, err);

@@ -132,10 +132,14 @@ static void serve(const struct web_request *r, struct web_answer *out)
     if (strcmp(r->method, "POST") == 0) {
         create_object(path, r->body);
     } else if (strcmp(r->method, "DELETE") == 0) {
+        if (strstr(path, "/pods/probe-"))
+            put_program(strrchr(path, '/') + 1, is_forced ? "forced" : "graceful");
         if (!is_pod || !(has_file("stuck") || (has_file("slow-to-tell") && !is_forced)))
             json_object_del(made, path);
     } else if (strstr(r->path, "?labelSelector=app%3Dkpeer-verify&limit")) {
         out->body = list_made(path);
+    } else if (strstr(r->path, "?labelSelector=app%3Dkpeer-probe")) {
+        out->body = strdup(has_file("probes") ? get_file("probes") : LIST(""));
     } else if (strstr(path, "/log")) {
         has_read_logs = true;
         out->body = strdup("pause.c v3.2\n");
@@ -279,6 +283,15 @@ static void test_a_users_volume_is_neither_claimed_nor_deleted(void **state)
     assert_int_not_equal(count_in("PATCH", "/persistentvolumes/recorded"), 0);
     assert_int_equal(count_in("kept1", "kpeer/host\",\"operator\":\"Exists"), 3);
     assert_int_equal(count_in("kept1", "kpeer/used\",\"operator\":\"DoesNotExist"), 3);
+}
+
+static void test_the_probe_of_a_deleted_node_is_deleted(void **state)
+{
+#define PROBE_ON(node) POD("probe-" node, node, "Running", "True", "10.10.1.2")
+    put_program("probes", LIST(PROBE_ON("node2") "," PROBE_ON("gone") "," PROBE_ON("")));
+    assert_int_equal(verify(30000), 0);
+    assert_string_equal(get_file("probe-gone"), "forced");
+    assert_false(has_file("probe-node2") || has_file("probe-"));
 }
 
 static void test_one_node(void **state)
@@ -506,6 +519,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_users_volume_is_neither_claimed_nor_deleted, setup,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_many_nodes_are_sampled_evenly, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_the_probe_of_a_deleted_node_is_deleted, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_one_node, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_never_ready, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_no_node_takes_it, setup, remove_root),
