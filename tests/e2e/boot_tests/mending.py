@@ -19,8 +19,6 @@ SLOW_LEASES = ("apiVersion: kubeadm.k8s.io/v1beta3\nkind: ClusterConfiguration\n
 
 def offline(trial, release="trixie"):
     """A machine without internet, with all that it needs on a second disk."""
-    if not (CACHE / "stamps/ready").exists():
-        raise Skip("it wants what tests/lab/full/build makes")
     with tempfile.TemporaryDirectory(prefix="kpeer-vm-", dir="/var/tmp") as folder:
         gather(pathlib.Path(folder), CACHE, release)
         machine, = trial.machines(1, release=release, disk=folder, config=OFFLINE)
@@ -43,6 +41,7 @@ def test_lasts_over_a_boot_and_goes_again(trial):
 
 
 def found_and_boot(trial, machine):
+    machine.write("/etc/kpeer/kubeadm.yaml", SLOW_LEASES)
     machine.sh(MOUNT).expect(0)
     done = machine.kpeer(f"up {machine.alone()} --timeout 40m", seconds=2700).expect(0)
     trial.note(f"ready after {done.seconds:.0f} s")
@@ -60,6 +59,4 @@ def test_control_plane_on_debian_testing(trial):
     """With containerd 2, and a systemd that knows no control groups of version 1."""
     if not kubernetes.runs_containerd_2(kubernetes.version()):
         raise Skip(f"Kubernetes {kubernetes.version()} does not run on containerd 2")
-    machine = offline(trial, "testing")
-    machine.write("/etc/kpeer/kubeadm.yaml", SLOW_LEASES)
-    found_and_boot(trial, machine)
+    found_and_boot(trial, offline(trial, "testing"))

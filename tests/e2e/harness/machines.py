@@ -167,7 +167,7 @@ def gather(folder, cache, release):
     root.run("apt-get update; mkdir -p debs/partial; "
              "apt-get -o Dir::State::status=/dev/null -o APT::Sandbox::User=root "
              "-o Dir::Cache::archives=/root/kpeer/debs --no-install-recommends --download-only install "
-             "containerd runc iptables conntrack socat ethtool ebtables")
+             "containerd runc iptables conntrack socat ethtool ebtables restic rsync")
     version = kubernetes.version()
     offered = cache / f"debs/kubernetes/v{kubernetes.minor(version)}"
     for each in (*(root.root / "root/kpeer/debs").glob("*.deb"), *offered.glob("cri-tools_*"),
