@@ -18,7 +18,7 @@ ARRIVALS = (120, 140)
 CUT_SECONDS = 20
 WARNING = re.compile(r"^.*(warning|\bcause:|\bnote:|\btry:|\berror\b|\bfailed\b|unhealthy|has problems).*$",
                      re.I | re.M)
-CGROUP_V1 = "this host has cgroup v1"
+CGROUP_V1 = re.compile(r".*this host has cgroup v1.*\n +try: .*unified_cgroup_hierarchy.*")
 # From "Installing kubeadm" in Kubernetes' documentation; the bare hosts have neither curl nor gpg.
 INSTALL_KUBEADM = """set -e
 repository=https://pkgs.k8s.io/core:/stable:/v{minor}/deb
@@ -71,9 +71,9 @@ def page(lab, url):
 def assert_no_warnings(lab: Lab, *results: Done) -> None:
     """If the lab forces this Kubernetes to run on cgroup v1, kpeer must warn of that, and of nothing else."""
     is_forced = bool(root.owners_files(lab.instance.options()))
-    assert any(CGROUP_V1 in done.text for done in results) == is_forced, results
+    assert any(CGROUP_V1.search(done.text) for done in results) == is_forced, results
     for done in results:
-        warnings = [match[0] for match in WARNING.finditer(done.text) if CGROUP_V1 not in match[0]]
+        warnings = [match[0] for match in WARNING.finditer(CGROUP_V1.sub("", done.text))]
         assert not warnings, f"{warnings} in {done.words}:\n{done.text}"
 
 
