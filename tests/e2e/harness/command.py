@@ -54,6 +54,13 @@ def build_cache(flags):
         sys.exit("the lab's cache was not built")
 
 
+def reduce_context_switches() -> None:
+    """The many Go programs of real clusters wake each other thousands of times a second. With 2 ms of timer slack and
+    batch scheduling, which the hosts inherit, there are less than half as many context switches."""
+    pathlib.Path("/proc/self/timerslack_ns").write_text("2000000")
+    os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+
+
 def main(made, modules, cache=None):
     """Runs what the command line asks for; returns the exit status."""
     options = made.parse_args()
