@@ -126,8 +126,10 @@ def test_restores_install_neither_flannel_nor_kube_proxy(trial):
         job.wait(UP_SECONDS).expect(0, NO_NETWORK)
     replace_kube_proxy(first)
     network.install(first, pause_image(OWN))
-    for agent in agents:
+    for host, agent in zip(lab.hosts, agents):
         agent.wait().expect(0)
+        done = up(host).expect(0, "ready: ")  # it may still report the other host
+        assert f"{host.name}: {NO_NETWORK}" not in done.text, done
     wait_until("both notice it", lambda: all(NO_NETWORK not in host.kpeer("status").text for host in lab.hosts), 30)
     for host in lab.hosts:
         assert NO_NETWORK not in (done := up(host).expect(0)).text, done
