@@ -278,7 +278,7 @@ static void remove_files(struct exec_ctx *ctx, bool etcd_is_ours)
         directories_clear(ctx, DIRECTORIES_ETCD);
     if (ctx->dry_run)
         return;
-    original_release_kubelet(ctx);
+    original_remove_unit(ctx);
     maintenance_forget(ctx);
     aside_remove_all(ctx);
     renewal_end(ctx);

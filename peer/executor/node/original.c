@@ -79,6 +79,14 @@ void original_bind_kubelet(struct exec_ctx *ctx, const char *address)
 
 void original_release_kubelet(struct exec_ctx *ctx)
 {
+    if (!ctx->dry_run && files_exists(ctx, ORIGINAL_UNIT) &&
+        files_put(ctx, ORIGINAL_UNIT, "# Written by kpeer: this Node is changing its address.\n[Service]\n",
+                  0644, NULL) == 0)
+        (void)exec_systemctl(ctx, "daemon-reload", NULL, NULL);
+}
+
+void original_remove_unit(struct exec_ctx *ctx)
+{
     if (ctx->dry_run || unlink(exec_at(ctx, ORIGINAL_UNIT)) != 0)
         return;
     (void)rmdir(exec_at(ctx, DROP_INS));

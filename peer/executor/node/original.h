@@ -14,8 +14,11 @@
  * interface that carries it here. A failure is only reported. */
 void original_bind_kubelet(struct exec_ctx *ctx, const char *address);
 
-/* Undoes that, for a Node that moves to another address or a host that leaves. */
+/* Undoes that, for a Node that moves to another address. The file stays: a missing one counts as damage. */
 void original_release_kubelet(struct exec_ctx *ctx);
+
+/* For a host that leaves. */
+void original_remove_unit(struct exec_ctx *ctx);
 
 bool original_has_address(const char *address);
 

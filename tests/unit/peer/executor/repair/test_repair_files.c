@@ -9,6 +9,7 @@
 #include "peer/executor/api/api.h"
 #include "peer/executor/drift/files.h"
 #include "peer/executor/kube/paths.h"
+#include "peer/executor/node/original.h"
 #include "peer/executor/repair/parts.h"
 #include "peer/executor/tls/ca.h"
 #include "tests/unit/temp_root.h"
@@ -130,6 +131,16 @@ static void test_the_change_of_a_step_is_saved_at_once(void **state)
     assert_int_equal(count_edits(NULL), 0);
 }
 
+static void test_an_address_change_is_no_damage(void **state)
+{
+    put_file(ORIGINAL_UNIT, "[Service]\nExecStartPre=/bin/false\n", 0644);
+    check_health();
+    original_release_kubelet(&ctx);
+    assert_string_equal(check_health(), "");
+    assert_int_equal(repair_files(&repair, &(struct err){0}), 0);
+    assert_null(strstr(get_file(ORIGINAL_UNIT), "ExecStartPre"));
+}
+
 static void test_a_worker_without_copies_joins_again(void **state)
 {
     drift_forget_files(&ctx);
@@ -153,6 +164,7 @@ int main(void)
     const struct CMUnitTest tests[] = {ON_WORKER(test_damage_is_reported_and_set_aside),
                                        ON_WORKER(test_an_edit_stays_until_it_is_reverted),
                                        ON_WORKER(test_the_change_of_a_step_is_saved_at_once),
+                                       ON_WORKER(test_an_address_change_is_no_damage),
                                        ON_WORKER(test_a_worker_without_copies_joins_again),
                                        ON_WORKER(test_a_new_encryption_key_is_never_reverted),
                                        ON_WORKER(test_another_cluster_is_left_alone)};
