@@ -23,9 +23,10 @@ def copy_disk(lab, original, copy):
     """Both are switched off for the copying. The original is ready again before the copy boots."""
     for host in (original, copy):
         lab.tool("stop", host.name)
-    for part in ("upper", "data"):
-        shutil.rmtree(copy.disk / part)
-        subprocess.run(["cp", "-a", original.disk / part, copy.disk / part], check=True)
+    for part in ("upper", *(f"data/{each.name}" for each in (original.disk / "data").iterdir())):
+        source, target = ((host.disk / part).resolve() for host in (original, copy))  # data/containerd is a symlink
+        shutil.rmtree(target)
+        subprocess.run(["cp", "-a", source, target], check=True)
     lab.tool("start", original.name)
     lab.refresh()
     wait_until("the original is ready again", lambda: original.phase() == "ready", BACK_SECONDS)
