@@ -2,14 +2,12 @@
 
 from harness.agree import all_ready
 from harness.full import CTR
-from harness.lab import Host, Skip, wait_until
-from harness.run import Trial
+from harness.lab import Host, Lab, wait_until
 
 from .apply import SECONDS, apply
-from .masters import await_masters
-from .upgrade import NEXT_MINOR, formed
 
 CLUSTER = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n"
+WITH_ETCD_3_6 = "1.34"
 WARNING = "rolling upgrade may fail below 3.5.20"
 
 
@@ -18,11 +16,8 @@ def etcd_images(master: Host) -> list[str]:
                           "jsonpath={.items[*].spec.containers[0].image}").out.split()
 
 
-def test_an_old_patch_is_reported_and_replaced(trial: Trial) -> None:
-    if NEXT_MINOR != "1.34":
-        raise Skip(f"Kubernetes {NEXT_MINOR} does not bring etcd 3.6")
-    lab = formed(trial, 3, "--masters", "3")
-    await_masters(trial, lab.hosts, 3)
+def report_and_replace_old_patch(lab: Lab) -> None:
+    """On three masters that can upgrade to WITH_ETCD_3_6."""
     all_ready(lab.hosts, SECONDS)
     master = lab.hosts[0]
     default = wait_until("etcd's pods are listed", lambda: etcd_images(master), SECONDS)[0]
@@ -33,5 +28,5 @@ def test_an_old_patch_is_reported_and_replaced(trial: Trial) -> None:
         apply(master, CLUSTER + text).expect(0)
         wait_until(f"all masters have {image}", lambda image=image: etcd_images(master) == [image] * 3, SECONDS)
         all_ready(lab.hosts, SECONDS)
-        plan = master.kpeer("upgrade", NEXT_MINOR, "--dry-run", seconds=SECONDS).expect(0)
+        plan = master.kpeer("upgrade", WITH_ETCD_3_6, "--dry-run", seconds=SECONDS).expect(0)
         assert (WARNING in plan.text) == (image == old), plan

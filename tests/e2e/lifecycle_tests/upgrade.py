@@ -12,6 +12,7 @@ from harness.lab import SLACK, Lab, Skip, kubernetes, wait_until
 from harness.run import Trial
 from install_tests import images
 
+from . import etcd
 from .dns import wait_for_local_dns
 from .masters import BACK_SECONDS, await_masters
 
@@ -299,6 +300,8 @@ def test_three_masters_one_after_the_other(trial):
     """While one master is upgraded, all hosts are led to another one."""
     lab = formed(trial, 3, "--masters", "3")
     await_masters(trial, lab.hosts, 3)
+    if NEXT_MINOR == etcd.WITH_ETCD_3_6:
+        etcd.report_and_replace_old_patch(lab)
     endpoint = master_of(lab).cluster()["endpoint"]
     asking = {host.name: Asker(host, f"https://{endpoint}/readyz") for host in lab.hosts}
     began = time.monotonic()
