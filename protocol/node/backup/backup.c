@@ -379,7 +379,8 @@ static size_t count_copies(const struct node *n, size_t *could)
     size_t copies = 0;
     *could = 0;
     for (size_t i = 0; i < n->member_count; i++) {
-        copies += n->backup->last.made_s && n->member[i]->backup_s == n->backup->last.made_s;
+        copies += n->backup->last.made_s && n->member[i]->backup_s == n->backup->last.made_s &&
+                  !has_left(n, &n->member[i]->id);
         *could += may_hold(n, n->member[i]) && is_holder(n->backup, n->member[i]);
     }
     return copies;

@@ -46,9 +46,10 @@ struct unseal {
     bool gave[SHARES_HOLDERS_MAX];
     uint8_t (*share)[SHARES_SHARE_BYTES]; /* guarded memory */
     size_t have;
-    uint64_t last_ms; /* ask.until_ms moves up to here, while members wait for the master themselves … */
-    bool waits;       /* … which the user was told */
-    char why[160];    /* why the last one that gave none did not */
+    uint64_t last_ms;  /* ask.until_ms moves up to here, while members wait for the master themselves … */
+    bool waits;        /* … which the user was told */
+    char why[160];     /* why the last one that gave none did not */
+    size_t why_holder; /* its index in the list */
 };
 
 struct repository {

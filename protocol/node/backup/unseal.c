@@ -112,6 +112,8 @@ static void take_share(struct node *n, const uint8_t share[static SHARES_SHARE_B
 {
     struct unseal *o = n->unseal;
     o->gave[holder] = true;
+    if (o->why_holder == holder)
+        o->why[0] = '\0';
     memcpy(o->share[o->have++], share, SHARES_SHARE_BYTES);
     if (o->have == o->list->needed)
         go_on(n);
@@ -271,6 +273,7 @@ void unseal_reply(struct node *n, struct member *m, uint64_t number, const struc
         o->ask.until_ms = n->now_ms + LIMIT_MS;
         tell_wait(n);
     }
+    o->why_holder = i;
     snprintf(o->why, sizeof o->why, "%.64s %s", m->name,
              code == KPEER_EREFUSED   ? "sees the master"
              : code == KPEER_ETIMEOUT ? "saw the master a moment ago"

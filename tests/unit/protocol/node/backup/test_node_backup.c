@@ -274,6 +274,24 @@ static void test_whoever_comes_back_gets_a_share(void **state)
     }
 }
 
+static void test_the_copy_of_a_host_that_left_does_not_count(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, 4);
+    struct node_status status;
+    size_t master = master_of(w);
+    w->slow = STEP_BACKUP;
+    world_run(w, 310000);
+    end(w, master, 0, &(struct step_backup){.made_s = 1700001000, .bytes = 5000, .digest = {1}});
+    world_run(w, 2000);
+    assert_int_equal(total(&s, STEP_BACKUP_COPY), 3);
+    world_feed(w, (master + 1) % 4, &(struct node_event){.kind = EV_LEAVE, .request = 1});
+    world_run(w, 10000);
+    node_status_view(w->peer[master].node, w->now_ms, &status);
+    assert_int_equal(status.backup_copies, 2);
+    world_free(w);
+}
+
 /* A young cluster that loses its master can be restored. */
 static void test_first_one_soon_after_all_have_joined(void **state)
 {
@@ -487,6 +505,22 @@ static void test_waits_for_a_silent_master_once(void **state)
         free(w->holders);
         world_free(w);
     }
+}
+
+static void test_a_member_that_agreed_late_is_not_blamed(void **state)
+{
+    static const struct step_backup newest;
+    struct seen s;
+    struct world *w = formed(&s, 3);
+    size_t lost = master_of(w), heir = (lost + 1) % 3, other = (lost + 2) % 3;
+    split(w, (const size_t[]){lost, other}, 2, 2);
+    world_stop(w, lost);
+    world_run(w, 30000);
+    world_feed(w, heir, &(struct node_event){.kind = EV_RESTORE, .request = 5, .backup = &newest});
+    world_run(w, SILENT_MS);
+    assert_string_equal(s.text[heir], "2 of 2 members have to agree to open this backup, and 1 did");
+    free(w->holders);
+    world_free(w);
 }
 
 /* A member that asks while the master lives gets nothing, whatever it says of itself. */
@@ -718,6 +752,8 @@ int main(void)
         cmocka_unit_test(test_tried_again_after_a_failure),
         cmocka_unit_test(test_opened_by_a_majority_alone),
         cmocka_unit_test(test_waits_for_a_silent_master_once),
+        cmocka_unit_test(test_a_member_that_agreed_late_is_not_blamed),
+        cmocka_unit_test(test_the_copy_of_a_host_that_left_does_not_count),
         cmocka_unit_test(test_no_share_while_the_master_is_heard),
         cmocka_unit_test(test_on_demand),
         cmocka_unit_test(test_a_request_waits_for_the_automatic_backup),
