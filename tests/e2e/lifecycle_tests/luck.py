@@ -317,8 +317,8 @@ EVENTS = (cut_one, cut_several, more_masters, more_masters, fewer_masters, one_a
 
 
 def backup_time(done):
-    """Up to when all is there after a restore, as time.time(). It tells the minute, in UTC."""
-    told = re.search(r"\((\d{4}-\d\d-\d\dT\d\d:\d\d)Z\)", done.text)
+    """Up to when all is there after a restore, as time.time(), rounded down to the minute."""
+    told = re.search(r"\((\d{4}-\d\d-\d\dT\d\d:\d\d):\d\dZ\)", done.text)
     assert told, f"the restore does not say how much it takes back: {done}"
     at = datetime.datetime.fromisoformat(told.group(1) + "+00:00").timestamp()
     assert time.time() - done.seconds - at < TAKEN_BACK_SECONDS, f"so much is lost: {done}"
