@@ -50,6 +50,8 @@ void masters_show_errors(const struct node *n, struct node_status *out);
 /* ---- masters_way.c ---- */
 
 bool masters_way_is_there(const struct node *n); /* the endpoint leads to a living master, as far as known */
+/* Another step has written the rule with the default address. Writes it again if the master is elsewhere. */
+void masters_way_refresh(struct node *n);
 /* Takes another API server, if the current one is at `address` or that is NULL. */
 void masters_way_avoid(struct node *n, const char *address);
 void masters_way_reset(struct node *n); /* a reset has removed the rules */

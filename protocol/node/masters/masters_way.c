@@ -172,6 +172,12 @@ static uint64_t masters_way_wake(struct node *n)
     return is_used(n) && !n->way->step && n->way->retry_ms > n->now_ms ? n->way->retry_ms : UINT64_MAX;
 }
 
+void masters_way_refresh(struct node *n)
+{
+    if (!is_default(n))
+        n->way->led[0] = n->way->address[0] = '\0'; /* a running step may have written it earlier, too */
+}
+
 void masters_way_reset(struct node *n)
 {
     n->master->steered = false; /* its rule went with the others */

@@ -239,6 +239,7 @@ static void end_steering(struct node *n, const struct step_result *r)
     if (r->code == 0 && next)
         adopt_succession(n, next, m->next_bytes);
     free(next);
+    masters_way_refresh(n);
     m->steered = r->code == 0;
     m->retry_ms = n->now_ms + RETRY_MS;
     if (r->code == 0 && work_has_joined(n))

@@ -58,6 +58,7 @@ static void watch(struct world *w, size_t who, const struct action *a)
     }
     if (a->kind == ACT_EVENT && a->event == EVENT_STEP_PROGRESS)
         mem_clip_text(s->said[who], sizeof s->said[who], a->text);
+    s->runs[STEP_LEAD_TO_MASTER][who] += a->kind == ACT_RUN && a->step->kind == STEP_LEAD_TO_MASTER;
     if (a->kind != ACT_RUN || !is_ours(a->step->kind))
         return;
     assert_int_equal(step_check(a->step, NULL), 0);
@@ -523,6 +524,37 @@ static void test_a_member_that_agreed_late_is_not_blamed(void **state)
     world_free(w);
 }
 
+/* At an agent's start, the step with the address of the restore may be the last to write the rule. */
+static void test_a_restored_master_is_reached_at_its_new_address(void **state)
+{
+    static const struct step_backup newest;
+    struct seen s;
+    struct world *w = formed(&s, 3);
+    size_t lost = master_of(w), heir = (lost + 1) % 3, other = (lost + 2) % 3;
+    split(w, (const size_t[]){heir, other}, 2, 2);
+    world_stop(w, lost);
+    world_run(w, SILENT_MS);
+    w->slow = STEP_RESTORE;
+    world_feed(w, heir, &(struct node_event){.kind = EV_RESTORE, .request = 5, .backup = &newest});
+    world_run(w, 1000);
+    end(w, heir, 0, NULL);
+    world_run(w, 20000);
+    world_stop(w, heir);
+    memcpy(w->peer[heir].address, w->peer[lost].address, sizeof w->peer[heir].address);
+    world_start(w, heir);
+    world_stop(w, other);
+    w->slow = STEP_LEAD_TO_SUCCESSOR;
+    world_start(w, other);
+    world_run(w, 30000);
+    assert_string_equal(w->peer[other].node->way->led, w->peer[heir].address);
+    size_t before = s.runs[STEP_LEAD_TO_MASTER][other];
+    end(w, other, 0, NULL);
+    world_run(w, 5000);
+    assert_int_equal(s.runs[STEP_LEAD_TO_MASTER][other], before + 1);
+    free(w->holders);
+    world_free(w);
+}
+
 /* A member that asks while the master lives gets nothing, whatever it says of itself. */
 static void test_no_share_while_the_master_is_heard(void **state)
 {
@@ -752,6 +784,7 @@ int main(void)
         cmocka_unit_test(test_tried_again_after_a_failure),
         cmocka_unit_test(test_opened_by_a_majority_alone),
         cmocka_unit_test(test_waits_for_a_silent_master_once),
+        cmocka_unit_test(test_a_restored_master_is_reached_at_its_new_address),
         cmocka_unit_test(test_a_member_that_agreed_late_is_not_blamed),
         cmocka_unit_test(test_the_copy_of_a_host_that_left_does_not_count),
         cmocka_unit_test(test_no_share_while_the_master_is_heard),
