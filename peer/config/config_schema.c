@@ -11,7 +11,6 @@ static const char *const firewall_words[] = {"open", "tell", NULL};
 static const char *const hostnames_words[] = {"keep", "auto", "clones", NULL};
 static const char *const masters_words[] = {"1", "3", "5", NULL};
 static const char *const role_words[] = {"auto", "master", "worker", "control-plane", NULL};
-static const char *const pods_words[] = {"auto", "true", "false", NULL};
 static const char *const layout_words[] = {"auto", "minor", "legacy", NULL};
 static const char *const runtime_words[] = {"containerd", "docker", "cri-o", "containerd.io", "none", NULL};
 static const char *const cni_words[] = {"flannel", "none", NULL};
@@ -154,7 +153,7 @@ const struct config_key config_schema[] = {
      .also = "allowSchedulingOnControlPlanes",
      .def = "auto",
      .doc = "whether this host runs ordinary pods while it is a master: true, false or auto",
-     .words = pods_words,
+     .words = switch_words,
      .type = CONFIG_CHOICE,
      FIELD(executor.pods_on_masters)},
     {.key = "hostnames",
