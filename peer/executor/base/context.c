@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "peer/executor/base/cgroup_v1.h"
 #include "peer/base/file.h"
 #include "peer/base/location.h"
 #include "peer/base/text.h"
@@ -233,6 +234,8 @@ char *exec_output(const struct exec_ctx *ctx, const char *const *argv, uint32_t 
 
 int exec_systemctl(struct exec_ctx *ctx, const char *verb, const char *unit, struct err *err)
 {
+    if (strstr(verb, "start"))
+        cgroup_v1_prepare_restart(ctx->cfg->root, unit);
     return exec_do(ctx, TOOL_SYSTEMCTL, (const char *const[]){"", verb, unit, NULL}, SYSTEMCTL_MS, err);
 }
 

@@ -6,6 +6,7 @@
 #include "peer/executor/packages/sources.h"
 #include "peer/executor/packages/transaction.h"
 #include "protocol/base/kubernetes.h"
+#include "peer/executor/base/cgroup_v1.h"
 #include "protocol/base/mem.h"
 
 #define OLD "containerd"
@@ -62,6 +63,7 @@ static int swap_to(struct apt_folder *apt, const char *name, const char *version
 {
     struct transaction swap = {.swaps_runtime = true};
 
+    cgroup_v1_prepare_restart(apt->ctx->cfg->root, "containerd.service");
     transaction_add(&swap, name, version);
     return transaction_run(apt, &swap, NULL, err);
 }

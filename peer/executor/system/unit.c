@@ -7,6 +7,7 @@
 #include "peer/executor/kube/paths.h"
 #include "peer/executor/system/look.h"
 #include "peer/executor/system/mend.h"
+#include "peer/executor/base/cgroup_v1.h"
 #include "protocol/base/mem.h"
 
 #define RESTART "restart of " /* how the name of such a deed begins */
@@ -200,6 +201,7 @@ static int restart_unit(struct exec_ctx *ctx, const char *name, struct err *err)
     if (code == 0 && unit_runs(&now)) {
         if (now.changed) /* a drop-in, say: reading all units anew takes as long as starting containerd */
             code = mend_do(ctx, TOOL_SYSTEMCTL, reload, err);
+        cgroup_v1_prepare_restart(ctx->cfg->root, name);
         if (code == 0)
             code = run_systemctl(ctx, "restart", name, err);
     }
