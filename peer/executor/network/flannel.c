@@ -1,9 +1,13 @@
 /* Flannel as a pod network: its row of struct cni_plugin. */
 #include "peer/executor/network/flannel.h"
 
+#include <net/if.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
@@ -74,28 +78,24 @@ static bool read_range(const struct exec_ctx *ctx, const char *name, char out[st
     return at && sscanf(at + strlen(name), "%49[0-9a-fA-F.:/]", out) == 1;
 }
 
-struct route_count {
-    size_t inside, outside;
-};
-
-/* Counts the routes through cni0, or all others, by whether they lead into one of Flannel's ranges. */
-static bool count_routes(const struct exec_ctx *ctx, const char *name, bool of_bridge,
-                         struct route_count *out)
+/* Whether no route leads to the pods of another host. False if that is unknown. */
+static bool lacks_routes(const struct exec_ctx *ctx)
 {
     cleanup_free char *text = NULL;
     char cidr[STEP_CIDR_BYTES], link[STEP_INTERFACE_BYTES], to[9], *rest = NULL;
     struct network range;
     size_t n = 0;
-    if (!read_range(ctx, name, cidr) || network_parse(cidr, &range, NULL) != 0 ||
+    if (!read_range(ctx, "FLANNEL_NETWORK=", cidr) || network_parse(cidr, &range, NULL) != 0 ||
         files_read(ctx, "/proc/net/route", ROUTES_MAX, &text, &n, NULL) != 0)
         return false;
     for (const char *row = strtok_r(text, "\n", &rest); row; row = strtok_r(NULL, "\n", &rest)) {
         struct address a = {.n = 4};
-        if (sscanf(row, "%15s %8[0-9A-F]", link, to) != 2 || (strcmp(link, CNI_BRIDGE) == 0) != of_bridge)
+        if (sscanf(row, "%15s %8[0-9A-F]", link, to) != 2 || strcmp(link, CNI_BRIDGE) == 0)
             continue;
         uint32_t destination = (uint32_t)strtoul(to, NULL, 16); /* in network byte order */
         memcpy(a.b, &destination, sizeof destination);
-        ++*(network_contains(&range, &a) ? &out->inside : &out->outside);
+        if (network_contains(&range, &a))
+            return false;
     }
     return true;
 }
@@ -105,10 +105,20 @@ static bool read_network(const struct exec_ctx *ctx, char *out)
     return read_range(ctx, "FLANNEL_NETWORK=", out);
 }
 
+/* By its address, not its route: Flannel replaces the route when another Node gets the former range. */
 static bool is_bridge_stale(const struct exec_ctx *ctx)
 {
-    struct route_count routes = {0};
-    return count_routes(ctx, "FLANNEL_SUBNET=", true, &routes) && routes.outside > 0 && routes.inside == 0;
+    cleanup_fd int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    struct ifreq request = {.ifr_name = CNI_BRIDGE};
+    struct address address = {.n = 4};
+    char cidr[STEP_CIDR_BYTES];
+    struct network range;
+
+    if (!read_range(ctx, "FLANNEL_SUBNET=", cidr) || network_parse(cidr, &range, NULL) != 0 ||
+        ioctl(fd, SIOCGIFADDR, &request) != 0)
+        return false;
+    memcpy(address.b, (char *)&request.ifr_addr + offsetof(struct sockaddr_in, sin_addr), address.n);
+    return !network_contains(&range, &address);
 }
 
 static bool is_tunnel(const char *link)
@@ -125,7 +135,6 @@ static bool owns_link(const char *link)
 /* Flannel's pod makes all this when it starts, and does not miss it later. */
 static const char *find_loss(const struct exec_ctx *ctx, const struct parse_node *node, bool *only_with_peers)
 {
-    struct route_count routes = {0};
     if (!node->network_backend[0] && files_exists(ctx, SUBNET_FILE))
         return "the Node was recreated, and Flannel has not set its address: pods on this host are "
                "unreachable";
@@ -134,7 +143,7 @@ static const char *find_loss(const struct exec_ctx *ctx, const struct parse_node
     if (!files_has_entry(ctx, "/sys/class/net", is_tunnel))
         return "Flannel's interface is gone: pods on this host do not reach those of others";
     /* It does not add the routes with its interface. */
-    *only_with_peers = count_routes(ctx, "FLANNEL_NETWORK=", false, &routes) && routes.inside == 0;
+    *only_with_peers = lacks_routes(ctx);
     return *only_with_peers ? "Flannel's routes are gone: pods on this host do not reach those of others"
                             : NULL;
 }

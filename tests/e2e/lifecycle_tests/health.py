@@ -95,6 +95,7 @@ def node(worker, master):
     other = json.dumps({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "other"}})
     master.run("kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "create", "-f", "-", text=other).expect(0)
     _, hint, took = sick(worker, master, "^the cluster has no Node")
+    worker.run("ip", "route", "flush", "dev", "cni0").expect(0)  # Flannel would give this route to the other Node
     worker.sh(hint.replace("sudo ", "")).expect(0)
     well(worker)
     master.kubectl("delete", "node", "other", seconds=60).expect(0)

@@ -10,7 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <arpa/inet.h>
+#include <net/if.h>
 #include <pthread.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -34,6 +36,21 @@ static struct exec_ctx ctx;
 static struct step step;
 static struct step_result result;
 static struct err err;
+
+static const char *bridge_address; /* NULL: it has none */
+
+int __real_ioctl(int fd, unsigned long call, struct ifreq *request);
+int __wrap_ioctl(int fd, unsigned long call, struct ifreq *request);
+int __wrap_ioctl(int fd, unsigned long call, struct ifreq *request)
+{
+    if (call != SIOCGIFADDR || strcmp(request->ifr_name, "cni0") != 0)
+        return __real_ioctl(fd, call, request);
+    if (!bridge_address)
+        return -1;
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {inet_addr(bridge_address)}};
+    memcpy(&request->ifr_addr, &address, sizeof address);
+    return 0;
+}
 
 static time_t skipped_s; /* by the clock */
 
@@ -149,6 +166,7 @@ static int setup(void **state)
     static const char *const folders[] = {"",     "/run",       "/etc",           "/etc/kubernetes",
                                           "/sys", "/sys/class", "/sys/class/dmi", "/sys/class/dmi/id"};
     open_root();
+    bridge_address = NULL;
     network_pod = ", {\"metadata\": {\"name\": \"kube-flannel-ds-x\"}}";
     for (size_t i = 1; i < sizeof folders / sizeof folders[0]; i++) {
         char full[256];
@@ -324,20 +342,17 @@ static void test_flannel_has_to_tell_again(void **state)
 /* … and it has another range, in which no pod starts on the bridge of before. */
 static void test_the_bridge_has_a_former_range(void **state)
 {
-    char asked[256], folder[256], line[64] = "";
+    char asked[256], line[64] = "";
     snprintf(asked, sizeof asked, "%s/asked", root);
     snprintf(cfg.tools[TOOL_IP], sizeof cfg.tools[0], "%s/ip", root);
     put_program("/ip", "#!/bin/sh\necho \"$@\" >\"${0%/*}/asked\"\n");
     run_flannel();
-    snprintf(folder, sizeof folder, "%s/proc", root);
-    assert_int_equal(mkdir(folder, 0755), 0);
-    snprintf(folder, sizeof folder, "%s/proc/net", root);
-    assert_int_equal(mkdir(folder, 0755), 0);
+    put_program("/proc/net/route", "Iface\tDestination\tGateway\nflannel.1\t00070A7F\t00070A7F\n");
     put_pod("Pending", "False", "");
-    put_program("/proc/net/route", "Iface\tDestination\tGateway\ncni0\t00010A7F\t0\n");
+    bridge_address = "127.10.1.1";
     not_proven("the probe pod does not run: Pending");
     assert_null(fopen(asked, "r"));
-    put_program("/proc/net/route", "Iface\tDestination\tGateway\ncni0\t00070A7F\t0\n");
+    bridge_address = "127.10.7.1";
     not_proven("this host's Node has a new pod range");
     FILE *f = fopen(asked, "r");
     assert_non_null(f);
@@ -428,7 +443,7 @@ static void test_no_pod_is_restarted_without_an_api_server(void **state)
 {
     put_sandboxes();
     run_flannel();
-    put_program("/proc/net/route", "Iface\tDestination\tGateway\ncni0\t00070A7F\t0\n");
+    bridge_address = "127.10.7.1";
     put_program(KUBE_KUBELET, "clusters:\n- cluster: {server: 'http://127.0.0.1:9'}\n");
     health_mend_network(&ctx, &step, &result);
     assert_non_null(strstr(result.findings[1].detail, "a new pod range"));
