@@ -10,10 +10,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "peer/executor/base/cgroup_v1.h"
 #include "peer/base/file.h"
 #include "peer/base/location.h"
 #include "peer/base/text.h"
+#include "peer/executor/base/cgroup_v1.h"
 #include "peer/executor/base/patience.h"
 #include "peer/executor/formats/parse_net.h"
 #include "protocol/base/mem.h"

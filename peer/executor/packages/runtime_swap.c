@@ -1,12 +1,12 @@
 /* Replaces the distribution's containerd by Docker's package, which conflicts with it and with runc. */
 #include "peer/base/text.h"
+#include "peer/executor/base/cgroup_v1.h"
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/packages/repair.h"
 #include "peer/executor/packages/runtime_source.h"
 #include "peer/executor/packages/sources.h"
 #include "peer/executor/packages/transaction.h"
 #include "protocol/base/kubernetes.h"
-#include "peer/executor/base/cgroup_v1.h"
 #include "protocol/base/mem.h"
 
 #define OLD "containerd"

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/base/cgroup_v1.h"
 #include "peer/executor/kube/paths.h"
 #include "peer/executor/system/look.h"
 #include "peer/executor/system/mend.h"
-#include "peer/executor/base/cgroup_v1.h"
 #include "protocol/base/mem.h"
 
 #define RESTART "restart of " /* how the name of such a deed begins */
