@@ -18,10 +18,11 @@ def portable():
 
 
 def invited(first, count):
-    """What `kpeer up --invite` shows for one host that has no kpeer."""
-    job = first.start(f"kpeer up --invite --expect {count} --timeout 40m")
-    return wait_until("the line for a host without kpeer",
-                      lambda: re.search(r"(\$\(command -v sudo\) sh -c '[^'\n]+')", job.text()), 300)[1]
+    """What `kpeer up --invite` shows for one host that has no kpeer. The machines cannot reach Kubernetes' packages,
+    so the first one starts a group only with --no-fix, and each `up` fails after its agent has started."""
+    pattern = r"\$\(command -v sudo\) sh -c '[^'\n]+'"
+    done = first.kpeer(f"up --invite --no-fix --expect {count} --timeout 2m").expect(5, pattern)
+    return re.search(pattern, done.text)[0]
 
 
 def test_three_machines_join_by_one_line(trial):
@@ -31,9 +32,8 @@ def test_three_machines_join_by_one_line(trial):
     first.put(portable(), "/usr/local/bin/")
     for machine in others:
         line, began = invited(first, len(machines)), time.monotonic()
-        job = machine.start(line)
+        machine.sh(line).expect(5, "received the group key", "preflight failed.*kubeadm")
         wait_until("it is a member", lambda at=machine.address: is_alive(first, at), 600)
-        assert job.running(), job.text()
         trial.note(f"{machine.name} joined after {time.monotonic() - began:.0f} s")
 
 

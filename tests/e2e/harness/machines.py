@@ -108,7 +108,7 @@ class Machines:
     bare: without kpeer and key. packages: the same, but with these, and no package of kpeer is built."""
 
     def __init__(self, count=1, release="trixie", clones=False, disk=None, config="", bare=False, packages=()):
-        made = None if packages else package(release)
+        made = None if packages or (bare and (FOLDER / release).exists()) else package(release)
         self.hosts, self.name = [], "machines"
         if not (FOLDER / release).exists():
             self.tool("make", release, *(packages or libraries(made)))
