@@ -34,6 +34,8 @@ static void show_new_notes(const struct operating *op)
     struct repairing *r = op->ctx;
     const char *notes = writer_text(op->plan, "notes");
 
+    if (r->shown_bytes && strlen(notes) > r->shown_bytes)
+        operate_say(op, "during the repair:");
     for (struct text_lines l = {.rest = notes + strnlen(notes, r->shown_bytes)}; text_next_line(&l);)
         if (l.line[0])
             operate_say(op, l.line);

@@ -63,12 +63,14 @@ bool maintenance_node_is_deleted(const struct exec_ctx *ctx)
     return strcmp(seen, DELETED) == 0;
 }
 
-static void check_node_again(const struct exec_ctx *ctx)
+void maintenance_check_node(const struct exec_ctx *ctx)
 {
     char name[STEP_NAME_BYTES];
     node_name_read(ctx, name);
-    json_auto_t *node = name[0] ? api_read(ctx, API_NODE(name)) : NULL;
-    if (node)
+    json_auto_t *node = NULL;
+    struct exec_ctx copy = *ctx; /* a failed read is not the step's failure */
+    int code = name[0] ? api_get(&copy, API_QUICK | API_KUBELET, API_NODE(name), &node, NULL) : 0;
+    if (node || code == KPEER_ENOTFOUND)
         maintenance_note_node(ctx, name, node);
 }
 
@@ -95,7 +97,7 @@ static int refuse_kubelet(struct exec_ctx *ctx, struct err *err)
 {
     int rc = refuse_unit(ctx, "kubelet", err);
     if (rc == 0 && maintenance_node_is_deleted(ctx))
-        check_node_again(ctx);
+        maintenance_check_node(ctx);
     if (rc != 0 || !maintenance_node_is_deleted(ctx))
         return rc;
     err_set(err, KPEER_ESTATE, "this host's Node was deleted, and kpeer does not register it again");

@@ -25,6 +25,9 @@ void maintenance_own_stop(const struct exec_ctx *ctx, bool begins);
 void maintenance_note_node(const struct exec_ctx *ctx, const char *name, const json_t *node);
 bool maintenance_node_is_deleted(const struct exec_ctx *ctx);
 
+/* Reads and notes the Node now, without waiting for the next health check. */
+void maintenance_check_node(const struct exec_ctx *ctx);
+
 /* A host of a cluster that has no Node for it: somebody deleted that, or the master went back to a snapshot
  * from before this host joined. Zero at first. */
 struct node_gone {

@@ -201,9 +201,12 @@ static int start_kubelet(struct repair *r, struct err *err)
 
     enable_unit(r, services_runtime(r->ctx));
     enable_unit(r, "kubelet");
+    if (!r->applies)
+        maintenance_check_node(r->ctx);
     if (maintenance_node_is_deleted(r->ctx) &&
         repair_announce(
-            r, "its Node was deleted: register it again, with the labels and taints of the settings")) {
+            r, "its Node was deleted: register it again, with the labels and taints of the settings; "
+               "all pods on this host may restart")) {
         maintenance_forget(r->ctx);
         services_force_restart(r->ctx, "kubelet");
     }

@@ -191,3 +191,16 @@ def test_a_repair_spares_applications(trial: Trial) -> None:
     wait_until("only db has restarted", lambda: states("restartCount") == ["1", "0"], 2 * MINUTE)
     assert states("lastState.terminated.exitCode") == ["0"], "db was killed"
     wait_until("both pods run", lambda: states("ready") == ["true", "true"], MINUTE)
+
+
+def test_repair_sees_a_deleted_node_at_once(trial: Trial) -> None:
+    lab = trial.full(2)
+    lab.form("--expect", "2", seconds=FORM_SECONDS)
+    master, worker = master_of(lab.hosts), worker_of(lab.hosts)
+    wait_until("the kubelet has registered", lambda: has_registered(worker), MINUTE)
+    master.kubectl("delete", "node", worker.name, seconds=MINUTE).expect(0)
+    done = master.kpeer("repair", worker.name, "--yes", seconds=FORM_SECONDS)
+    done.expect(0, r"its Node was deleted: .*may restart[\s\S]*: repairing")
+    assert "no damage" not in done.text, done
+    trial.note(done.text)
+    well(worker)
