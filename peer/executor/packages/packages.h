@@ -21,15 +21,16 @@
 
 /* How the host stands: lists of names, joined by ", "; all empty: as it should be. */
 struct packages_state {
-    char missing[PACKAGES_LIST_BYTES];    /* "kubeadm, kubectl" */
-    char wrong[PACKAGES_LIST_BYTES];      /* "kubelet 1.31.5-1.1" */
-    char unheld[PACKAGES_LIST_BYTES];     /* installed as packages and free to be upgraded */
-    char broken[PACKAGES_LIST_BYTES];     /* left half done by dpkg */
-    char version[STEP_VERSION_BYTES];     /* of kubeadm, "v1.31.4"; empty: none */
-    bool cut_short;                       /* an installation that was interrupted left its downloads behind */
-    char failure[128], failure_hint[128]; /* why installing them failed last time, what to do; may be empty */
-    bool key_ends;                        /* of a repository that kpeer added, within days, or it has ended */
-    bool can_install;                     /* there is apt, and the configuration lets it be used */
+    char missing[PACKAGES_LIST_BYTES]; /* "kubeadm, kubectl" */
+    char wrong[PACKAGES_LIST_BYTES];   /* "kubelet 1.31.5-1.1" */
+    char unheld[PACKAGES_LIST_BYTES];  /* installed as packages and free to be upgraded */
+    char broken[PACKAGES_LIST_BYTES];  /* left half done by dpkg */
+    char version[STEP_VERSION_BYTES];  /* of kubeadm, "v1.31.4"; empty: none */
+    bool cut_short;                    /* an installation that was interrupted left its downloads behind */
+    char failure[128];                 /* why installing them failed last time; may be empty */
+    char failure_hint[ERR_HINT_BYTES];
+    bool key_ends;    /* of a repository that kpeer added, within days, or it has ended */
+    bool can_install; /* there is apt, and the configuration lets it be used */
 };
 
 /* Looks, and changes nothing. A program that is there though no package brought it (tools.*, /usr/local/bin)

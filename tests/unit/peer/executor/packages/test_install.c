@@ -973,6 +973,7 @@ static void test_no_way_to_the_internet(void **state)
         assert_int_equal(packages_look(&w.ctx, &p, NULL), 0);
         assert_string_equal(p.failure, cases[i].text);
         assert_non_null(strstr(p.failure_hint, "packages.folder"));
+        assert_non_null(strstr(p.failure_hint, "/etc/environment"));
     }
     assert_int_equal(world_fix(&w), 0); /* nothing that packages bring is mended by trying again */
     assert_string_equal(world_finding(&w, "runtime")->next, world_finding(&w, "packages")->next);
