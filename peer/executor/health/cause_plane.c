@@ -7,6 +7,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/formats/parse.h"
 #include "peer/executor/health/cause.h"
+#include "peer/executor/system/look.h"
 #include "protocol/base/mem.h"
 
 #define TABLE_MAX ((size_t)1024 * 1024)
@@ -67,12 +68,15 @@ static bool ends_without_error(const char *log)
     return is_routine && !strstr(log, "\"level\":\"error\"") && !strstr(log, "\"level\":\"fatal\"");
 }
 
-/* A log that is older than the manifest is of another pod. Without a log, the kubelet could not start one. */
+/* A log that is older than the manifest or the boot is of another pod. Without a log, the kubelet could not
+ * start one. */
 static void find_error(struct exec_ctx *ctx, const struct component *c, time_t changed, struct pod_failure *f)
 {
     time_t recent = time(NULL) - CAUSE_BACKOFF_S, since = changed > recent ? changed : recent;
+    time_t booted = look_boot_time(ctx);
     char said[LAST_WORDS_BYTES];
 
+    since = booted > since ? booted : since;
     cleanup_free char *log = last_words_read_newest(ctx, TEXTF("%s_%s_", f->space, f->name), c->name, since);
     if (log)
         cause_take_log(f, log);

@@ -135,6 +135,12 @@ static void put_words(char words[static LINE_BYTES], char out[static LAST_WORDS_
     text_escape(out, LAST_WORDS_BYTES, words, strlen(words));
 }
 
+/* A static pod also runs if the kubelet cannot report it to the API server. */
+static bool concerns_pod(const char *line, const char *name)
+{
+    return strstr(line, name) && !strstr(line, " a mirror pod") && !strstr(line, "Unable to write event");
+}
+
 /* With a `name`, only errors that have it count. */
 static void find_words(const char *log, const char *name, char out[static LAST_WORDS_BYTES])
 {
@@ -144,7 +150,7 @@ static void find_words(const char *log, const char *name, char out[static LAST_W
         log = copy_entry(log, line);
         const char *text = after_klog(line, &bad);
         text = text ? text : line;
-        if (is_noise(text) || (name && !strstr(text, name)))
+        if (is_noise(text) || (name && !concerns_pod(text, name)))
             continue;
         memmove(last, text, strlen(text) + 1);
         if (bad || is_error(text))

@@ -91,13 +91,19 @@ bool look_exists(const struct exec_ctx *ctx, const char *path)
     return look_stat(ctx, path, &st);
 }
 
-bool look_older_than_start(const struct exec_ctx *ctx, const char *path)
+time_t look_boot_time(const struct exec_ctx *ctx)
 {
     cleanup_free char *text = look_text(ctx, "/proc/stat");
     const char *at = text ? strstr(text, "\nbtime ") : NULL;
+
+    return at ? strtoll(at + strlen("\nbtime "), NULL, 10) : 0;
+}
+
+bool look_older_than_start(const struct exec_ctx *ctx, const char *path)
+{
     struct stat st;
 
-    return at && look_stat(ctx, path, &st) && st.st_mtime < strtoll(at + strlen("\nbtime "), NULL, 10);
+    return look_stat(ctx, path, &st) && st.st_mtime < look_boot_time(ctx);
 }
 
 bool look_socket(const struct exec_ctx *ctx, const char *path)

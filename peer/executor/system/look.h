@@ -35,6 +35,9 @@ bool look_line(const struct exec_ctx *ctx, const char *path, char *out, size_t o
 bool look_exists(const struct exec_ctx *ctx, const char *path);
 /* Whether the file was last changed before this host was started; false also where that cannot be told. */
 bool look_older_than_start(const struct exec_ctx *ctx, const char *path);
+
+/* 0: unknown. */
+time_t look_boot_time(const struct exec_ctx *ctx);
 bool look_socket(const struct exec_ctx *ctx, const char *path);
 
 /* Whether the directory has a wanted entry; its name goes into out. */

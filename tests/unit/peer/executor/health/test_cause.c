@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "peer/base/text.h"
 #include "peer/executor/health/cause.h"
 #include "tests/unit/host_world.h"
 
@@ -259,6 +260,27 @@ static void test_control_plane_without_the_api(void **state)
     expect("too slow to renew its lease; last error: \"leaderelection lost\"", "it restarts automatically");
 }
 
+static void test_a_slow_boot_has_no_cause(void **state)
+{
+    world_write(&w, "/var/log/pods/kube-system_etcd-node1_1/etcd/2.log", "", 0600);
+    world_write(&w, "/proc/net/tcp", "", 0644);
+    world_write(&w, "/proc/net/tcp6", "", 0644);
+    world_write(&w, CAUSE_MANIFESTS "/etcd.yaml", "", 0600);
+    world_write(&w, CAUSE_MANIFESTS "/kube-apiserver.yaml", "", 0600);
+    world_write(&w, "/var/log/pods/kube-system_kube-apiserver-node1_1/kube-apiserver/7.log",
+                LINE "error: context canceled\n", 0600);
+    world_tool(&w, TOOL_JOURNALCTL,
+               "echo 'E0102 03:36:00.000000 1 x.go:1] \"Failed creating a mirror pod\" "
+               "err=\"connection refused\" pod=\"kube-system/etcd-node1\"'");
+    begin("etcd");
+    cause_explain_plane(&h, true);
+    assert_non_null(strstr(result.text, "context canceled"));
+    world_write(&w, "/proc/stat", TEXTF("cpu 0\nbtime %lld\n", (long long)time(NULL) + 2), 0644);
+    begin("etcd");
+    cause_explain_plane(&h, true);
+    assert_string_equal(result.text, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +293,7 @@ int main(void)
         cmocka_unit_test(test_a_volume_that_cannot_be_mounted),
         cmocka_unit_test(test_dns_pods_that_no_host_has),
         cmocka_unit_test(test_control_plane_without_the_api),
+        cmocka_unit_test(test_a_slow_boot_has_no_cause),
     };
     int failed = world_open(&w) ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 
