@@ -3,6 +3,7 @@
 import pathlib
 import tempfile
 
+from harness.emulation import tune_for_emulation
 from harness.full import CACHE
 from harness.lab import Skip, kubernetes
 from harness.machines import gather
@@ -11,10 +12,6 @@ OFFLINE = f"kubernetes: {kubernetes.version()}\npackages:\n  folder: /mnt/debs\n
 MOUNT = "mount -r /dev/vdb /mnt && ip route delete default"
 SWAP = ("fallocate -l 256M /swap && chmod 600 /swap && mkswap /swap && "
         "echo '/swap none swap sw 0 0' >> /etc/fstab && swapon -a")
-# An emulated API server can miss the default deadline of 10 s for renewing a lease, and the lease's holder then exits.
-LEASE = '{extraArgs: {leader-elect-lease-duration: 75s, leader-elect-renew-deadline: 60s}}'
-SLOW_LEASES = ("apiVersion: kubeadm.k8s.io/v1beta3\nkind: ClusterConfiguration\n"
-               f"controllerManager: {LEASE}\nscheduler: {LEASE}\n")
 
 
 def offline(trial, release="trixie"):
@@ -41,7 +38,7 @@ def test_lasts_over_a_boot_and_goes_again(trial):
 
 
 def found_and_boot(trial, machine):
-    machine.write("/etc/kpeer/kubeadm.yaml", SLOW_LEASES)
+    tune_for_emulation(machine)
     machine.sh(MOUNT).expect(0)
     done = machine.kpeer(f"up {machine.alone()} --timeout 40m", seconds=2700).expect(0)
     trial.note(f"ready after {done.seconds:.0f} s")
