@@ -4,10 +4,8 @@ add_library(unit_disk OBJECT disk.c temp_root.c)
 target_link_libraries(unit_disk PRIVATE kpeer_options)
 # cmocka hands each test a state, which most have no use for.
 set_source_files_properties(${tests} PROPERTIES COMPILE_OPTIONS -Wno-unused-parameter)
-# With sanitizers, optimizing a test takes three times as long as compiling it, and the test's time is spent in the libraries.
-if(KPEER_SANITIZE)
-  set_property(SOURCE ${tests} APPEND PROPERTY COMPILE_OPTIONS -O0)
-endif()
+# Optimizing a test takes longer than compiling it, and the test's time is spent in the libraries.
+set_property(SOURCE ${tests} APPEND PROPERTY COMPILE_OPTIONS -O0 -U_FORTIFY_SOURCE)
 foreach(source ${tests})
   get_filename_component(name ${source} NAME_WE)
   add_executable(${name} ${source})
