@@ -1,8 +1,8 @@
 /*
- * The steps that look at a member's own Node for as long as it is one, and repair what is wrong with it.
+ * These steps check a member's own Node, and apply the agent's automatic fixes.
  *
- * A look is cheap, since it comes every few seconds: it asks the kubelet and the API server by connections of
- * its own and reads files. Programs run only where something is wrong, to find out why.
+ * The health check repeats every 20 seconds, so it must be cheap. It prefers files and direct requests to
+ * starting programs. Its probes of Services and DNS run in a pod's network namespace (inside.h).
  */
 #ifndef KPEER_HEALTH_H
 #define KPEER_HEALTH_H
