@@ -36,7 +36,9 @@ backup and the number of copies.
 A backup is encrypted. Its key is split among the other members present at the time, and more than half of them must
 be running to restore it. A new member gets a share with the next backup. A host that leaves loses its share, even if it
 joins again, so too few may remain until the next backup. A single-node cluster has no other member to decrypt a backup:
-write a _file_, or add a host.
+set a repository, write a _file_, or add a host.
+
+The cluster's backup fails while _/etc/kubernetes/pki/ca.key_ is kept offline.
 
 With *-o json* it prints one object: _made_, _age\_s_, _bytes_, _digest_, _file_ and, with _file_, _code_. On other
 members than the master it prints a _message_. _repository_ has _location_, _made_, _error_, _claims_, _checked_,

@@ -22,8 +22,9 @@ Each _image_ is added, and later loaded on all hosts. It is a name such as _ngin
 archive. A path starts with a slash or a dot, or has a suffix such as _.tar_ or _.tar.gz_. A name is downloaded
 with the mirrors and TLS settings in _registries_, but without credentials; _images.mirror_ does not apply.
 
-The command installs nothing. It works in a temporary directory in *TMPDIR* (default _/var/tmp_), which needs 1.5 GiB
-plus three times the size of your images. It verifies every image, and writes no _file_ if one is incomplete or damaged.
+The command installs nothing. It runs apt and containerd in a temporary directory in *TMPDIR* (default _/var/tmp_), which needs 1.5 GiB
+plus three times the size of your images. It verifies every image, and writes no _file_ if one is incomplete, damaged or for
+another architecture. Bundles need apt.
 
 With *-o json* it prints one object with _format_, _kpeer_, _platform_, _kubernetes_, _bytes_, _images_ and _warnings_.
 

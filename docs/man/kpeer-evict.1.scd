@@ -22,7 +22,7 @@ kubeconfig if its root fetched one. Deleting the Node does not revoke these, and
 kubeconfig was stolen, create a new cluster.
 To reuse the host, run *kpeer leave --force* on it, and join it as a new member with the current key.
 
-The master cannot be evicted: run *kpeer leave* there for instructions. With *-o json* it prints one object with a
+The only master, or the acting one of several, cannot be evicted: run *kpeer leave* there for instructions. With *-o json* it prints one object with a
 _message_.
 
 # FLAGS
@@ -36,7 +36,7 @@ For global flags, see *kpeer*(1).
 # EXIT STATUS
 
 See *kpeer*(1). *1*: also if no member has that name, or another rotation is in progress. *2*: also if several members
-have that name. *6*: also for the master, and for the local host.
+have that name. *6*: also for that master, and for the local host.
 
 # EXAMPLES
 

@@ -82,7 +82,7 @@ A file for _images.digests_, from a trusted host:
 
 ```
 sudo kpeer images list -o json |
-    jq -r '.images[] | .image + " " + .id' > digests
+    jq -r '.images[] | select(.here) | .image + " " + .id' > digests
 ```
 
 # SEE ALSO

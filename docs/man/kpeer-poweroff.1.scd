@@ -23,6 +23,28 @@ It continues if the terminal closes. Repeat the command to attach to it; ^C or *
 
 With *-o json* it prints the same fields as *kpeer-reboot*(1).
 
+# THE ORDER IN WHICH PODS STOP
+
+Each stage ends on all hosts before the next one begins:
+
+. Applications. Each host then flushes its file systems, for up to two minutes. Volumes stay mounted.
+. The pods that applications depend on.
+. The control plane, and etcd last.
+
+The second stage has:
+
+- Pods with a priority of at least 1000000000, such as _system-node-critical_. Use a PriorityClass to move a pod of your
+  own here.
+- Pods in the namespace of a CSI driver on that host, except _default_ and _kube-system_, and pods with the NFS port 2049.
+- Pods of DaemonSets and of _kube-system_, unless they use a claim.
+
+Within a pod, all preStop hooks start at once. Sidecars (init containers with _restartPolicy: Always_) stop after the main
+containers, in reverse order. An _httpGet_ hook is sent with its headers and may use the whole grace period. kpeer follows
+no redirect, and _host_ must be an IP address.
+
+The kubelets are stopped during all stages. Kubernetes therefore takes the pods out of their Services after its
+_node-monitor-grace-period_, about 50 seconds. An application that needs longer to stop loses cluster DNS.
+
 # FLAGS
 
 *--dry-run*

@@ -2,7 +2,7 @@ kpeer-preflight(1)
 
 # NAME
 
-kpeer-preflight - check this host's requirements; --fix repairs, --undo reverts
+kpeer-preflight - check this host's requirements; --fix prepares it, --undo reverts
 
 # SYNOPSIS
 
@@ -18,8 +18,8 @@ root.
 *With a running agent*, and as root, it also runs checks between the hosts, which take a few seconds at most. Each
 problem is listed once, with the hosts concerned.
 
-*Each repair* is recorded in a journal, with the previous state, before it is made. *--undo* and *kpeer leave* revert
-all repairs. Anything that a user has changed since is kept and listed.
+*Each fix* is recorded in a journal, with the previous state, before it is made. *--undo* and *kpeer leave* revert
+all fixes. Anything that a user has changed since is kept and listed.
 
 With *-o json* it prints one object with _host_, _role_, _fit_, _checks_ (each with _check_, _level_, _detail_,
 _next_) and _group_: null, or _took_ms_, _green_, _hosts_ and _faults_ (each with _check_, _level_, _hosts_, _text_,
@@ -29,12 +29,15 @@ _next_). With *--undo* it prints _undone_, and the counts _back_ (reverted) and 
 
 _ignore_preflight_ in *kpeer.yaml*(5) takes these names and kubeadm's. The checks between hosts are:
 
-- _name_, _machine-id_, _product-uuid_, _hardware_ (MAC addresses): no two hosts share one.
+- _name_, _machine-id_, _product-uuid_, _hardware_ (MAC addresses): no two hosts share one. A shared UUID is only a warning
+  if the machine-ids differ.
 - _kubernetes_, _ranges_, _clock_: the minor version and the networks match, and clocks are within 30 seconds of the median.
-- _network_: no range overlaps a host's own network.
+- _network_: the pod and Service networks overlap neither each other nor a host's network.
 - _master_: some host can be the master.
 - _port_, _mtu_: each required port is open between each pair of hosts, and full-size packets pass.
 - _answer_: each host responds in time.
+
+All but _port_, _mtu_ and _answer_ also run before the election, which waits while one is red.
 
 Checks of this host that only report:
 
@@ -93,11 +96,14 @@ Checks of this host that only report:
 *cidr*
 	No route overlaps the pod or Service network, in the main routing table or in one that takes precedence, such as a
 	VPN's. A wider route through a gateway is only a warning.
-*proxy*
-	No proxy applies to the pod and Service networks, and the container runtime uses the proxy in _/etc/environment_.
-	A proxy that is set only for the shell, apt or Docker causes a warning.
+*settings*
+	_backup.repository_, _notify_ and the files in _images.ca_, _images.digests_, _packages.keyring_ and _flannel.manifest_ are
+	usable. Listed only as a warning.
+*kubeadm-config*
+	_/etc/kpeer/kubeadm.yaml_ and _/etc/kpeer/patches_ are valid, and the files that they mount exist. In the group: the
+	hosts do not have different ones, and a host that has them can be the master. Listed only if they are used.
 
-Checks that *--fix* repairs:
+Checks with an automatic fix:
 
 *hostname-resolves*
 	The host's name and localhost are in _/etc/hosts_, and resolve.
@@ -114,9 +120,6 @@ Checks that *--fix* repairs:
 *packages*
 	The Kubernetes packages, a container runtime and their dependencies are installed in the requested version, pinned
 	and held.
-*settings*
-	_backup.repository_, _notify_ and the files in _images.ca_, _images.digests_, _packages.keyring_ and _flannel.manifest_ are
-	usable. Listed only as a warning.
 *extra-packages*
 	The packages in _packages.extra_ are installed. Listed only if the setting is used.
 *swap*, *swap-boot*
@@ -141,14 +144,14 @@ Checks that *--fix* repairs:
 	names files of your own that take precedence. Listed only if the setting is used.
 *runtime*
 	A container runtime responds, also to the kubelet's kind of request.
+*proxy*
+	No proxy applies to the pod and Service networks, and the container runtime uses the proxy in _/etc/environment_.
+	A proxy that is set only for the shell, apt or Docker causes a warning.
 *cni*
 	No other pod network's file precedes Flannel's in _/etc/cni/net.d_. Such files are moved away; *kpeer leave* restores
 	them.
 *node-name*
 	A host that has joined has the same name as its Node. kpeer restores only a name that it assigned.
-*kubeadm-config*
-	_/etc/kpeer/kubeadm.yaml_ and _/etc/kpeer/patches_ are valid, and the files that they mount exist. In the group: the
-	hosts do not have different ones, and a host that has them can be the master. Listed only if they are used.
 *kubelet-enabled*
 	The kubelet starts at boot.
 *selinux*
@@ -159,16 +162,6 @@ Checks that *--fix* repairs:
 *firewall*
 	ufw and firewalld allow the required traffic. For unmanaged iptables and nftables rules, it prints the commands to run.
 	It warns about nft rules that make a table unreadable for iptables.
-
-# THE GROUP
-
-Before they elect a master, the hosts must have:
-
-- unique names, machine-ids, product UUIDs and MAC addresses
-- no conflicting Kubernetes minor versions, pod networks or Service networks
-- pod and Service networks that overlap neither each other nor a host's network
-- clocks within 30 s of the median
-- at least one host that can be a master
 
 # LEFTOVERS OF ANOTHER CLUSTER
 
@@ -183,11 +176,11 @@ The printed command depends on what was found:
 # FLAGS
 
 *--fix*
-	First install missing packages and repair the host. With a running agent, a duplicate name or machine-id is also
+	First install missing packages and fix the host. With a running agent, a duplicate name or machine-id is also
 	replaced. Run it again to resume.
 
 *--undo*
-	Revert all repairs and installations. Refused while an agent is running, since it would repeat them: use
+	Revert all fixes and installations. Refused while an agent is running, since it would repeat them: use
 	*kpeer leave* instead.
 
 It takes the agent's flags, such as *--role* and *--name*; see *kpeer-up*(1). For global flags, see *kpeer*(1).
@@ -219,4 +212,4 @@ sudo kpeer preflight -o json | jq '.checks[] | select(.level=="red")'
 
 # SEE ALSO
 
-*kpeer*(1), *kpeer-leave*(1), *kpeer-up*(1), *kpeer.yaml*(5)
+*kpeer*(1), *kpeer-leave*(1), *kpeer-repair*(1), *kpeer-up*(1), *kpeer.yaml*(5)

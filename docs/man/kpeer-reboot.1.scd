@@ -13,7 +13,7 @@ kpeer-reboot - drain and reboot all hosts, one at a time
 Run it as root on any member. It lists the hosts and asks for confirmation. Then it drains a host, reboots it, waits until
 the host has passed its health check, uncordons it, and waits up to 10 minutes until the workloads that had a pod there are
 as ready as before. Then it continues with the next host. Workers come first, then masters.
-The host that runs the command is last, so the command exits a few seconds before that reboot.
+The host that runs the command is last, so the command exits a few seconds before that reboot. The master uncordons it.
 
 It stops when a host does not return, when another host is not ready, or when a drain fails. A drain respects
 PodDisruptionBudgets, and refuses pods without a controller. If all ready replicas of a Deployment or StatefulSet are on

@@ -35,6 +35,7 @@ At most 12 damaged files of a host are listed.
 
 *--force*
 	Replace etcd's data although a master is off or cannot check its copy. Writes that only that master has are lost.
+	Do not switch on several such masters together: they can form a quorum of their own.
 
 *--yes*
 	Do not ask for confirmation, also for actions that are found during the repair.

@@ -129,7 +129,7 @@ memory.
 *--yes*
 	Do not ask for confirmation.
 
-For the agent's flags, see *kpeer-up*(1). For global flags, see *kpeer*(1).
+On a new host, it also takes the agent's flags; see *kpeer-up*(1). For global flags, see *kpeer*(1).
 
 # LIMITS
 

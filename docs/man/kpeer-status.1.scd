@@ -21,14 +21,14 @@ defined below: another host's condition does not change it.
 
 Each member continuously checks that its Node is Ready, the kubelet and the container runtime run, pods respond, disks
 have space, the clock matches the group's, the kubelet's certificate is valid, and a name server that worked still
-responds. A problem is reported within a minute, and the phase is _failed_ until it is resolved. The agent repairs
-what it can: it restarts a service that exited, and restores a setting that an update reverted. It does not start a
+responds. A problem is reported within a minute, and the phase is _failed_ until it is resolved. The agent
+restarts a service that exited, and restores a setting that an update reverted. It does not start a
 service that a user stopped, disabled or masked.
 
 It also checks what applications need: that pods reach Services and the API server, resolve cluster names and exchange
 full-size packets, and that its system pods run. A host is not _ready_ until that check has passed once. After five
-minutes, or two if a system pod fails, the phase is _failed_ until the check passes. Such a fault causes no repair and
-blocks no command. If the host resolves external names and its pods do not, that is a *warning*.
+minutes, or two if a system pod fails, the phase is _failed_ until the check passes. Such a fault blocks no command. The
+agent restarts kube-proxy or CoreDNS if that may cure it; for other damage, see *kpeer-repair*(1). If the host resolves external names and its pods do not, that is a *warning*.
 
 A host is healthy if it is ready, has a verified address and has no error. These are errors too:
 
@@ -36,7 +36,7 @@ A host is healthy if it is ready, has a verified address and has no error. These
 - The host was evicted, or the group has a second cluster.
 - The certificates cannot be renewed, or an upgrade was interrupted.
 - No other member has had a copy of the backup for three hours.
-- The address of this host or of the master differs from the one that the cluster was created with.
+- The address of this host or of the master has changed, and kpeer could not follow the change.
 
 With *-o json* it prints one object with these fields:
 

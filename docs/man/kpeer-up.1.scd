@@ -36,7 +36,7 @@ single host has no peer to verify its address, so it creates a cluster only with
 periods with *--interface* or *--subnet*. With *--expect 1* alone and no other group on the network, it uses its only
 interface, or else that of the default route; it avoids the NAT address 10.0.2.15 of VirtualBox and QEMU.
 
-*The host* is first repaired and checked, as by *kpeer preflight --fix*. A failed check blocks it, and is repeated
+*The host* is first prepared and checked, as by *kpeer preflight --fix*. A failed check blocks it, and is repeated
 every 30 seconds. Images are pulled during the election, as by *kpeer images pull*. *kpeer leave* reverts all changes.
 
 *kpeer up* times out early if the cluster's network is unreachable, if the pod network stays blocked for 90 seconds, or
@@ -124,7 +124,7 @@ The agent's flags follow. *kpeer agent*, *kpeer preflight* and *kpeer config* al
 	Name of this host and its Node, instead of the hostname.
 
 *--no-fix*
-	Only check this host; install and repair nothing.
+	Only check this host; install and fix nothing.
 
 *--dry-run*
 	Run discovery, the election and the ticket exchange, but print each command and document instead of changing the

@@ -29,9 +29,13 @@ The steps are:
 . The master takes a backup; see *kpeer-backup*(1).
 . One host at a time, masters first: the Node is drained, containerd gets the new sandbox image, *kubeadm upgrade*
   runs, the packages are upgraded (kubeadm, kubelet, kubectl, cri-tools, kubernetes-cni), the kubelet restarts, and
-  the Node is verified and uncordoned.
+  the Node is verified and uncordoned. A master's API server and etcd must be ready before the next host starts.
 . The probe pods get the new pause image. Outdated cri-tools, CNI plugins and sandbox images are updated without a
   drain, even if there is no newer Kubernetes.
+
+Each host checks its free disk space after the download and before its drain, and downloads images again that the
+kubelet has deleted. Workers also do so before a master's drain, because its upgrade replaces their kube-proxy.
+With dnf, the upgrade ignores the excludes in _/etc/dnf/dnf.conf_.
 
 A failure stops the upgrade, and the error names the host, the cause and the next step. That host's packages and
 sandbox image are rolled back. The other hosts keep their versions, which Kubernetes allows. *kpeer why* on the master
@@ -81,8 +85,9 @@ If a host takes more than five minutes, or its new agent exits, it rolls back to
 with the host and the cause. Run the command again to resume. The replaced version is kept in
 _/var/lib/kpeer/executor/program_.
 
-A host is skipped and listed if it is off, its kpeer is too old, or its kpeer is a package and the new one is not.
-Install kpeer there manually. The exit status is not 0 while such a host remains.
+A host is skipped and listed if it is off, its kpeer is too old, or its kpeer is a .deb and the new one is not.
+Install kpeer there manually. The exit status is not 0 while such a host remains. A host with the RPM needs a portable
+build, and gets only the program: rpm still lists the old version.
 
 With *-o json* it prints one object: _version_ (of this host's kpeer) and _hosts_, with _name_, _id_, _role_, _kpeer_
 (_has it_, _waits_ or _left out_), _before_ (the previous version), and for a skipped host _why_ and _next_.

@@ -15,7 +15,8 @@ member's name or id), or by default this host. If this host is healthy, it exami
 first. It changes nothing.
 
 In the output, *seen* is the symptom, *since* an intermediate cause, *cause* the root cause and its host, *try* the
-next step, and *also* an unrelated problem. If no cause is found, it shows what the host is working on, and for how
+next step, and *also* an unrelated problem. For root, *edit* shows the changed lines of a file or system object that
+may have caused the fault. If no cause is found, it shows what the host is working on, and for how
 long. A step with no new output for 25 seconds counts as a cause, and its last output is shown.
 
 It uses the agent's status or exit reason, the members' own reports, and discovery problems: missing members,

@@ -39,14 +39,13 @@ verified, also from another host. See *kpeer-protocol*(7).
 *kpeer-leave*(1)
 	remove this host from the cluster and undo kpeer's changes
 *kpeer-preflight*(1)
-	check this host's requirements; --fix repairs, --undo reverts
+	check this host's requirements; --fix prepares it, --undo reverts
 *kpeer-images*(1)
 	load images onto all hosts; list, remove, pull or verify images
 *kpeer-bundle*(1)
 	download packages and images into one file, for offline hosts
 *kpeer-users*(1)
 	list, add or remove users with a kubeconfig of their own
-
 *kpeer-key*(1)
 	generate, import, show or rotate the group key
 *kpeer-evict*(1)
@@ -117,7 +116,8 @@ line, or one YAML document per item. *kpeer completion*, *kpeer metrics* and *kp
 
 Errors go to standard error, and name what failed, the host, the cause and the next step. In JSON and YAML an error is
 _{"error": {"code": …, "message": …, "hint": …}}_, where _code_ is one of the words under EXIT STATUS. Only
-*kpeer key show*, *kpeer kubeconfig*, *kpeer users add*, *kpeer up --invite* and *kpeer backup* _file_ print secrets.
+*kpeer key show*, *kpeer kubeconfig*, *kpeer users add*, *kpeer up --invite*, *kpeer backup*, *kpeer restore* (an
+invitation) and, for root, *kpeer config print* show secrets.
 
 # EXIT STATUS
 

@@ -138,7 +138,7 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 	Scope: _host_. Example: _hostnames: auto_.
 
 *fix*
-	Whether *kpeer up* repairs this host and installs missing packages. With _false_ it only prints the fixes; for
+	Whether *kpeer up* fixes this host and installs missing packages. With _false_ it only prints the fixes; for
 	example, a disabled kubelet is started by kubeadm but not at the next boot. Flag *--no-fix* sets _false_.
 	Default: _true_.
 	Scope: _host_. Example: _fix: false_.

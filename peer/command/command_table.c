@@ -125,7 +125,7 @@ const struct command command_table[] = {
      .max_args = 1,
      .about = "Rotates the group key without HOST (a member's name or id), and drains and deletes its Node. "
               "All members refuse its identity from then on. Exits when the group has switched to the new "
-              "key. --keep-key removes a host that no longer exists, without a rotation.",
+              "key. HOST cannot be this host or the acting master: run `sudo kpeer leave` there.",
      .example = "  sudo kpeer evict node3\n  sudo kpeer evict --keep-key node3"},
     {.name = "users",
      .summary = "list, add or remove users with a kubeconfig of their own",
@@ -220,25 +220,24 @@ const struct command command_table[] = {
                     {"force", NULL, "with --to: despite workers that are off, or changed encryption keys"},
                     {"bundle", "FILE", "install offline, from a file that kpeer bundle wrote"}, FLAG_YES),
      .max_args = 1,
-     .about = "Makes this host the master of the same cluster after the old master is permanently lost. The "
-              "other workers and their pods keep running. FILE defaults to the newest backup on this host. "
-              "Shows the backup's age and asks for confirmation. Refuses while the master is alive. On a new "
-              "host, FILE and its code restore the cluster without any of its old hosts, and "
-              "--backup-repository its volumes too. With --to, on a "
-              "master, rolls the running cluster back to that backup; with --namespace, restores only that "
-              "namespace. --dry-run changes nothing.",
+     .about = "On a worker, replaces a master that is permanently lost; pods keep running. FILE defaults to "
+              "the newest backup on this host. On a master, --to rolls the running cluster back, or with "
+              "--namespace restores one namespace. On a new host, FILE and its code recover the cluster "
+              "after the loss of all hosts, or --backup-repository does so with the volumes. There, flags "
+              "such as --interface and --mirror set up the host, as for `kpeer up`. Each restore asks for "
+              "confirmation.",
      .example = "  sudo kpeer restore\n  sudo kpeer restore --yes /mnt/usb/cluster.backup\n"
                 "  sudo kpeer restore --to 2026-12-28T21\n  sudo kpeer restore --to latest --namespace shop",
      .takes_agent_flags = true},
     {.name = "preflight",
      .section = "Hosts, images and configuration",
-     .summary = "check this host's requirements; --fix repairs, --undo reverts",
+     .summary = "check this host's requirements; --fix prepares it, --undo reverts",
      .run = cmd_preflight,
      .ignores = "no-fix timeout",
-     .flags = FLAGS({"fix", NULL, "install missing packages and repair the host, then check"},
-                    {"undo", NULL, "revert all repairs and installations on this host"}),
+     .flags = FLAGS({"fix", NULL, "install missing packages and fix the host, then check"},
+                    {"undo", NULL, "revert all fixes and installations on this host"}),
      .about = "Checks whether this host can be a Node, and prints a fix for each failed check (exit 5). "
-              "--fix installs missing packages and repairs what it can. Replaced files are saved, and --undo "
+              "--fix installs missing packages and fixes what it can. Replaced files are saved, and --undo "
               "reverts all changes.",
      .example = "  kpeer preflight\n  sudo kpeer preflight --fix\n  sudo kpeer preflight --undo",
      .takes_agent_flags = true},
