@@ -30,6 +30,11 @@ With *-o json* it prints one object with _format_, _kpeer_, _platform_, _kuberne
 
 # FLAGS
 
+*--manifests* _path_
+	Add these manifests, which *kpeer up --bundle* applies to a new cluster, and the images of their pod templates. It may
+	be repeated, and replaces the setting _manifests_. A URL needs curl. An image with a digest is downloaded by that
+	digest, which then becomes part of its tag. Manifests can hold Secrets, so only root can read such a bundle.
+
 For global flags, see *kpeer*(1).
 
 # EXIT STATUS

@@ -85,6 +85,10 @@ for a minute, set it to _10s_.
 	Install offline, from a file that *kpeer-bundle*(1) wrote. It is verified and unpacked into the state directory, and
 	used until this host leaves. Hosts that join with a code get its contents from the members.
 
+*--manifests* _path_
+	Apply this file, directory, kustomization or HTTPS URL to a new cluster. It may be repeated, and replaces the setting
+	_manifests_ and those of a bundle. _none_ skips whatever is not applied yet. See *MANIFESTS*.
+
 The agent's flags follow. *kpeer agent*, *kpeer preflight* and *kpeer config* also take them; see *kpeer.yaml*(5) for defaults.
 
 *--key-file* _file_
@@ -118,7 +122,7 @@ The agent's flags follow. *kpeer agent*, *kpeer preflight* and *kpeer config* al
 
 *--cni* _network_
 	The pod network of a new cluster: _flannel_, or _none_ to install your own. With _none_, *kpeer up* exits when the
-	Node has joined. Run it again after you have installed the network.
+	Node has joined, unless a host has manifests. Run it again after you have installed the network.
 
 *--name* _name_
 	Name of this host and its Node, instead of the hostname.
@@ -141,6 +145,27 @@ The agent's flags follow. *kpeer agent*, *kpeer preflight* and *kpeer config* al
 	their peers. It also works with *--code*, and may be repeated. A host name is resolved once, by this command.
 
 For global flags, see *kpeer*(1).
+
+# MANIFESTS
+
+A directory contributes its _.yaml_, _.yml_ and _.json_ files and its subdirectories, except hidden ones. A directory
+with a _kustomization.yaml_ is built by *kubectl kustomize*. A file can have 64 MiB, and a path no comma.
+
+*kpeer up* checks the files before it changes the host, and keeps a copy until they are applied. On a host without curl
+or kubectl, a URL is downloaded and a kustomization is built only after the host has joined.
+
+The host applies them with kubectl's server-side apply, and overrides conflicts. It must be allowed the admin kubeconfig
+(_roles.console_). Namespaces and CRDs come first, and webhooks last. An object without a namespace goes into _default_.
+Helm's hooks are ordinary objects. Errors omit the objects' values, and the messages of admission policies.
+
+A rejected object is the condition _manifests_, and so is one that has waited for others for four minutes. The agent
+keeps retrying. *kpeer up* reads the files again, and applies only the objects that are new or changed.
+
+The manifests apply if the host got them before the cluster was created, or joins a cluster that still has no pod
+network. Once one host has applied all of its own, no other host begins.
+
+With _cni: none_, *kpeer up* on every host waits until the pod network works. It stops waiting if no pod of a network
+appears within five minutes after the last object.
 
 # EXIT STATUS
 

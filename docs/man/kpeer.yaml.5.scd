@@ -310,9 +310,13 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 
 *cni*
 	The pod network of a new cluster: _flannel_, or _none_ to install your own, such as Cilium or Calico. One host with
-	_none_ is enough. *kpeer up* then exits when the Node has joined. Replacing Flannel later needs no setting.
+	_none_ is enough. See also _manifests_. Replacing Flannel later needs no setting.
 	Default: _flannel_.
 	Scope: _fixed_. Example: _cni: none_.
+
+*manifests*
+	Up to 16 absolute paths or HTTPS URLs, which this host applies once to a new cluster; see *kpeer-up*(1).
+	Scope: _host_. Example: _manifests: [/srv/manifests]_.
 
 *network_policy*
 	Whether NetworkPolicy is enforced in a cluster with Flannel. _auto_ installs the controller,

@@ -10,10 +10,12 @@ const struct command command_table[] = {
      .section = "Getting started",
      .summary = "create or join a cluster with this host",
      .run = cmd_up,
-     .flags = FLAGS({"ask-key", NULL, "prompt for the group key and save it in the key file"},
-                    {"invite", NULL, "print a code with which other hosts get the group key"},
-                    {"code", "CODE", "get the group key from the host that shows this code"},
-                    {"bundle", "FILE", "install offline, from a file that kpeer bundle wrote"}),
+     .flags =
+         FLAGS({"ask-key", NULL, "prompt for the group key and save it in the key file"},
+               {"invite", NULL, "print a code with which other hosts get the group key"},
+               {"code", "CODE", "get the group key from the host that shows this code"},
+               {"bundle", "FILE", "install offline, from a file that kpeer bundle wrote"},
+               {"manifests", "PATH", "apply this file, directory or URL to a new cluster; may be repeated"}),
      .about = "Starts the agent (as a systemd unit, or in the background without systemd) and shows each "
               "phase until this host's Node is Ready. Run it again to resume or to apply changed settings. "
               "After ^C the agent keeps running (exit 130).",
@@ -249,6 +251,7 @@ const struct command command_table[] = {
     {.name = "bundle",
      .summary = "download packages and images into one file, for offline hosts",
      .run = cmd_bundle,
+     .flags = FLAGS({"manifests", "PATH", "add these manifests and their images; may be repeated"}),
      .args = "FILE [IMAGE...]",
      .min_args = 1,
      .max_args = COMMAND_BUNDLE_ARGS,

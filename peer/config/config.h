@@ -132,6 +132,7 @@ enum config_type {
     CONFIG_HOST_IP,     /* an IPv4 address that a host can have */
     CONFIG_POOL_LIST,   /* parts of protocol/base/ipset.h */
     CONFIG_DEB_LIST,    /* names of Debian packages */
+    CONFIG_SOURCE_LIST, /* absolute paths or HTTPS URLs, or none */
     CONFIG_REPOSITORY,  /* peer/base/location.h */
     CONFIG_REGISTRIES,  /* a map of maps (config_registries.h); outside a file in YAML's flow style */
 };
@@ -187,7 +188,8 @@ static inline bool config_is_list(const struct config_key *key)
 {
     return key->type == CONFIG_SEED_LIST || key->type == CONFIG_TEXT_LIST ||
            key->type == CONFIG_MEMBER_LIST || key->type == CONFIG_LABEL_LIST ||
-           key->type == CONFIG_TAINT_LIST || key->type == CONFIG_POOL_LIST || key->type == CONFIG_DEB_LIST;
+           key->type == CONFIG_TAINT_LIST || key->type == CONFIG_POOL_LIST || key->type == CONFIG_DEB_LIST ||
+           key->type == CONFIG_SOURCE_LIST;
 }
 
 /* A flag as given: an entry of the schema and its text. */

@@ -157,6 +157,8 @@ json_t *config_hide(const struct config_key *key, json_t *value)
 {
     const char *text = json_string_value(value);
 
+    for (size_t i = 0; i < json_array_size(value); i++)
+        config_hide(key, json_array_get(value, i));
     if (text && (key->is_secret || location_has_login(text)))
         json_string_set(value, key->is_secret ? LOCATION_HIDDEN : location_hide(TEXTF("%s", text)));
     return value;

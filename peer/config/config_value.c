@@ -72,6 +72,13 @@ static int set_words(void *field, const struct config_key *key, const char *text
     return i < 0 ? i : config_set_text(field, key, key->words ? key->words[i] : text, err);
 }
 
+static int set_manifests(void *field, const struct config_key *key, const char *text, struct err *err)
+{
+    if (*text == '/' || text_after(text, "https://") || strcmp(text, "none") == 0)
+        return config_set_text(field, key, text, err);
+    return err_set(err, KPEER_EINVAL, "\"%.80s\" is not an absolute path or an HTTPS URL", text);
+}
+
 static int set_choice(void *field, const struct config_key *key, const char *text, struct err *err)
 {
     int i = word_index(key, text, err);
@@ -412,6 +419,7 @@ static int (*const set_as[])(void *field, const struct config_key *key, const ch
     [CONFIG_HOST_IP] = set_host_ip,
     [CONFIG_POOL_LIST] = set_pool_part,
     [CONFIG_DEB_LIST] = set_package,
+    [CONFIG_SOURCE_LIST] = set_manifests,
 };
 
 /* What was to be filled in by a template or a shell, or stands for a word in a manual: <NAME>. */
@@ -427,7 +435,7 @@ static int make_plain(const struct config_key *key, char *text, struct err *err)
 {
     char sign[TYPED_SIGN_BYTES];
     bool path = (key->type == CONFIG_PATH || key->type == CONFIG_SOURCE || key->type == CONFIG_SECOND ||
-                 key->type == CONFIG_REPOSITORY);
+                 key->type == CONFIG_REPOSITORY || key->type == CONFIG_SOURCE_LIST);
 
     typed_trim(text);
     if (strstr(text, "kpeer-group-key-")) /* which no error may show */
@@ -445,7 +453,7 @@ static int make_plain(const struct config_key *key, char *text, struct err *err)
 
 /* The next element, behind which *text goes on: commas, semicolons or blanks alone separate, and dashes that
  * stand for themselves. NULL: there is none. */
-static char *next_element(char **text)
+static char *next_element(char **text, const char *ends)
 {
     static const char blanks[] = " \t\r\n";
     char *element = *text, *end;
@@ -455,7 +463,7 @@ static char *next_element(char **text)
     element += strspn(element, blanks);
     if (*element == '-' && element[1] && strchr(blanks, element[1]))
         element += 1 + strspn(element + 1, blanks);
-    end = element + strcspn(element, ",; \t\r\n");
+    end = element + strcspn(element, ends);
     *text = end + strspn(end, blanks);
     if (strchr(",;", **text) && **text)
         *text += 1 + strspn(*text + 1, blanks);
@@ -473,7 +481,7 @@ static int add_elements(struct config *cfg, const struct config_key *key, char *
 
     if (key->type == CONFIG_POOL_LIST)
         close_ranges(text);
-    while ((element = next_element(&text)) != NULL) {
+    while ((element = next_element(&text, key->type == CONFIG_SOURCE_LIST ? ",\n" : ",; \t\r\n")) != NULL) {
         char *field = (char *)cfg + key->offset + *count * key->size;
         int code;
 

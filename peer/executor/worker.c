@@ -28,6 +28,7 @@
 #include "peer/executor/failover/failover.h"
 #include "peer/executor/drift/files.h"
 #include "peer/executor/health/health.h"
+#include "peer/executor/manifests/manifests.h"
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/preflight/check_names.h"
 #include "peer/executor/repair/repair.h"
@@ -92,7 +93,8 @@ static int run_inspect(struct exec_ctx *ctx, const struct step *step, struct ste
 {
     int code = host_facts(ctx, &result->host.facts, err);
 
-    (void)step;
+    if (code == 0 && !ctx->cfg->by_command) /* An agent can be started without `kpeer up`. */
+        code = manifests_stage(ctx, step, result, err);
     result->host.have_facts = code == 0;
     result->floating = floating_is_published(ctx, false); /* other hosts wait only briefly for a restart */
     if (files_has_entry(ctx, CNI_FOLDER, cni_is_read))
@@ -227,6 +229,7 @@ static int run_undo(struct exec_ctx *ctx, const struct step *step, struct step_r
         return err_hint(err, "reset it first: `sudo kpeer leave --force`");
     }
     shared_prune(ctx, true);
+    (void)file_remove(MANIFESTS_PENDING(ctx), NULL);
     (void)file_remove_tree(TEXTF("%s/" EXECUTOR_BUNDLE, ctx->cfg->state_dir), true, NULL);
     (void)file_remove_tree(TEXTF("%s/" EXECUTOR_BUNDLE ".new", ctx->cfg->state_dir), true, NULL);
     (void)file_remove_tree(FILES_STATE(ctx, "repository"), true, NULL);
@@ -296,7 +299,7 @@ static int open_journal(struct exec_ctx *ctx, struct err *err)
     int code;
 
     if (ctx->dry_run || ctx->kind == STEP_HEALTH || ctx->kind == STEP_REGISTRY_CHECK ||
-        ctx->kind == STEP_SETTINGS || ctx->kind == STEP_SETTINGS_SHARE)
+        ctx->kind == STEP_SETTINGS || ctx->kind == STEP_SETTINGS_SHARE || ctx->kind == STEP_MANIFESTS_STAGE)
         return journal_open(NULL, &ctx->journal, err);
     snprintf(dir, sizeof(dir), "%s/executor", ctx->cfg->state_dir);
     code = journal_open(dir, &ctx->journal, err);

@@ -407,11 +407,12 @@ enum matter {
     MATTER_CERTIFICATES, /* could not be renewed */
     MATTER_UPGRADE,      /* broke off */
     MATTER_BACKUP,       /* nobody has a copy of it */
-    MATTER_REPLACED, /* the cluster was restored on another host: this one's control plane is out of date */
-    MATTER_HEALTH,   /* the Node of this host, or what it stands on, is not well any more */
-    MATTER_FIREWALL, /* keeps beacons out, and nobody is heard */
-    MATTER_APPS,     /* the first check of Services and DNS has not passed yet */
-    MATTER_DEMOTION, /* a former master cannot remove its control plane */
+    MATTER_REPLACED,  /* the cluster was restored on another host: this one's control plane is out of date */
+    MATTER_HEALTH,    /* the Node of this host, or what it stands on, is not well any more */
+    MATTER_FIREWALL,  /* keeps beacons out, and nobody is heard */
+    MATTER_APPS,      /* the first check of Services and DNS has not passed yet */
+    MATTER_DEMOTION,  /* a former master cannot remove its control plane */
+    MATTER_MANIFESTS, /* the user's manifests, or their pod network */
     MATTER_COUNT
 };
 const char *matter_word(enum matter matter); /* "two-clusters"; empty: none */

@@ -342,6 +342,7 @@ static const struct schema_field result_frame[] = {
     SCHEMA_LIST(step_result, findings, finding_count, .schema = &finding_schema),
     SCHEMA_FIELD(step_result, network, .max = STEP_NETWORK_NONE),
     SCHEMA_FIELD(step_result, floating),
+    SCHEMA_FIELD(step_result, manifests),
     SCHEMA_FIELD(step_result, reason.kind),
     SCHEMA_FIELD(step_result, reason.subject),
     SCHEMA_BLOB(step_result, blob, blob_bytes, STEP_BLOB_MAX),

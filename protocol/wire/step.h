@@ -236,6 +236,7 @@ struct step_result {
     size_t finding_count;      /* FIX, PREFLIGHT, VERIFY, HEALTH; also why another step refused to begin */
     enum step_network network; /* APPLY, PROVE, HEALTH, ADOPT; INSPECT: OTHER if a CNI file is there */
     bool floating;             /* INSPECT, HEALTH: the cluster has floating addresses */
+    bool manifests;            /* INSPECT: some are pending; MANIFESTS_APPLY: some were applied */
     /* KUBECONFIG: secret; IMAGES_*: JSON; RESTORE: a succession; HEALTH: the names of the manifests that have
      * hand edits. Owned by the result, freed and wiped by step_result_fini. */
     uint8_t *blob;

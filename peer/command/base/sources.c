@@ -7,6 +7,7 @@
 #include "peer/base/text.h"
 #include "peer/command/base/daemon.h"
 #include "peer/command/base/progress.h"
+#include "peer/config/config_value.h"
 #include "protocol/base/mem.h"
 
 static void show_progress(void *progress, const struct step_progress *p)
@@ -60,6 +61,39 @@ int sources_use_bundle(struct call *call, const char *file, struct err *err)
                    : sources_run_step(call, &(struct step){.kind = STEP_BUNDLE_UNPACK}, &staging, &res, err);
     config_use_bundle(cfg);
     return code;
+}
+
+int sources_take_manifests(struct call *call, struct err *err)
+{
+    cleanup_free char *cwd = getcwd(NULL, 0);
+
+    for (size_t i = 0, count = 0; i < call->own_count; i++) {
+        const char *path = call->own[i].value;
+
+        if (strcmp(call->own[i].name, "manifests") != 0)
+            continue;
+        if (!*path)
+            return err_set(err, KPEER_EINVAL, "--manifests has no value");
+        bool is_relative = cwd && *path != '/' && !strstr(path, "://") && strcmp(path, "none") != 0;
+        if (config_set_plain(&call->cfg, config_find_key("manifests"),
+                             is_relative ? TEXTF("%s/%s", cwd, path) : path, count++ > 0, err))
+            return err_wrap(err, "--manifests");
+    }
+    return 0;
+}
+
+int sources_stage_manifests(struct call *call, struct err *err)
+{
+    const struct executor_staging staging = {.force = command_flag(call, "manifests") != NULL};
+    cleanup_step struct step_result res = {0};
+
+    if (geteuid() != 0 && !call->cfg.dry_run)
+        return staging.force ? err_set(err, KPEER_EREFUSED, "--manifests needs root: use sudo") : 0;
+    if (sources_take_manifests(call, err))
+        return err->code;
+    if (!call->cfg.executor.manifest_count && !config_has_state(&call->cfg, EXECUTOR_MANIFESTS))
+        return 0;
+    return sources_run_step(call, &(struct step){.kind = STEP_MANIFESTS_STAGE}, &staging, &res, err);
 }
 
 int sources_follow_group(struct call *call, bool bundled, struct err *err)

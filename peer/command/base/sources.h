@@ -12,6 +12,12 @@ int sources_run_step(struct call *call, struct step *step, const struct executor
 /* Unpacks the bundle `file`, and updates call->cfg to use it. */
 int sources_use_bundle(struct call *call, const char *file, struct err *err);
 
+/* Puts the values of --manifests, if there are any, in the place of the setting in call->cfg. */
+int sources_take_manifests(struct call *call, struct err *err);
+
+/* Reads the manifests, and stores them for the agent. */
+int sources_stage_manifests(struct call *call, struct err *err);
+
 /* Records whether the group that has invited this host installs from a bundle, and updates call->cfg. */
 int sources_follow_group(struct call *call, bool bundled, struct err *err);
 

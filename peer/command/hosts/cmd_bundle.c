@@ -39,7 +39,8 @@ static int create_bundle(struct call *call, struct step_result *res, struct err 
 {
     char *arguments[COMMAND_BUNDLE_ARGS + 1] = {0};
     cleanup_free char *cwd = getcwd(NULL, 0);
-    int code = cwd ? 0 : err_errno(err, errno, "cannot find the current directory");
+    int code =
+        cwd ? sources_take_manifests(call, err) : err_errno(err, errno, "cannot find the current directory");
 
     for (int i = 0; i < call->arg_count && !code; i++) {
         const char *typed = call->args[i];

@@ -61,6 +61,8 @@ int cmd_up(struct call *call, struct err *err)
     code = check_flags(call, err);
     if (!code && command_flag(call, "bundle"))
         code = sources_use_bundle(call, command_flag(call, "bundle"), err);
+    if (!code)
+        code = sources_stage_manifests(call, err);
     if (code)
         return code;
     code = up_connect(&up, err);

@@ -62,6 +62,8 @@ static int end_agent(struct up *up, json_t *runs, const struct up_change *change
     progress_say(&up->progress, TINT_NONE, "restarting the agent with the changed settings: %s%s%s",
                  change->text, change->settings && change->key ? ", " : "",
                  change->key ? "the group key" : "");
+    if (change->manifests && !config_has_state(&up->call->cfg, EXECUTOR_MANIFESTS))
+        progress_say(&up->progress, TINT_WARN, "warning: " EXECUTOR_USE_KUBECTL);
     if (change->version)
         progress_say(
             &up->progress, TINT_NONE, "the installed Kubernetes stays until you run: sudo kpeer upgrade %s",

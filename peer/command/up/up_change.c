@@ -115,6 +115,7 @@ static void compare_setting(const struct config *now, const struct config_key *k
     } else if (moves || (mine ? !json_equal(mine, theirs) : !json_is_null(theirs))) {
         config_value_text(config_hide(key, mine), value, sizeof value);
         out->settings = true;
+        out->manifests |= in_cluster && *value && key->type == CONFIG_SOURCE_LIST;
         out->version |= in_cluster && *value && strcmp(key->key, "kubernetes") == 0;
         add_text(out->text, sizeof out->text, key->key, is_inherited ? "no longer set on this host" : value);
         if (is_fixed(key, in_cluster) && !out->kept[0]) {

@@ -14,6 +14,7 @@
  * process's environment, where the agent that is started next finds it. */
 struct up_change {
     bool settings, key; /* what changed */
+    bool manifests;     /* a member was given some */
     bool version;       /* a member asks for another Kubernetes, which only an upgrade installs */
     char text[400];     /* "expect 2, role worker" */
     char kept[300];     /* why it cannot be taken now, for a person; empty: it can */

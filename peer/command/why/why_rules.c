@@ -35,6 +35,7 @@ static const struct own_cause {
     {"moved", "", "", "address"},
     {"firewall", "", "", "firewall"},
     {"twin", "", "", "clone"},
+    {"manifests", "", "", "step"},
 };
 
 static const char *kind_of(const char *error, const char *step, const char *code)

@@ -5,7 +5,6 @@
 #include "peer/base/file.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
-#include "peer/executor/base/turn.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/packages/packages.h"
 #include "protocol/check/condition.h"
@@ -17,26 +16,6 @@
 #define ONLY_HTTP   "proto = \"=http,https\"\nproto-default = https\n"
 
 enum { STATUS_DIGITS = 3 };
-
-/* Holds the turn and the journal only to install, so that it usually waits for no other step. */
-static int install_missing(const struct exec_ctx *ctx, struct err *err)
-{
-    bool has_curl = exec_has_program(exec_tool(ctx, TOOL_CURL));
-    bool has_cas = files_exists(ctx, "/etc/ssl/certs/ca-certificates.crt") ||
-                   files_exists(ctx, "/etc/pki/ca-trust") || !ctx->cfg->packages.install;
-    struct exec_ctx own = *ctx;
-    cleanup_fd int turn = -1;
-
-    if (ctx->dry_run || (has_curl && has_cas))
-        return 0;
-    if (turn_take(&own, &turn, err) || journal_open(FILES_STATE(ctx, ""), &own.journal, err))
-        return err->code;
-    if (!has_cas) /* plain HTTP needs none, and curl reports it otherwise */
-        (void)packages_install_program(&own, "ca-certificates", &(struct err){0});
-    int code = has_curl ? 0 : packages_install_program(&own, "curl", err);
-    journal_close(own.journal);
-    return code;
-}
 
 /* JSON and curl's configuration quote printable text alike. The caller frees it. */
 static char *quote_text(const char *text)
@@ -68,7 +47,7 @@ static int request_url(struct exec_ctx *ctx, const char *key, const char *url, c
 
     if (ctx->dry_run || (ctx->cfg->staging && ctx->cfg->staging->dry_run))
         return 0;
-    if (ctx->cfg->staging && install_missing(ctx, err))
+    if (ctx->cfg->staging && packages_need_curl(ctx, err))
         return err->code;
     if (!quoted || !options || asprintf(&input, ONLY_HTTP "url = %s\n%s\n", quoted, options) < 0)
         return err_set(err, KPEER_ENOMEM, "out of memory");
@@ -167,7 +146,7 @@ int alert_step(struct exec_ctx *ctx, const struct step *step, struct step_result
 {
     const char *text = step->blob ? TEXTF("%.*s", (int)step->blob_bytes, (const char *)step->blob) : "";
     int code = step->kind == STEP_NODE_EVENTS    ? record_events(ctx, step, err)
-               : step->kind == STEP_CURL_INSTALL ? install_missing(ctx, err)
+               : step->kind == STEP_CURL_INSTALL ? packages_need_curl(ctx, err)
                : step->kind == STEP_NOTIFY
                    ? post_message(ctx, text, err)
                    : request_url(ctx, "notify.heartbeat", ctx->cfg->notify_heartbeat, "", err);

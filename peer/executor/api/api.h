@@ -131,6 +131,13 @@ int api_get_cluster_info(const char *endpoint, struct web_answer *out, struct er
 /* Applies YAML documents, with retries. kpeer's own need no validation, which downloads the API's schema. */
 int api_apply_manifest(struct exec_ctx *ctx, const char *yaml, bool validate, struct err *err);
 
+/* One attempt to apply the user's documents on the server's side. res->out names those that succeeded. The
+ * error quotes none of their values. KPEER_EREFUSED: waiting for other objects or the API will not help. */
+int api_apply_confidential(struct exec_ctx *ctx, const char *yaml, struct spawn_result *res, struct err *err);
+
+/* Writes the objects of a kustomization to `fd`. KPEER_ENOTFOUND: kubectl is not installed. */
+int api_kustomize(struct exec_ctx *ctx, const char *directory, int fd, struct err *err);
+
 /* One attempt to run `/pause -v` in the container "pause" of one of kpeer's pods. *out as with API_TEXT. */
 int api_exec_pause(struct exec_ctx *ctx, const char *pod, uint32_t timeout_ms, json_t **out, struct err *err);
 

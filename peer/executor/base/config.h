@@ -23,6 +23,12 @@
 #define EXECUTOR_SETTINGS  "settings"
 #define EXECUTOR_RECOVERED "recovered"
 
+/* Likewise: the user's manifests, until they are applied. */
+#define EXECUTOR_MANIFESTS     "manifests.json"
+#define EXECUTOR_MANIFESTS_MAX 16
+#define EXECUTOR_USE_KUBECTL                                                                                 \
+    "the manifests are not applied, because the cluster already exists: use kubectl apply --server-side"
+
 /* Starts the value of a setting whose file is in a Secret. */
 #define EXECUTOR_SECRET "secret"
 
@@ -156,6 +162,8 @@ struct executor_config {
     char probe_image[128]; /* image of the probe pods; empty: kube's default */
     char ignore[EXECUTOR_IGNORE_MAX][EXECUTOR_IGNORE_BYTES]; /* kubeadm preflight errors to ignore, by name */
     size_t ignore_count;
+    char manifests[EXECUTOR_MANIFESTS_MAX][EXECUTOR_PATH_BYTES]; /* absolute paths, HTTPS URLs or "none" */
+    size_t manifest_count;
     char labels[LABELS_MAX][LABEL_TEXT_BYTES]; /* of this host's Node: KEY=VALUE */
     size_t label_count;
     char taints[TAINTS_MAX][LABEL_TEXT_BYTES]; /* KEY[=VALUE]:EFFECT */

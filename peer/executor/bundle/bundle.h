@@ -9,8 +9,9 @@
 
 #include "peer/executor/base/context.h"
 
-#define BUNDLE_MANIFEST "kpeer-bundle.json"
-#define BUNDLE_FORMAT   1
+#define BUNDLE_MANIFEST       "kpeer-bundle.json"
+#define BUNDLE_FORMAT         1
+#define BUNDLE_WITH_MANIFESTS 2 /* An older kpeer refuses this format. */
 
 /* Writes staging->file, with staging->images. state_dir must be a temporary directory; nothing else on this
  * host changes. Answers the manifest without its checksums. */
@@ -23,6 +24,10 @@ step_function bundle_unpack;
 
 /* Checks staging->images, without network access. */
 int bundle_check_images(struct exec_ctx *ctx, struct err *err);
+
+/* Writes the user's manifests to STATE/manifests, and sets {name in the bundle: source} in `images`. With
+ * `manifest` NULL, it only checks them. */
+int bundle_add_manifests(struct exec_ctx *ctx, json_t *manifest, json_t *images, struct err *err);
 
 /* Saves all images in STATE/images, using the programs of the packages in STATE/packages. Sets "kubernetes"
  * in the manifest, and appends to its "images" and "warnings". */

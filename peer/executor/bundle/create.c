@@ -49,7 +49,7 @@ static int check_machine(const struct exec_ctx *ctx, struct err *err)
 
 static int write_manifest(const char *work, json_t *manifest, uint64_t *bytes, struct err *err)
 {
-    static const char *const directories[] = {"packages", "images"};
+    static const char *const directories[] = {"packages", "images", "manifests"};
     json_auto_t *checksums = json_object();
 
     for (size_t i = 0; i < COUNT_OF(directories); i++) {
@@ -73,9 +73,18 @@ static int write_manifest(const char *work, json_t *manifest, uint64_t *bytes, s
 /* The file gets its name only when it is complete. */
 static int write_archive(struct exec_ctx *ctx, const char *file, uint64_t bytes, struct err *err)
 {
-    const char *const argv[] = {
-        "",         "-chf",   "-", "--mode=u=rwX,go=rX", "-C", ctx->cfg->state_dir, BUNDLE_MANIFEST,
-        "packages", "images", NULL};
+    bool has_manifests = access(TEXTF("%s/manifests", ctx->cfg->state_dir), F_OK) == 0;
+    const char *const argv[] = {"",
+                                "-chf",
+                                "-",
+                                "--mode=u=rwX,go=rX",
+                                "-C",
+                                ctx->cfg->state_dir,
+                                BUNDLE_MANIFEST,
+                                "packages",
+                                "images",
+                                has_manifests ? "manifests" : NULL,
+                                NULL};
     char *partial = TEXTF("%s.XXXXXX", file);
 
     if (space_check(&(struct space_guard){dirname(TEXTF("%s", file)), SPARE_BYTES}, bytes, err))
@@ -83,7 +92,7 @@ static int write_archive(struct exec_ctx *ctx, const char *file, uint64_t bytes,
     cleanup_fd int fd = mkostemp(partial, O_CLOEXEC);
     if (fd < 0)
         return err_errno(err, errno, "cannot write %s", file);
-    (void)fchmod(fd, 0644); /* FAT has no modes */
+    (void)fchmod(fd, has_manifests ? 0600 : 0644); /* Manifests can hold Secrets. FAT has no modes. */
     exec_say(ctx, "bundle", -1, "writing %s", file);
     int code = exec_run(ctx, &(struct exec_run){.tool = TOOL_TAR, .argv = argv, .out_fd = fd, .quiet = true},
                         NULL, err);
@@ -104,7 +113,8 @@ int bundle_create(struct exec_ctx *ctx, const struct step *step, struct step_res
     if (!ctx->cfg->staging)
         return err_set(err, KPEER_EREFUSED, "only a command can create a bundle");
     const char *file = ctx->cfg->staging->file;
-    if (check_destination(ctx, file, err) || bundle_check_images(ctx, err) || check_machine(ctx, err))
+    if (check_destination(ctx, file, err) || bundle_check_images(ctx, err) ||
+        bundle_add_manifests(ctx, NULL, NULL, err) || check_machine(ctx, err))
         return err->code;
     bundled_platform(ctx, platform);
     json_auto_t *manifest = json_pack("{s:i, s:s, s:s, s:[], s:[]}", "format", BUNDLE_FORMAT, "kpeer",

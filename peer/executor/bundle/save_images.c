@@ -58,7 +58,7 @@ static int extract_programs(struct exec_ctx *ctx, struct err *err)
 {
     const char *work = ctx->cfg->state_dir, *root = TEXTF("%s/root", work);
     cleanup_list struct file_list debs =
-        file_list(TEXTF("%s/packages", work), "@(kubeadm|kubelet|containerd|containerd.io)_*");
+        file_list(TEXTF("%s/packages", work), "@(kubeadm|kubectl|kubelet|containerd|containerd.io)_*");
 
     for (size_t i = 0; i < debs.count; i++)
         if (exec_do(ctx, TOOL_DPKG_DEB, (const char *const[]){"", "-x", debs.of[i].path, root, NULL}, 0, err))
@@ -141,6 +141,8 @@ static int fetch_image(struct runtime *runtime, bool is_system, const char *from
     struct reference_sources sources;
 
     reference_sources(from, is_system ? cfg->mirror : NULL, &sources);
+    if (!sources.count) /* The name has a digest. */
+        mem_clip_text(sources.names[sources.count++], REFERENCE_BYTES, from);
     for (uint32_t round = 0;; round++) {
         for (size_t i = 0; i < sources.count; i++)
             if (runtime_pull(runtime, sources.names[i], IMAGE_MS, i ? &(struct err){0} : err) == 0)
@@ -256,6 +258,27 @@ static int save_user_images(struct runtime *runtime, json_t *manifest, struct er
     return code;
 }
 
+static int save_manifests(struct runtime *runtime, json_t *manifest, struct err *err)
+{
+    json_auto_t *images = json_object();
+    char name[REFERENCE_BYTES];
+    int code = bundle_add_manifests(runtime->ctx, manifest, images, err);
+
+    for (void *at = json_object_iter(images); at && !code; at = json_object_iter_next(images, at)) {
+        const char *digest = strchr(json_string_value(json_object_iter_value(at)), '@');
+        bool is_saved = false; /* It may be one of several in the user's archive. */
+
+        if (!expand_name(json_object_iter_key(at), name))
+            return err_set(err, KPEER_EINVAL, "invalid image name in the manifests: %s",
+                           json_object_iter_key(at));
+        for (size_t i = 0; i < json_array_size(json_object_get(manifest, "images")); i++)
+            is_saved |= yamljson_is(manifest, TEXTF("images.%zu", i), name);
+        const char *from = digest ? TEXTF("%.*s%s", (int)(strrchr(name, ':') - name), name, digest) : name;
+        code = is_saved ? 0 : save_image(runtime, false, from, name, manifest, err);
+    }
+    return code;
+}
+
 /* They come from this machine's mirrors, but get the default names: the hosts have no configuration. */
 static int save_system_images(struct runtime *runtime, struct executor_config *cfg, json_t *manifest,
                               struct err *err)
@@ -298,12 +321,15 @@ int bundle_save_images(struct exec_ctx *ctx, json_t *manifest, struct err *err)
     mem_clip_text(cfg.tools[TOOL_CTR], EXECUTOR_PATH_BYTES, TEXTF("%s/root/usr/bin/ctr", cfg.state_dir));
     mem_clip_text(cfg.tools[TOOL_KUBEADM], EXECUTOR_PATH_BYTES,
                   TEXTF("%s/root/usr/bin/kubeadm", cfg.state_dir));
+    mem_clip_text(cfg.tools[TOOL_KUBECTL], EXECUTOR_PATH_BYTES,
+                  TEXTF("%s/root/usr/bin/kubectl", cfg.state_dir));
     bool failed = file_make_dirs(TEXTF("%s/images", cfg.state_dir), 0700, err) ||
                   (runtime.hosts_dir &&
                    (file_make_dirs(runtime.hosts_dir, 0700, err) || write_hosts_files(&runtime, err))) ||
                   extract_programs(&own, err) || start_daemon(&runtime, &daemon, err) ||
                   save_user_images(&runtime, manifest, err) ||
-                  save_system_images(&runtime, &cfg, manifest, err);
+                  save_system_images(&runtime, &cfg, manifest, err) ||
+                  save_manifests(&runtime, manifest, err);
     if (daemon > 0) {
         kill(daemon, SIGKILL);
         waitpid(daemon, NULL, 0);

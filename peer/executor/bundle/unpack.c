@@ -53,7 +53,8 @@ static int check_compatible(struct exec_ctx *ctx, const json_t *manifest, struct
     const char *creator = yamljson_text(manifest, "kpeer"), *wanted = ctx->cfg->kubernetes_version;
     const json_t *warnings = json_object_get(manifest, "warnings");
 
-    if (json_integer_value(json_object_get(manifest, "format")) != BUNDLE_FORMAT) {
+    if (yamljson_number(manifest, "format") != BUNDLE_FORMAT &&
+        yamljson_number(manifest, "format") != BUNDLE_WITH_MANIFESTS) {
         err_set(err, KPEER_EVERSION, "%s has the newer format of kpeer %s", file, creator);
         return err_hint(err, "install that version of kpeer on this host");
     }
@@ -83,8 +84,8 @@ static const char *find_damaged(const json_t *manifest, const char *directory)
         const char *path = TEXTF("%s/%s", directory, name);
         struct stat st;
 
-        if (fnmatch("@(packages|images)/*", name, FNM_EXTMATCH | FNM_PATHNAME) != 0 || lstat(path, &st) ||
-            !S_ISREG(st.st_mode))
+        if (fnmatch("@(packages|images|manifests)/*", name, FNM_EXTMATCH | FNM_PATHNAME) != 0 ||
+            lstat(path, &st) || !S_ISREG(st.st_mode))
             return name;
         json_auto_t *found = bundle_checksum(path, &bytes, NULL);
         if (!json_equal(found, expected))

@@ -17,6 +17,8 @@
 #define DOCUMENTS_MAX 64
 #define DEPTH_MAX     40
 #define NODES_MAX     50000 /* counted after aliases are expanded */
+#define CRD_DEPTH_MAX 200
+#define CRD_NODES_MAX 2000000
 
 #define NBSP       "\xc2\xa0"
 #define NBSP_FOUND "invalid YAML: a no-break space (U+00A0); replace it with a space"
@@ -28,6 +30,8 @@ struct reader {
     json_t *tags;  /* {POSITION OF A SCALAR: whether its explicit tag is !!str} */
     bool is_typed; /* by a person, who may have pasted a no-break space */
     bool is_plain; /* aliases are refused, and "<<" is a key like any other */
+    bool is_manifest;
+    size_t skipped; /* lines of the file before this text */
     size_t nodes;
     char path[YAMLJSON_PATH_BYTES];
     struct err *err;
@@ -35,7 +39,8 @@ struct reader {
 
 static json_t *refuse_node(struct reader *r, const yaml_node_t *node, const char *reason, const char *what)
 {
-    err_set(r->err, KPEER_EINVAL, "%s:%zu: %s%.80s", r->name, node->start_mark.line + 1, reason, what);
+    err_set(r->err, KPEER_EINVAL, "%s:%zu: %s%.80s", r->name, r->skipped + node->start_mark.line + 1, reason,
+            what);
     return NULL;
 }
 
@@ -122,13 +127,13 @@ static json_t *convert_mapping(struct reader *r, const yaml_node_t *node, size_t
         const char *name = (const char *)key->data.scalar.value;
         if (has_stray_nbsp(r, key))
             return refuse_node(r, key, NBSP_FOUND, "");
-        if (json_object_get(object, name) && (r->is_typed || !r->is_plain))
+        if (json_object_get(object, name) && (r->is_typed || !r->is_plain) && !r->is_manifest)
             return refuse_node(r, key, "duplicate key ", name);
         snprintf(r->path + used, sizeof r->path - used, "%s%s", used ? "." : "", name);
         json_object_set_new(r->lines, r->path, json_integer((json_int_t)key->start_mark.line + 1));
         /* In an EnvVar, only valueFrom.*.optional is not a string. */
         bool is_text = text_is_one_of(name, texts) || (as_text && strcmp(name, "optional") != 0);
-        json_t *value = convert_node(r, p->value, depth + 1, is_text);
+        json_t *value = convert_node(r, p->value, depth + 1, is_text && !r->is_manifest);
         if (json_object_set_new(object, name, value) != 0)
             return NULL;
     }
@@ -143,7 +148,8 @@ static json_t *convert_mapping(struct reader *r, const yaml_node_t *node, size_t
 static json_t *convert_node(struct reader *r, int index, size_t depth, bool as_text)
 {
     const yaml_node_t *node = yaml_document_get_node(&r->document, index);
-    if (depth > DEPTH_MAX || ++r->nodes > NODES_MAX)
+    if (depth > (r->is_manifest ? CRD_DEPTH_MAX : DEPTH_MAX) ||
+        ++r->nodes > (r->is_manifest ? CRD_NODES_MAX : NODES_MAX))
         return refuse_node(r, node, "nested too deeply, or too many values", "");
     if (!json_object_get(r->lines, r->path))
         json_object_set_new(r->lines, r->path, json_integer((json_int_t)node->start_mark.line + 1));
@@ -164,8 +170,8 @@ static int refuse_syntax(const struct reader *r, const yaml_parser_t *p, const c
     for (size_t at = first; p->error != YAML_READER_ERROR && at <= line; at++)
         if (text_odd_blank(bytes, n, at))
             return err_set(r->err, KPEER_EINVAL, "%s:%zu: invalid YAML: %s; replace it with spaces", r->name,
-                           at, text_odd_blank(bytes, n, at));
-    err_set(r->err, KPEER_EINVAL, "%s:%zu: invalid YAML: %s", r->name, line,
+                           r->skipped + at, text_odd_blank(bytes, n, at));
+    err_set(r->err, KPEER_EINVAL, "%s:%zu: invalid YAML: %s", r->name, r->skipped + line,
             p->problem ? p->problem : "out of memory");
     return err_hint(r->err, "%s",
                     p->error == YAML_READER_ERROR ? "save the file as UTF-8"
@@ -269,6 +275,13 @@ int yamljson_load(const char *name, const char *bytes, size_t n, json_t **docume
                   struct err *err)
 {
     return load_documents((struct reader){.name = name}, bytes, n, documents, lines, err);
+}
+
+int yamljson_load_manifest(const char *name, size_t skipped, const char *bytes, size_t n, json_t **documents,
+                           struct err *err)
+{
+    return load_documents((struct reader){.name = name, .is_manifest = true, .skipped = skipped}, bytes, n,
+                          documents, NULL, err);
 }
 
 int yamljson_load_plain(const char *bytes, size_t n, json_t **documents, json_t **lines, struct err *err)

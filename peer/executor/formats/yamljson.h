@@ -18,6 +18,11 @@
 int yamljson_load(const char *name, const char *bytes, size_t n, json_t **documents, json_t **lines,
                   struct err *err);
 
+/* The same for a part of a user's manifest that follows `skipped` lines. As for kubectl, it can be large and
+ * have duplicate keys. */
+int yamljson_load_manifest(const char *name, size_t skipped, const char *bytes, size_t n, json_t **documents,
+                           struct err *err);
+
 /* The same for a text that may come from another host. It is bounded before anything is built, and aliases
  * are refused, so that a small file cannot become a large one: KPEER_ELIMIT. Without `lines`, the last of
  * duplicate keys counts, as for kubectl and the kubelet. */

@@ -89,6 +89,9 @@ int packages_install_certificates(struct apt_folder *apt, struct err *err);
 int packages_check_program(const struct exec_ctx *ctx, const char *name, struct err *err);
 int packages_install_program(struct exec_ctx *ctx, const char *name, struct err *err);
 
+/* Installs curl and the public CAs if they are missing. The step must not be exclusive. */
+int packages_need_curl(const struct exec_ctx *ctx, struct err *err);
+
 /* Downloads every package that kpeer may install on a bare host, with all dependencies, into the new
  * directory `to`. Works in the state directory, and changes nothing else. */
 int packages_download(struct exec_ctx *ctx, const char *to, struct err *err);

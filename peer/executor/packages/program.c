@@ -1,4 +1,7 @@
 /* Installs a single package on demand. */
+#include "peer/base/file.h"
+#include "peer/executor/base/files.h"
+#include "peer/executor/base/turn.h"
 #include "peer/executor/packages/distribution.h"
 #include "peer/executor/packages/packages.h"
 #include "peer/executor/packages/repair.h"
@@ -41,6 +44,26 @@ int packages_install_program(struct exec_ctx *ctx, const char *name, struct err 
     if (code == KPEER_ENOTFOUND && in_epel && distribution_read(ctx).family == DISTRIBUTION_RHEL)
         return err_hint(err, "enable EPEL on that host (`sudo dnf install epel-release`), then try again");
     return err_hint(err, INSTALL_HINT, name);
+}
+
+/* Holds the turn and the journal only to install, so that it usually waits for no other step. */
+int packages_need_curl(const struct exec_ctx *ctx, struct err *err)
+{
+    bool has_curl = exec_has_program(exec_tool(ctx, TOOL_CURL));
+    bool has_cas = files_exists(ctx, "/etc/ssl/certs/ca-certificates.crt") ||
+                   files_exists(ctx, "/etc/pki/ca-trust") || !ctx->cfg->packages.install;
+    struct exec_ctx own = *ctx;
+    cleanup_fd int turn = -1;
+
+    if (ctx->dry_run || (has_curl && has_cas))
+        return 0;
+    if (turn_take(&own, &turn, err) || journal_open(FILES_STATE(ctx, ""), &own.journal, err))
+        return err->code;
+    if (!has_cas) /* plain HTTP needs none, and curl reports it otherwise */
+        (void)packages_install_program(&own, "ca-certificates", &(struct err){0});
+    int code = has_curl ? 0 : packages_install_program(&own, "curl", err);
+    journal_close(own.journal);
+    return code;
 }
 
 /* RHEL 10's cloud images lack the package. Without a version, dnf would install it for a newer kernel. */

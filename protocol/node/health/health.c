@@ -351,7 +351,7 @@ static void judge_findings(struct node *n, const struct step_result *r)
         return;
     }
     forget_fault(n);
-    n->health->passed |= probed;
+    n->health->passed |= probed && !network_find_promise(n);
 }
 
 /* ---- looking and mending ---- */
@@ -555,6 +555,7 @@ void health_retry(struct node *n)
     struct health *h = n->health;
     work_retry(n);
     upkeep_retry(n);
+    manifests_retry(n);
     if (health_is_lost(h)) {
         h->asked = true;
         h->repair_asked = n->cfg.fix && can_mend(h);

@@ -84,6 +84,15 @@ void images_kubeconfig(struct node *n, const uint8_t *bytes, size_t size);
 /* The member whose images this host is loading; NULL: none. */
 const struct peer_id *images_source(const struct node *n);
 
+/* ---- manifests.c. The user's manifests for a new cluster. */
+
+extern const struct part part_manifests;
+void manifests_note(struct node *n, const struct step_result *r); /* of a main step */
+void manifests_retry(struct node *n);                             /* `kpeer up` has read the files again */
+/* Starts the step, with the admin kubeconfig if the master has sent it. */
+void manifests_run(struct node *n, const uint8_t *kubeconfig, size_t size);
+void manifests_show(const struct node *n, struct node_status *out);
+
 /* ---- verify.c. A test pod for whoever asks for one. */
 
 extern const struct part part_verify;

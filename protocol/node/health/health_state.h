@@ -95,6 +95,15 @@ struct upkeep {
     char kept[STEP_DETAIL_BYTES]; /* of etcd's data, that this host needs no more; empty: nothing */
 };
 
+struct manifests {
+    bool is_pending, is_canceled;
+    uint32_t step, failures;
+    uint64_t retry_ms, ended_ms;
+    uint64_t network_ms; /* Until then, the applied objects may still bring a pod network. */
+    int code;
+    char text[ERR_TEXT_BYTES]; /* the step's progress, its error, or why it has applied nothing */
+};
+
 struct images {
     uint32_t step;
     bool due;

@@ -34,6 +34,8 @@ void status_own_error(const struct node *n, const struct rpc_reply *upgrade, str
     masters_show_errors(n, out);
     work_show_address_errors(n, out);
     succeed_show_error(n, out);
+    if (!n->health->passed) /* A rejected object can be why there is no pod network. */
+        manifests_show(n, out);
     if (!health_spares_node(n))
         show_health(n, out);
     upkeep_show_error(n, out);
@@ -42,6 +44,7 @@ void status_own_error(const struct node *n, const struct rpc_reply *upgrade, str
     backup_show_error(n, out);
     show_health(n, out); /* a fault of Services or DNS comes last, so that it hides no other */
     show_damage(n, out);
+    manifests_show(n, out);
 }
 
 void health_show(const struct node *n, struct node_status *out)
@@ -50,6 +53,12 @@ void health_show(const struct node *n, struct node_status *out)
     out->disk = n->disk->usage;
     if (h->asked || h->is_deferred)
         status_waiting(out, MATTER_HEALTH, "this host to become healthy again: %s", h->error);
+    else if (work_is_member(n) && n->manifests->is_pending && !n->manifests->code)
+        status_waiting(out, MATTER_MANIFESTS, "the %s",
+                       n->manifests->text[0] ? n->manifests->text : "manifests to be applied");
+    else if (health_is_pending(n) && network_find_promise(n))
+        status_waiting(out, MATTER_MANIFESTS, "the pod network from the manifests of %s",
+                       network_find_promise(n)->profile.name);
     else if (work_is_ready(n) && health_is_pending(n) && !health_is_lost(h))
         status_waiting(out, MATTER_APPS, "Services and DNS to work on this host%s%s", h->error[0] ? ": " : "",
                        h->error);
@@ -57,7 +66,11 @@ void health_show(const struct node *n, struct node_status *out)
 
 void health_update_phase(struct node *n)
 {
-    work_update_phase(n, health_is_lost(n->health), n->health->asked || health_is_pending(n));
+    const struct manifests *m = n->manifests;
+
+    /* A rejected object does not fail a host whose Node works. */
+    work_update_phase(n, health_is_lost(n->health) || (m->code && !n->health->passed),
+                      n->health->asked || health_is_pending(n) || (m->is_pending && !m->code));
 }
 
 void health_check_now(struct node *n)

@@ -8,6 +8,12 @@ static bool is_able(const struct node *n)
     return !n->cfg.dry_run && !n->stopped && !n->evicted && work_is_member(n);
 }
 
+/* Another pod network may need a loaded image, and the health check reports none before that network runs. */
+static bool awaits_network(const struct node *n)
+{
+    return is_able(n) && !work_is_ready(n) && network_is_other(n);
+}
+
 static void run_sync(struct node *n, const uint8_t *kubeconfig, size_t size)
 {
     struct step s = work_step(n, STEP_IMAGES_SYNC);
@@ -41,7 +47,7 @@ void images_note(struct node *n, const struct step_result *r)
 {
     struct images *im = n->images;
 
-    if (im->step)
+    if (im->step || awaits_network(n))
         return;
     if (r->health.images != STEP_IMAGES_DUE)
         im->retry_ms = im->attempts = 0;
@@ -60,10 +66,11 @@ static void images_tick(struct node *n)
 {
     struct images *im = n->images;
 
+    im->due |= !im->step && n->now_ms >= im->retry_ms && awaits_network(n);
     if (!im->step && !im->due)
         return;
     bool may_run = is_able(n) && !health_is_disturbed(n);
-    if (!im->step && may_run && work_is_ready(n)) {
+    if (!im->step && may_run && (work_is_ready(n) || awaits_network(n))) {
         run_sync(n, NULL, 0);
     } else if (im->step && !may_run && !im->canceled) {
         im->canceled = im->due = true;

@@ -103,6 +103,12 @@ bool network_listens(const struct node *n);
 /* This host's Node has joined, and has no pod network yet. */
 bool network_is_awaited(const struct node *n);
 
+/* Tells the members whether this host's manifests may still bring a pod network. */
+void network_promise(struct node *n, bool is_promised);
+
+/* Returns a member that has promised the pod network which this host awaits, or NULL. */
+const struct member *network_find_promise(const struct node *n);
+
 enum network_support { NETWORK_SUPPORTED, NETWORK_UNANSWERED, NETWORK_TOO_OLD };
 
 /* Whether a member's kpeer can work in this cluster. */

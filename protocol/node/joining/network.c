@@ -9,17 +9,18 @@
 #define ANSWER_MS  10000 /* after a member was discovered */
 #define FIELDS_MAX 32    /* a newer kpeer may send more */
 
-enum stated { STATED_NOTHING, STATED_DEFAULT, STATED_OTHER };
+enum stated { STATED_NOTHING = 0, STATED_DEFAULT = 1, STATED_OTHER = 2, STATED_PROMISE = 4 };
 
-static enum stated stated_by(const struct node *n, const struct peer_id *id)
+static unsigned stated_by(const struct node *n, const struct peer_id *id)
 {
     const struct gossip_item *item = gossip_find(&n->further.gossip, id, STATEMENT_NETWORK, NULL);
     struct pack_reader r;
 
     if (!item || pack_open(&r, item->payload, item->payload_bytes, PACK_DEPTH_MAX, NULL) != 0)
         return STATED_NOTHING;
-    pack_array(&r, 1, FIELDS_MAX);
-    return pack_bool(&r) && !pack_bad(&r) ? STATED_OTHER : STATED_DEFAULT;
+    size_t fields = pack_array(&r, 1, FIELDS_MAX);
+    unsigned stated = pack_bool(&r) && !pack_bad(&r) ? STATED_OTHER : STATED_DEFAULT;
+    return fields > 1 && pack_bool(&r) ? stated | STATED_PROMISE : stated;
 }
 
 static bool has_anybody_stated_other(const struct node *n)
@@ -28,7 +29,7 @@ static bool has_anybody_stated_other(const struct node *n)
         const struct gossip_item *item = &n->further.gossip.item[i];
         const struct member *m = item->kind == STATEMENT_NETWORK ? node_member(n, &item->owner) : NULL;
 
-        if (m && !m->self && node_lives(m) && stated_by(n, &m->id) == STATED_OTHER)
+        if (m && !m->self && node_lives(m) && stated_by(n, &m->id) & STATED_OTHER)
             return true;
     }
     return false;
@@ -45,7 +46,7 @@ bool network_is_other(const struct node *n)
         return true;
     if (n->network->seen == STEP_NETWORK_FLANNEL)
         return false;
-    return n->committed ? stated_by(n, &n->acting.id) == STATED_OTHER : has_anybody_stated_other(n);
+    return n->committed ? (stated_by(n, &n->acting.id) & STATED_OTHER) != 0 : has_anybody_stated_other(n);
 }
 
 void network_note(struct node *n, const struct step_result *r)
@@ -67,6 +68,19 @@ bool network_is_awaited(const struct node *n)
     const struct work *w = n->work;
 
     return w->proved && !n->cfg.dry_run && strcmp(w->pod_address, w->proven_address) == 0;
+}
+
+void network_promise(struct node *n, bool is_promised)
+{
+    n->network->is_promised = is_promised;
+}
+
+const struct member *network_find_promise(const struct node *n)
+{
+    for (size_t i = 0; network_is_awaited(n) && i < n->member_count; i++)
+        if (n->member[i]->state != STATE_LEFT && stated_by(n, &n->member[i]->id) & STATED_PROMISE)
+            return n->member[i];
+    return NULL;
 }
 
 enum network_support network_support_of(const struct node *n, const struct member *m)
@@ -105,17 +119,19 @@ bool network_check(const struct node *n, struct check_fault *fault)
 static void publish_network(struct node *n)
 {
     bool other = n->cfg.cni_none || has_seen_other(n);
-    enum stated before = stated_by(n, &n->me->id);
+    bool promises = n->network->is_promised && network_is_other(n);
+    unsigned before = stated_by(n, &n->me->id);
     uint8_t payload[8];
     struct pack_writer w;
 
-    if (before == (other ? STATED_OTHER : STATED_DEFAULT) ||
+    if (before == ((other ? STATED_OTHER : STATED_DEFAULT) | (promises ? STATED_PROMISE : 0U)) ||
         (!other && n->work->joined[0] && n->network->seen == STEP_NETWORK_UNKNOWN) ||
         (!other && before == STATED_NOTHING && !has_anybody_stated_other(n)))
         return;
     pack_writer_into(&w, payload, sizeof payload);
-    pack_put_array(&w, 1);
+    pack_put_array(&w, 2);
     pack_put_bool(&w, other);
+    pack_put_bool(&w, promises);
     if (pack_writer_end(&w, NULL) == 0)
         further_state(n, STATEMENT_NETWORK, NULL, payload, w.used);
 }

@@ -11,7 +11,7 @@ static const char *const matter_words[MATTER_COUNT] = {
     "",        "step",   "check",        "hosts",   "settling", "decided",  "deadlock",     "quorum",
     "address", "master", "ticket",       "probe",   "evicted",  "former",   "two-clusters", "moved",
     "full",    "twin",   "certificates", "upgrade", "backup",   "replaced", "health",       "firewall",
-    "apps",    "master",
+    "apps",    "master", "manifests",
 };
 
 const char *matter_word(enum matter matter)

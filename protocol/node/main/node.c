@@ -26,7 +26,8 @@ static const struct part *const parts[] = {
     &part_alive,           /* who is there: all else goes by that */
     &part_masters,         /* who acts for the cluster */
     &part_settings,        /* the cluster's settings */
-    &part_network,         /* whether its pod network is Flannel */
+    &part_manifests,       /* the user's manifests, which can bring a pod network */
+    &part_network,         /* whether the pod network is Flannel */
     &part_forming,         /* who founds it */
     &part_work,            /* what this host does next; it may have been elected just now */
     &part_serve,           /* tickets, proofs and removals, for others */

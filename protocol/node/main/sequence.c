@@ -35,6 +35,7 @@ static void sequence_result(struct node *n, const struct running *run, const str
 {
     if (run->kind == STEP_FIX || run->kind == STEP_PREFLIGHT)
         recheck_note(n, r);
+    manifests_note(n, r);
     if (!work_result(n, run, r))
         return;
     if (run->kind == STEP_RESET)

@@ -43,7 +43,7 @@ static struct rpc_reply check_health(const struct node *n)
     struct node_status now = {.error = ""};
     operation_show_errors(n, &now);
     bool of_apps = now.wrong == MATTER_HEALTH && health_spares_node(n); /* an upgrade may fix it */
-    if (now.error[0] && now.wrong != MATTER_UPGRADE && !of_apps)
+    if (now.error[0] && now.wrong != MATTER_UPGRADE && now.wrong != MATTER_MANIFESTS && !of_apps)
         return rpc_done(KPEER_EPREFLIGHT, now.error, now.hint);
     if (!work_is_ready(n) || work_leaving(n))
         return rpc_done(KPEER_ESTATE, "it is not ready", "on that host: `sudo kpeer why`");

@@ -1,0 +1,221 @@
+/* How the user's manifests are read, applied and bundled. The errors are those of kubectl and
+ * Kubernetes 1.33. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "peer/base/file.h"
+#include "peer/executor/api/api.h"
+#include "peer/executor/bundle/bundle.h"
+#include "peer/executor/formats/yamljson.h"
+#include "peer/executor/manifests/manifests.h"
+#include "tests/unit/fake_api.h"
+#include "tests/unit/temp_root.h"
+
+#define STEP_MS            60000
+#define OBJECT(kind, name) "apiVersion: v1\nkind: " kind "\nmetadata: {name: " name "}\n"
+#define HEX                "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+#define CREATED(year)      "{\"metadata\": {\"creationTimestamp\": \"" year "-01-01T00:00:00Z\"}}"
+
+static struct executor_config cfg;
+static struct exec_ctx ctx;
+static struct step_result result;
+static struct err err;
+
+static void put_text(const char *path, const char *text)
+{
+    put_file(path, text, S_IRWXU);
+}
+
+static void assert_has(const char *text, const char *part)
+{
+    if (!strstr(text, part))
+        fail_msg("\"%s\" is not in \"%s\"", part, text);
+}
+
+static int setup(void **state)
+{
+    open_root();
+    fake_api_open();
+    cfg = (struct executor_config){.manifest_count = 1};
+    mem_copy_text(cfg.root, sizeof cfg.root, root);
+    mem_copy_text(cfg.state_dir, sizeof cfg.state_dir, root);
+    mem_copy_text(cfg.manifests[0], EXECUTOR_PATH_BYTES, in_root("/site"));
+    mem_copy_text(cfg.tools[TOOL_KUBECTL], EXECUTOR_PATH_BYTES, in_root("/standin-kubectl"));
+    ctx = (struct exec_ctx){.cfg = &cfg, .deadline_ms = clock_ms() + STEP_MS};
+    put_text("/nodes", "{\"items\": []}");
+    put_text("/kube-system", CREATED("2100"));
+    return 0;
+}
+
+static void test_files_as_people_save_them(void **state)
+{
+    static const char utf16[] =
+        "\xff\xfe{\0a\0p\0i\0V\0e\0r\0s\0i\0o\0n\0:\0 \0v\0,\0k\0i\0n\0d\0:\0 \0K\0,\0"
+        "m\0e\0t\0a\0d\0a\0t\0a\0:\0 \0{\0n\0a\0m\0e\0:\0 \0e\0}\0}\0";
+    json_auto_t *objects = json_array();
+
+    put_text("/site/1.yaml", "\xef\xbb\xbf---\r\n# empty\r\n---\r\n" OBJECT(
+                                 "K", "a") "x: 1\nx: 0o7\n--- # b\n" OBJECT("K", "b"));
+    put_text("/site/2/deep.YML", "kind: List\nitems: [{apiVersion: v1, kind: K, metadata: {name: c}}]");
+    put_text("/site/3.json",
+             "{\n\t\"apiVersion\": \"\\ud83d\\ude00\", \"kind\": \"K\", \"metadata\": {\"name\": \"d\"}}");
+    assert_int_equal(
+        file_put(in_root("/site/4.yaml"), utf16, sizeof utf16 - 1, S_IRWXU, (uid_t)-1, (gid_t)-1, &err), 0);
+    put_text("/site/.git/x.yaml", "[");
+    put_text("/site/1.yaml~", "[");
+    assert_int_equal(manifests_read(&ctx, cfg.manifests[0], false, objects, &err), 0);
+    assert_int_equal(json_array_size(objects), 5);
+    for (int i = 0; i < 5; i++)
+        assert_int_equal(*yamljson_text(objects, TEXTF("%d.name", i)), 'a' + i);
+    assert_has(yamljson_text(objects, "0.text"), "x: 1\nx: 0o7\n");
+    assert_has(yamljson_text(objects, "1.where"), "/site/1.yaml:10");
+}
+
+static void test_mistakes_name_file_and_line(void **state)
+{
+    static const char *const cases[][3] = {
+        {"/site/a.yaml", OBJECT("K", "a") "---\na: b\n c: d\n", "/site/a.yaml:6: invalid YAML"},
+        {"/site/a.yaml", OBJECT("K", "a") "---\nreplicas: 2\n", "/site/a.yaml:5: not a Kubernetes object"},
+        {"/site/a.yaml", "\n---\nname: {{ .Values.name }}\n", "/site/a.yaml:3: a key must be text"},
+        {"/site/a.yaml", "", "/site has no Kubernetes objects"},
+        {"/site/kustomization.yaml", "resources: [b.yaml]", "/site/b.yaml"},
+        {"/site/kustomization.yaml", "resources: [.]", "include each other"},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        put_text(cases[i][0], cases[i][1]);
+        assert_int_not_equal(manifests_stage(&ctx, NULL, &result, &err), 0);
+        assert_has(err.text, cases[i][2]);
+        assert_int_not_equal(access(MANIFESTS_PENDING(&ctx), F_OK), 0);
+    }
+    put_text("/executor/adopted", ""); /* A disaster recovery does not read them. */
+    assert_true(manifests_stage(&ctx, NULL, &result, &err) == 0 && !result.manifests);
+}
+
+static void test_errors_quote_no_value(void **state)
+{
+    static const struct {
+        int code;
+        const char *error, *kept;
+    } cases[] = {
+        {KPEER_EREFUSED,
+         "Error from server: failed to create typed patch object (default/a; /v1, Kind=Secret): .stringData: "
+         "expected map, got &{hunter2}",
+         ".stringData: expected map"},
+        {KPEER_EREFUSED,
+         "Error from server: failed to convert new object (default/a; /v1, Kind=Secret) to proper version: "
+         "unable to convert unstructured object to /v1, Kind=Secret: error decoding from json: illegal "
+         "base64 data at input byte 7",
+         "illegal base64"},
+        {KPEER_EREFUSED,
+         "The Secret \"a\" is invalid: \n* metadata.labels: Invalid value: \"x\\\" hunter2\": a valid label "
+         "must be",
+         "Invalid value: ***: a valid label"},
+        {KPEER_EREFUSED,
+         "The Deployment \"a\" is invalid: spec.template.metadata.labels: Invalid value: "
+         "map[string]string{\"a\":\"hunter2\"}: `selector` does not match template `labels`",
+         "does not match"},
+        {KPEER_EREFUSED,
+         "error: error parsing STDIN: error converting YAML to JSON: yaml: cannot decode !!str `hunter2` as "
+         "a !!int",
+         "cannot decode"},
+        {KPEER_EIO, "Error from server (NotFound): namespaces \"a\" not found", "namespaces \"a\" not found"},
+        {KPEER_EIO,
+         "error: resource mapping not found for name: \"a\" namespace: \"\" from \"STDIN\": no matches for "
+         "kind \"K\" in version \"v1\"\nensure CRDs are installed first",
+         "kind \"K\" in version \"v1\""},
+        {KPEER_EIO,
+         "Error from server (InternalError): Internal error occurred: failed calling webhook \"a.x.io\": "
+         "failed to call webhook: Post \"https://s.default.svc:443/?timeout=10s\": service \"s\" not found",
+         "a.x.io"},
+    };
+
+    put_text("/standin-kubectl", "#!/bin/sh\ncat $0.error >&2; exit 1");
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        cleanup_result struct spawn_result res = {0};
+
+        put_text("/standin-kubectl.error", cases[i].error);
+        assert_int_equal(api_apply_confidential(&ctx, OBJECT("K", "a") "x: hunter2", &res, &err),
+                         cases[i].code);
+        assert_has(err.text, cases[i].kept);
+        assert_null(strstr(err.text, "hunter2"));
+    }
+}
+
+/* The stand-in rejects the object "bad", and keeps all of its input. */
+static int apply_site(void)
+{
+    put_text("/standin-kubectl.input", "");
+    put_text("/standin-kubectl",
+             "#!/bin/sh\ntee -a $0.input >$0.last; ! grep -q good $0.last || echo k.example.com/good\n"
+             "! grep -q bad $0.last || { echo 'The K \"bad\" is invalid: ' >&2; exit 1; }");
+    result = (struct step_result){0};
+    (void)unlink(MANIFESTS_PENDING(&ctx));
+    assert_int_equal(manifests_stage(&ctx, NULL, &result, &err), 0);
+    return manifests_apply(&ctx, &(struct step){0}, &result, &err);
+}
+
+static void test_an_applied_object_is_not_applied_again(void **state)
+{
+    put_text("/site/a.yaml", OBJECT("K", "good") "---\n" OBJECT("K", "bad"));
+    assert_int_equal(apply_site(), KPEER_EIO);
+    assert_has(err.text, TEXTF("K bad in %s/site/a.yaml:5 is not applied", root));
+    put_text("/kpeer-manifests", strchr(strchr(get_file("/PATCH"), '\n'), '{'));
+
+    put_text("/site/a.yaml", "# A new first line.\n---\n" OBJECT("K", "good") "---\n" OBJECT(
+                                 "K", "fixed") "---\n" OBJECT("Namespace", "n"));
+    assert_int_equal(apply_site(), 0);
+    assert_string_equal(get_file("/standin-kubectl.input"),
+                        "---\n" OBJECT("Namespace", "n") "---\n" OBJECT("K", "fixed"));
+    assert_int_not_equal(access(MANIFESTS_PENDING(&ctx), F_OK), 0);
+}
+
+static void test_a_running_cluster_gets_nothing(void **state)
+{
+    put_text("/site/a.yaml", OBJECT("K", "good"));
+    put_text("/kube-system", CREATED("2001"));
+    assert_int_equal(apply_site(), 0);
+    assert_has(result.text, "use kubectl");
+    assert_string_equal(get_file("/standin-kubectl.input"), "");
+
+    ctx.other_network = true; /* No Node is Ready, so the cluster still waits for its network. */
+    assert_true(apply_site() == 0 && result.manifests);
+    put_text("/kpeer-manifests", "{\"data\": {\"done\": \"\"}}");
+    assert_int_equal(apply_site(), 0);
+    assert_string_equal(get_file("/standin-kubectl.input"), "");
+}
+
+static void test_a_bundle_has_the_images_of_all_pod_templates(void **state)
+{
+    json_auto_t *images = json_object(), *manifest = json_pack("{s:[]}", "warnings");
+
+    put_text("/site/a.yaml",
+             OBJECT("CronJob", "a") "spec: {jobs: [{initContainers: [{image: 'r:5000/a@sha256:" HEX "'}],\n"
+                                    "  containers: [{image: 'b:1@sha256:" HEX
+                                    "'}, {image: c}]}], image: other}");
+    assert_int_equal(bundle_add_manifests(&ctx, manifest, images, &err), 0);
+    assert_int_equal(json_object_size(images), 3);
+    assert_non_null(json_object_get(images, "r:5000/a:sha256-" HEX));
+    assert_has(get_file("/manifests/manifests.yaml"), "'b:1-sha256-" HEX "'");
+    assert_has(yamljson_text(manifest, "warnings.0"), "c needs imagePullPolicy");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_files_as_people_save_them, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_mistakes_name_file_and_line, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_errors_quote_no_value, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_an_applied_object_is_not_applied_again, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_running_cluster_gets_nothing, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_bundle_has_the_images_of_all_pod_templates, setup,
+                                        remove_root),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
