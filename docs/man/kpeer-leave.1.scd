@@ -13,7 +13,8 @@ kpeer-leave - remove this host from the cluster and undo kpeer's changes
 Removes this host from the cluster and the group. It needs root. The steps are:
 
 . The master drains and deletes the Node. As with any drain, data in _emptyDir_ volumes is lost.
-. Kubernetes is reset on this host, and Flannel's interfaces, rules and files are removed.
+. Kubernetes is reset on this host, and Flannel's interfaces, rules and files are removed. Another pod network's
+  files stay; reboot to remove its interfaces.
 . kpeer reverts what it replaced, installed or set. Anything that a user has changed since is kept and listed.
 . The host notifies the group and deletes its identity and election state. The agent stops, its unit is disabled, and
   the unit files that *kpeer up* wrote are removed.

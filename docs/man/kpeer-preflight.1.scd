@@ -149,7 +149,7 @@ Checks with an automatic fix:
 	A proxy that is set only for the shell, apt or Docker causes a warning.
 *cni*
 	No other pod network's file precedes Flannel's in _/etc/cni/net.d_. Such files are moved away; *kpeer leave* restores
-	them.
+	them. After leaving a cluster with another pod network, all checks assume that network until the next *kpeer up*.
 *node-name*
 	A host that has joined has the same name as its Node. kpeer restores only a name that it assigned.
 *kubelet-enabled*

@@ -13,6 +13,11 @@ void inspect_init(struct inspect *in, struct call *call)
 
 /* ---- this host ---- */
 
+bool inspect_has_left_other_network(const struct config *cfg)
+{
+    return config_has_state(cfg, "executor/former-network") && !config_has_state(cfg, "agent/identity");
+}
+
 static void on_progress(void *ctx, const struct step_progress *p)
 {
     struct inspect *in = ctx;
@@ -30,7 +35,8 @@ static void on_progress(void *ctx, const struct step_progress *p)
 int inspect_run(struct inspect *in, enum step_kind kind, enum step_role role, struct step_result *res,
                 struct err *err)
 {
-    struct step step = {.kind = kind, .role = role};
+    struct step step = {
+        .kind = kind, .role = role, .other_network = inspect_has_left_other_network(&in->call->cfg)};
     const struct local_options options = {.watch = on_progress, .ctx = in};
     int code;
 

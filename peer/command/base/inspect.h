@@ -21,6 +21,10 @@ struct inspect {
 
 void inspect_init(struct inspect *in, struct call *call);
 
+/* Whether this host has left a cluster with the user's pod network, and has not run `up` since. The checks
+ * then assume such a cluster, because no group is there to ask. */
+bool inspect_has_left_other_network(const struct config *cfg);
+
 /* Runs a step on this host, as local_run. */
 int inspect_run(struct inspect *in, enum step_kind kind, enum step_role role, struct step_result *res,
                 struct err *err);

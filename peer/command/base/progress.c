@@ -87,6 +87,10 @@ static const struct form rehearsed[] = {
     {"step-finished", "%n is simulated[: %x][ (%t)]", NULL, TINT_NONE},
 };
 
+/* With `cni: none`, this event also comes before a pod network runs. Only its text shows that. */
+static const struct form without_network = {"node-ready", "Node[ %n] has joined[: %x][ (%t)]", "%x",
+                                            TINT_NONE};
+
 long long progress_now_ms(void)
 {
     return (long long)clock_ms();
@@ -165,6 +169,8 @@ static const struct form *form_of(const json_t *event)
     for (size_t i = 0; i < COUNT_OF(rehearsed) && json_is_true(json_object_get(event, "rehearsal")); i++)
         if (strcmp(rehearsed[i].event, word) == 0)
             return &rehearsed[i];
+    if (strcmp(without_network.event, word) == 0 && strstr(writer_text(event, "text"), "no pod network"))
+        return &without_network;
     for (size_t i = 0; i < COUNT_OF(forms); i++)
         if (strcmp(forms[i].event, word) == 0)
             return &forms[i];

@@ -111,6 +111,8 @@ static int show_report(struct preflight *f, const json_t *answer, struct err *er
     fprintf(call->out.to, "\n%s%s is %seligible to be a %s%s\n", writer_tint_on(&call->out, tint),
             writer_text(answer, "host"), fit ? "" : "not ", writer_text(answer, "role"),
             writer_tint_off(&call->out, tint));
+    if (inspect_has_left_other_network(&call->cfg))
+        fputs("  this assumes the pod network of the cluster that this host has left\n", call->out.to);
     if (can_mend(checks) && !command_flag(call, "fix"))
         fprintf(call->out.to, "  try: sudo kpeer preflight --fix%s\n", folders_flags());
     if (json_is_object(group))

@@ -7,6 +7,7 @@
 #include "peer/command/base/awaited.h"
 #include "peer/command/base/command.h"
 #include "peer/command/base/daemon.h"
+#include "peer/command/base/inspect.h"
 #include "peer/command/base/progress.h"
 #include "peer/command/manage/leave_alone.h"
 #include "peer/command/manage/leave_check.h"
@@ -138,6 +139,10 @@ static void tell_what_stays(struct leaving *l, const struct call *call)
     for (size_t i = 0; i < l->kubeconfigs.count; i++)
         progress_say(&l->progress, TINT_NONE, "keeping this kubeconfig of the cluster: %s",
                      l->kubeconfigs.file[i].path);
+    if (inspect_has_left_other_network(&call->cfg)) {
+        progress_say(&l->progress, TINT_NONE, "keeping your pod network's files: /etc/cni/net.d");
+        progress_advise(&l->progress, "  ", "to remove its interfaces, routes and rules: `sudo reboot`");
+    }
 }
 
 static void tell_left(struct leaving *l)

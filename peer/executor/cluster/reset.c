@@ -376,6 +376,12 @@ int kube_reset(struct exec_ctx *ctx, const struct step *step, struct step_result
     if (step->role != STEP_ROLE_MASTER || !original_has_etcd_address(ctx))
         remove_file(ctx, KUBE_ADMIN);
     directories_detach_pods(ctx);
+    /* To remove a pod, Cilium's plugin needs its agent, and Calico's needs the API server. Both run on the
+     * host's network, and kubeadm removes pods in any order. */
+    if (!cni_of(ctx)->managed) {
+        (void)exec_systemctl(ctx, "stop", "kubelet", NULL);
+        sandboxes_remove_networked(ctx);
+    }
     unsigned placeholders = leftovers_protect(ctx);
     int rc = run_kubeadm_reset(ctx, etcd_is_ours, err);
     if (rc != 0) {
@@ -404,6 +410,6 @@ int kube_reset(struct exec_ctx *ctx, const struct step *step, struct step_result
     (void)unlink(SALVAGE_LIST(ctx));
     rc = check_clean(ctx, etcd_is_ours, err);
     if (rc == 0)
-        cni_remember(ctx, true); /* the next cluster may be another one */
+        cni_forget(ctx);
     return rc == 0 ? exec_sync(ctx, err) : rc;
 }

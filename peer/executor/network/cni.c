@@ -116,6 +116,13 @@ void cni_remember(const struct exec_ctx *ctx, bool is_builtin)
     drop_placeholder(ctx);
 }
 
+void cni_forget(const struct exec_ctx *ctx)
+{
+    const char *former = FILES_STATE(ctx, "former-network");
+    if (ctx->cfg->state_dir[0] && rename(FILES_STATE(ctx, NOTE), former) != 0)
+        (void)unlink(former);
+}
+
 bool cni_is_network_pod(const json_t *pod)
 {
     const json_t *spec = json_object_get(pod, "spec"), *volumes = json_object_get(spec, "volumes");

@@ -90,6 +90,9 @@ enum step_network cni_identify(struct exec_ctx *ctx, const json_t *pods);
 /* For later steps and later agents. */
 void cni_remember(const struct exec_ctx *ctx, bool is_builtin);
 
+/* After a reset, the next cluster may have another network. Only the commands read what it was. */
+void cni_forget(const struct exec_ctx *ctx);
+
 /* ---- the plugin in use ---- */
 
 /* Before kubeadm init or join. */

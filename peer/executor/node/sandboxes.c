@@ -7,10 +7,11 @@
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 
-#define CALL_MS 20000
-#define IDS_MAX 256
-#define ID_MIN  12
-#define ID_MAX  64
+#define CALL_MS  20000
+#define BATCH_MS 65000
+#define IDS_MAX  256
+#define ID_MIN   12
+#define ID_MAX   64
 
 static bool next_id(const char **listing, char id[static ID_MAX + 1])
 {
@@ -87,6 +88,35 @@ void sandboxes_recreate(struct exec_ctx *ctx, const char *space, const char *nam
     }
 }
 
+static bool is_networked(const json_t *sandbox)
+{
+    return yamljson_is(sandbox, "status.linux.namespaces.options.network", "POD"); /* else NODE */
+}
+
+/* crictl removes its arguments in parallel. Stopping and removing each call the CNI plugin, and Cilium's
+ * plugin waits 20 s for an agent that has crashed. */
+void sandboxes_remove_networked(struct exec_ctx *ctx)
+{
+    enum { FIRST_ID = 6 };
+    cleanup_result struct spawn_result res = {0};
+    const char *listing = list_ids(ctx, "", &res);
+    const char *argv[FIRST_ID + IDS_MAX + 1] = {
+        "crictl", "--timeout=30s", "--runtime-endpoint", kubeadm_cri_socket(ctx), "rmp", "-f"};
+    char ids[IDS_MAX][ID_MAX + 1];
+    struct err err = {0};
+    size_t count = 0;
+
+    while (count < IDS_MAX && next_id(&listing, ids[count])) {
+        json_auto_t *sandbox = sandbox_inspect(ctx, ids[count]);
+        if (!is_networked(sandbox))
+            continue;
+        argv[FIRST_ID + count] = ids[count];
+        count++;
+    }
+    if (count && exec_do(ctx, TOOL_CRICTL, argv, BATCH_MS, &err) != 0)
+        exec_say(ctx, NULL, -1, "%s", err.text);
+}
+
 /* Stopping a sandbox kills its containers at once. If only its pause process exits, the kubelet stops them,
  * with their hooks and grace periods. */
 static void restart_gracefully(struct exec_ctx *ctx, const char *id)
@@ -102,8 +132,7 @@ static void restart_gracefully(struct exec_ctx *ctx, const char *id)
 static void restart_if_networked(struct exec_ctx *ctx, const char *id, const json_t *kept)
 {
     json_auto_t *sandbox = sandbox_inspect(ctx, id);
-    if (strcmp(yamljson_text(sandbox, "status.state"), "SANDBOX_READY") != 0 ||
-        strcmp(yamljson_text(sandbox, "status.linux.namespaces.options.network"), "POD") != 0) /* else NODE */
+    if (strcmp(yamljson_text(sandbox, "status.state"), "SANDBOX_READY") != 0 || !is_networked(sandbox))
         return;
     if (yamljson_find(kept, "metadata.uid", yamljson_text(sandbox, "status.metadata.uid")))
         exec_say(ctx, NULL, -1,

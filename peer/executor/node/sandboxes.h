@@ -32,4 +32,7 @@ void sandboxes_restart_networked(struct exec_ctx *ctx, const json_t *kept);
 void sandbox_remove(struct exec_ctx *ctx, const char *id);
 void sandboxes_recreate(struct exec_ctx *ctx, const char *space, const char *name);
 
+/* Removes all pods that do not share the host's network. The caller has stopped the kubelet. */
+void sandboxes_remove_networked(struct exec_ctx *ctx);
+
 #endif

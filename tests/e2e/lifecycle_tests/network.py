@@ -3,7 +3,8 @@
 import json
 
 from harness import standin_network as network
-from harness.lab import wait_until
+from harness.lab import Host, wait_until
+from harness.run import Trial
 
 from .upgrade import (CONFIG, IMAGES, NEXT, NEXT_MINOR, OWN, UP_SECONDS, UPGRADE_SECONDS, VERSIONS, assert_upgraded,
                       master_of, offer, offer_images, pause_image)
@@ -39,6 +40,16 @@ def assert_no_flannel(host):
     assert "flannel" not in found and "cni0" not in found, found
 
 
+def leave(host: Host, *flags: str) -> float:
+    """The plugin must never miss its agent."""
+    host.put(network.WAITS, "")
+    done = host.kpeer("leave", *flags, seconds=300).expect(0, "sudo reboot")
+    assert not host.get(network.WAITS), host.get(network.WAITS)
+    assert not host.sh("ctr -n k8s.io containers ls -q").expect(0).out
+    network.assert_untouched(host)
+    return done.seconds
+
+
 def upgrade_verify_and_leave(trial, lab):
     master = master_of(lab)
     worker = next(host for host in lab.hosts if host is not master)
@@ -52,8 +63,7 @@ def upgrade_verify_and_leave(trial, lab):
     verified = worker.kpeer("verify", seconds=300).expect(0, "the pod network has assigned 10.244.1[12].")
     trial.note(f"upgrade {done.seconds:.0f} s, verify {verified.seconds:.0f} s")
     assert not [event for event in worker.events() if event.get("step") == "repair"], worker.events()
-    worker.kpeer("leave", seconds=300).expect(0)
-    network.assert_untouched(worker)
+    leave(worker)
     assert worker.name not in master.kubectl("get", "nodes").expect(0).out
     master.kpeer("status").expect(0)
 
@@ -78,6 +88,18 @@ def test_cni_none(trial):
         agent.wait().expect(0)
         assert_no_flannel(host)
     upgrade_verify_and_leave(trial, lab)
+
+
+def test_pods_are_removed_before_the_networks_agent(trial: Trial) -> None:
+    host, = trial.full(1).hosts
+    agent = network.start_agent(host)
+    up(host, "--cni", "none", "--expect", "1", "--interface", "eth1").expect(0, NO_NETWORK)
+    network.install(host, pause_image(OWN))
+    agent.wait().expect(0)
+    up(host).expect(0, "ready: ")
+    assert daemonsets(host) == {"kube-proxy", "kpeer-probe", "standin-network"}
+    assert "kpeer/network-policy" not in host.kubectl("get", "nodes", "--show-labels").expect(0).out
+    trial.note(f"leave {leave(host, '--force'):.0f} s")
 
 
 def replace_kube_proxy(master):

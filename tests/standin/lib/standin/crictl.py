@@ -293,8 +293,9 @@ def command(name, argv):
         containers.stop(words[1])
     elif words[:1] == ["ps"]:
         host.say("CONTAINER ID        IMAGE               CREATED             STATE")
-    elif words[:1] == ["rmp"] and len(words) == 2:
-        remove_pod(words[1])
+    elif words[:1] == ["rmp"] and len(words) >= 2:
+        for word in words[1:]:
+            remove_pod(word)
     elif words[:1] == ["stopp"] and len(words) == 2:
         stop_pod(words[1])
     elif words[:1] == ["inspectp"] and len(words) == 2:

@@ -124,10 +124,29 @@ static void test_a_pipe_gets_each_long_wait_once(void **state)
     free(text);
 }
 
+static void test_a_node_without_a_pod_network_is_not_called_ready(void **state)
+{
+    const char *verified = "verified: identity and address; no pod network is installed yet";
+    json_auto_t *event = json_pack("{s:s,s:s}", "event", "node-ready", "text", verified);
+    char *text = NULL, line[200];
+    size_t n = 0;
+    struct writer out = {.to = open_memstream(&text, &n)};
+    struct progress p;
+
+    progress_init(&p, &out);
+    progress_milestone(&p, event, NULL);
+    fclose(out.to);
+    assert_string_equal(text, TEXTF("%s\n", verified));
+    free(text);
+    progress_event_text(event, line, sizeof line);
+    assert_null(strstr(line, "ready"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_long_names),
+        cmocka_unit_test(test_a_node_without_a_pod_network_is_not_called_ready),
         cmocka_unit_test(test_a_pipe_gets_each_long_wait_once),
         cmocka_unit_test(test_a_pipe_gets_few_rates_and_a_dry_run_says_would),
         cmocka_unit_test(test_output_of_other_programs_is_not_progress),

@@ -618,6 +618,29 @@ static void test_reset_takes_tables_of_nftables(void **state)
 
 #define STEP_TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+/* The sandbox aaa… is the network's agent. */
+static void test_reset_removes_pods_before_the_networks_agent(void **state)
+{
+    assert_int_equal(mkdir(in_root("/run/crio"), 0755), 0);
+    put_file("/run/crio/crio.sock", "", 0600);
+    put_tool(TOOL_SYSTEMCTL, "/systemctl", "#!/bin/sh\necho \"$*\" >> \"${0%/*}/calls\"\n");
+    put_tool(TOOL_CTR, "/ctr", "#!/bin/sh\n");
+    put_tool(TOOL_CRICTL, "/crictl",
+             "#!/bin/sh\n"
+             "form='{\"status\":{\"linux\":{\"namespaces\":{\"options\":{\"network\":\"%s\"}}}}}'\n"
+             "case $* in\n"
+             "*' pods '*) echo bbbbbbbbbbbb aaaaaaaaaaaa cccccccccccc ;;\n"
+             "*'inspectp a'*) printf $form NODE ;;\n"
+             "*inspectp*) printf $form POD ;;\n"
+             "*) all=$*; echo \"${all#*.sock }\" >> \"${0%/*}/calls\" ;;\n"
+             "esac\n");
+    ctx.other_network = true;
+    assert_int_equal(journal_begin(ctx.journal, STEP_JOIN, NULL, &err), 0);
+    assert_int_equal(kube_reset(&ctx, &step, &result, &err), 0);
+    assert_non_null(
+        strstr(get_file("/calls"), "stop kubelet\nrmp -f bbbbbbbbbbbb cccccccccccc\nkubeadm reset"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -627,6 +650,7 @@ int main(void)
         STEP_TEST(test_a_dry_run_masks_the_users_secrets),
         STEP_TEST(test_prepare_leaves_services_alone),
         STEP_TEST(test_ca),
+        STEP_TEST(test_reset_removes_pods_before_the_networks_agent),
         STEP_TEST(test_reset_of_a_ca_alone),
         STEP_TEST(test_reset_spares_anothers_etcd),
         STEP_TEST(test_reset_keeps_files_of_packages_and_users),
