@@ -114,8 +114,8 @@ def test_mistakes_and_a_power_cut(trial: Trial) -> None:
     assert "manifests" in [each["name"] for each in host.status()["conditions"]]
     host.kpeer("why").expect(1, cause)
     host.kpeer("report", "/root/report.tar.gz", seconds=300).expect(0)
-    told = host.sh("tar -xOf /root/report.tar.gz; journalctl -u kpeer; kpeer events --since 1h").expect(0, cause)
-    assert PASSWORD not in told.text
+    told = host.sh("tar -xOf /root/report.tar.gz; journalctl -u kpeer").expect(0, cause)
+    assert PASSWORD not in told.text + str(host.events())
     host.kubectl("delete", "deployment", "web").expect(0)
 
     host.put(f"{SITE}/secret.yaml", SECRET % f"'{PASSWORD}'")

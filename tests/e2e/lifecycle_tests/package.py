@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from harness import debian
 from harness.lab import Host, Lab
 from harness.package import make
-from harness.released import BEFORE_REPAIR, released
+from harness.released import WITH_REPAIR, released
 from harness.run import Trial
 from soak import checks, script
 from soak.life import PACKAGES, SECONDS, Life
@@ -20,7 +20,7 @@ class PackagedLife(Life):
     bare_release = "bookworm"  # the packages are built on it
 
     def form(self, program: pathlib.Path, is_bare: bool) -> None:
-        self.package = released(BEFORE_REPAIR, "kpeer.deb")
+        self.package = released(WITH_REPAIR, "kpeer.deb")
         super().form(program, is_bare=True)
 
     def install(self, host: Host) -> None:
