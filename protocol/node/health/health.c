@@ -10,14 +10,11 @@
 #include "protocol/check/probe.h"
 #include "protocol/node/health/health_state.h"
 
-#define SURE_LOOKS     2
-#define ASKED_LOOKS    6
 #define AGAIN_TIMES    16 /* sooner, while something is wrong: so many looks in the usual time */
 #define LASTING_TIMES  4  /* … or so many, once a fault of Services or DNS is reported */
 #define STARTING_TIMES 15 /* usual times for Services and DNS to start, on a slow host … */
 #define FAILING_TIMES  6  /* … or where a pod fails: it may only have started before what it needs */
 #define ETCD_TIMES     2  /* … or where etcd has logged an error */
-#define DEFERRED_TIMES 4  /* usual times for which a deferred fault is no error */
 #define RESTARTS_MAX   3  /* of outdated pods, without an hour's pause */
 #define CLOCK_SET_MS   1000
 #define REPAIR_MS      30000 /* after a repair that did not help; doubles … */
@@ -43,13 +40,6 @@ static uint64_t soon_ms(const struct node *n)
 }
 
 /* ---- what is wrong ---- */
-
-/* Once is no proof: services restart. After a repair that the user asked for, they get some time. */
-bool health_is_lost(const struct health *h)
-{
-    return h->check[0] && !h->tolerated && !h->is_deferred &&
-           h->seen >= (h->asked ? ASKED_LOOKS : SURE_LOOKS);
-}
 
 bool health_is_pending(const struct node *n)
 {
@@ -98,15 +88,6 @@ static uint64_t tolerance_ms(const struct node *n)
     return is_pod || (!h->passed && h->of_proven) ? usual_ms / 2 : 0;
 }
 
-/* Operations restart services and pods, but they damage no files. */
-static bool follows_operation(const struct node *n, const char *check, uint64_t since_ms)
-{
-    const struct probe *row = probe_find(check);
-    return since_ms < n->health->settled_ms &&
-           n->now_ms < since_ms + (uint64_t)DEFERRED_TIMES * n->cfg.health_ms &&
-           (row->has_repair || row->flags & PROBE_DAMAGE) && !(row->flags & ROOT_FILES);
-}
-
 /* Hosts restart their pods in the order of their IDs. Each first waits for the others' reports, and does not
  * wait for ever for a host whose restart has not helped. */
 static bool has_turn(struct node *n)
@@ -151,7 +132,7 @@ static void note_fault(struct node *n, const struct finding *f, const char *caus
     bool expects_cure = (h->needs_turn || h->is_deferred) &&
                         n->now_ms < h->since_ms + (uint64_t)DEFERRED_TIMES * n->cfg.health_ms;
     h->is_deferred = !told && !h->asked && h->seen >= SURE_LOOKS && (!h->tolerated || h->needs_turn) &&
-                     (expects_cure || follows_operation(n, h->check, h->since_ms));
+                     (expects_cure || health_follows_operation(n, h->check, h->since_ms));
     if (!health_is_lost(h) || (told && same))
         return;
     h->asked = false;
@@ -234,14 +215,6 @@ static bool is_master_changing(const struct node *n)
     return false;
 }
 
-static bool has_working_peer(const struct node *n)
-{
-    for (const EACH_MEMBER(m, n))
-        if (!m->self && m->state == STATE_ALIVE && node_in_cluster(n, m) && health_node_works(n, m))
-            return true;
-    return false;
-}
-
 /* Whether a finding is this host's to tell. Without the master no API server answers, which is told of the
  * master; and a network that never had a name server needs none. */
 static bool counts_here(const struct node *n, const struct finding *f)
@@ -253,73 +226,12 @@ static bool counts_here(const struct node *n, const struct finding *f)
     if (probe_is(f->check, PROBE_NAME_SERVER))
         return n->health->named;
     if (probe_is(f->check, PROBE_POD_TRAFFIC))
-        return has_working_peer(n);
+        return health_has_working_peer(n);
     if (!probe_is(f->check, PROBE_API) || node_is_master(n))
         return true;
     const struct member *master = node_member(n, &n->acting.id);
     return master && master->state == STATE_ALIVE && health_node_works(n, master) &&
            (health_is_lost(n->health) || !is_master_changing(n));
-}
-
-/* Pods of a site that is offline need no outside names. */
-static bool is_warning(const struct node *n, const struct finding *f)
-{
-    return f->level == FINDING_WARN && probe_find(f->check)->flags & (PROBE_APPS | PROBE_HEALTH) &&
-           (!probe_is(f->check, PROBE_POD_TRAFFIC) || has_working_peer(n)) &&
-           (n->health->named ||
-            !(probe_is(f->check, PROBE_OUTSIDE_NAME) || probe_is(f->check, PROBE_NAME_SERVER)));
-}
-
-static bool is_damage(const struct node *n, const struct finding *f)
-{
-    (void)n;
-    return f->level == FINDING_RED && probe_find(f->check)->flags & PROBE_DAMAGE;
-}
-
-/* A finding is confirmed by a later check, once it has lasted for `lasts_ms`. True: one awaits that. */
-static bool note_findings(const struct node *n, const struct step_result *r, struct health_warnings *list,
-                          bool (*is_wanted)(const struct node *, const struct finding *), uint64_t lasts_ms)
-{
-    struct health_warnings found = {.count = 0};
-    bool is_new = false;
-    for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
-        struct health_warning each = {r->findings[i], false, n->now_ms};
-        if (!is_wanted(n, &each.finding) || found.count == HEALTH_WARNINGS_MAX)
-            continue;
-        for (const struct health_warning *old = list->item; old < list->item + list->count; old++)
-            if (strcmp(old->finding.check, each.finding.check) == 0) {
-                each.since_ms = old->since_ms;
-                each.confirmed = old->confirmed || (n->now_ms >= old->since_ms + lasts_ms &&
-                                                    !follows_operation(n, old->finding.check, old->since_ms));
-            }
-        found.item[found.count++] = each;
-        is_new |= !each.confirmed;
-    }
-    *list = found;
-    return is_new;
-}
-
-static bool was_unchecked(const struct health_warnings *list)
-{
-    return list->count && probe_is(list->item[list->count - 1].finding.check, PROBE_UNCHECKED);
-}
-
-/* A fault makes the check skip probes, so it ends no warning. Damage without a fault gets some time: a write
- * may be slow, or a user may be replacing a component. True: a new finding awaits confirmation. */
-static bool note_warnings(struct node *n, const struct step_result *r)
-{
-    struct health *h = n->health;
-    if (h->damage.count && h->check[0] && h->seen < SURE_LOOKS)
-        return false; /* the new fault may hide the damage, and is not reported yet */
-    bool is_new = note_findings(n, r, &h->damage, is_damage, health_is_lost(h) ? 0 : n->cfg.health_ms / 2);
-    for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++) {
-        const struct finding *f = &r->findings[i];
-        if (f->level == FINDING_RED && !is_damage(n, f) && !probe_is(f->check, PROBE_NAME_SERVER)) {
-            h->warnings.count -= was_unchecked(&h->warnings);
-            return is_new;
-        }
-    }
-    return note_findings(n, r, &h->warnings, is_warning, 0) || is_new;
 }
 
 /* The result's text and hint are the cause of its first red finding, unless that is the name server. */
@@ -483,19 +395,6 @@ static void health_tick(struct node *n)
         run_step(n, STEP_HEALTH);
 }
 
-/* A check that cannot run does not hold this host back, and it ends no fault or warning. */
-static void note_unchecked(struct health *h, const char *why)
-{
-    struct health_warnings *list = &h->warnings;
-    bool repeats = was_unchecked(list);
-    list->count += !repeats && list->count < HEALTH_WARNINGS_MAX;
-    list->item[list->count - 1] = (struct health_warning){
-        probe_finding(PROBE_UNCHECKED, FINDING_WARN, TEXTF("the health check cannot run: %s", why), NULL),
-        repeats, 0};
-    h->passed |= h->of_proven;
-    h->is_deferred &= !repeats;
-}
-
 static void health_result(struct node *n, const struct running *run, const struct step_result *r)
 {
     struct health *h = n->health;
@@ -507,7 +406,7 @@ static void health_result(struct node *n, const struct running *run, const struc
         h->certify_ms = n->now_ms + pause_ms(h->certified++);
     }
     if (run->kind == STEP_HEALTH && r->code && r->code != KPEER_ECANCELED)
-        note_unchecked(h, r->text);
+        warnings_note_unchecked(h, r->text);
     if (!is_watched(n) || run->kind != STEP_HEALTH || r->code || health_is_disturbed(n)) {
         h->look_ms = soon_ms(n);
         return;
@@ -525,7 +424,7 @@ static void health_result(struct node *n, const struct running *run, const struc
     h->needs_turn = r->health.needs_turn && n->cfg.fix && h->restarts < RESTARTS_MAX;
     judge_findings(n, r);
     h->judged_ms = h->began_ms;
-    bool has_new_warning = note_warnings(n, r);
+    bool has_new_warning = warnings_note(n, r);
     disk_note(n, &r->health.disk);
     images_note(n, r);
     publish_fault(n);
@@ -574,23 +473,6 @@ static uint64_t health_wake(struct node *n)
     return is_watched(n) && !n->health->step && n->health->look_ms ? n->health->look_ms : UINT64_MAX;
 }
 
-/* ---- what is shown ---- */
-
-static void list_conditions(const struct node *n, struct conditions *list)
-{
-    if (network_is_awaited(n))
-        conditions_add(list, HOST_CONDITION("pod-network", CONDITION_HEALTH, SEVERITY_WARNING),
-                       PROBE_INSTALL_NETWORK, PROBE_NO_NETWORK);
-    for (size_t i = 0; i < n->health->warnings.count; i++) {
-        const struct finding *f = &n->health->warnings.item[i].finding;
-        enum severity severity = probe_find(f->check)->flags & PROBE_NOTE ? SEVERITY_INFO : SEVERITY_WARNING;
-        if (n->health->warnings.item[i].confirmed)
-            conditions_add(list, HOST_CONDITION(f->check, CONDITION_HEALTH, severity), f->next, "%s",
-                           f->detail);
-    }
-    disk_list_warning(list, n->disk->usage.warning);
-}
-
 static void follow_settings(struct node *n, const char *keys)
 {
     (void)keys;
@@ -600,7 +482,7 @@ static void follow_settings(struct node *n, const char *keys)
 }
 
 const struct part part_health = {.settings_changed = follow_settings,
-                                 .conditions = list_conditions,
+                                 .conditions = warnings_list,
                                  .tick = health_tick,
                                  .wake = health_wake,
                                  .result = health_result,

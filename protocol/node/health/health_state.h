@@ -95,6 +95,18 @@ struct upkeep {
     char kept[STEP_DETAIL_BYTES]; /* of etcd's data, that this host needs no more; empty: nothing */
 };
 
+/* ---- warnings.c ---- */
+
+#define SURE_LOOKS     2
+#define DEFERRED_TIMES 4 /* usual times for which a deferred fault is no error */
+#define ASKED_LOOKS    6
+
+bool health_follows_operation(const struct node *n, const char *check, uint64_t since_ms);
+bool health_has_working_peer(const struct node *n);
+bool warnings_note(struct node *n, const struct step_result *r);
+void warnings_note_unchecked(struct health *h, const char *why);
+void warnings_list(const struct node *n, struct conditions *list);
+
 struct manifests {
     bool is_pending, is_canceled;
     uint32_t step, failures;
