@@ -149,13 +149,15 @@ For global flags, see *kpeer*(1).
 # MANIFESTS
 
 A directory contributes its _.yaml_, _.yml_ and _.json_ files and its subdirectories, except hidden ones. A directory
-with a _kustomization.yaml_ is built by *kubectl kustomize*. A file can have 64 MiB, and a path no comma.
+with a _kustomization.yaml_ is built by *kubectl kustomize*. Name an overlay, not the directory that also has its
+base. A file can have 64 MiB, and cannot be a pipe. A path or URL can have 255 characters, and no comma.
 
 *kpeer up* checks the files before it changes the host, and keeps a copy until they are applied. On a host without curl
 or kubectl, a URL is downloaded and a kustomization is built only after the host has joined.
 
 The host applies them with kubectl's server-side apply, and overrides conflicts. It must be allowed the admin kubeconfig
-(_roles.console_). Namespaces and CRDs come first, and webhooks last. An object without a namespace goes into _default_.
+(_roles.console_); any other host skips the setting _manifests_, so that all hosts can have the same configuration.
+Namespaces and CRDs come first, and webhooks last. An object without a namespace goes into _default_.
 Helm's hooks are ordinary objects. Errors omit the objects' values, and the messages of admission policies.
 
 A rejected object is the condition _manifests_, and so is one that has waited for others for four minutes. The agent

@@ -129,6 +129,8 @@ static json_t *convert_mapping(struct reader *r, const yaml_node_t *node, size_t
             return refuse_node(r, key, NBSP_FOUND, "");
         if (json_object_get(object, name) && (r->is_typed || !r->is_plain) && !r->is_manifest)
             return refuse_node(r, key, "duplicate key ", name);
+        if (r->is_manifest && !depth && strcmp(name, "metadata") == 0 && json_object_get(object, name))
+            return refuse_node(r, key, "a line with --- is missing before this object", "");
         snprintf(r->path + used, sizeof r->path - used, "%s%s", used ? "." : "", name);
         json_object_set_new(r->lines, r->path, json_integer((json_int_t)key->start_mark.line + 1));
         /* In an EnvVar, only valueFrom.*.optional is not a string. */

@@ -2,10 +2,9 @@
  * Applies the pending manifests. A Secret in the cluster has a key for the hash of each applied object, so
  * that no retry, and no other host with the same files, undoes what the user has changed since.
  */
-#include <fnmatch.h>
+#include <ctype.h>
 
 #include "peer/base/file.h"
-#include "peer/base/location.h"
 #include "peer/executor/api/api.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/kube/parse.h"
@@ -13,15 +12,17 @@
 #include "peer/executor/manifests/manifests.h"
 #include "peer/executor/packages/packages.h"
 
-#define NAME    "kpeer-manifests"
-#define SECRETS API_SYSTEM "/secrets"
-#define DONE    "done"
+#define NAME            "kpeer-manifests"
+#define SECRETS         API_SYSTEM "/secrets"
+#define DONE            "done"
+#define NAME_OF(object) TEXTF("%s/%s", yamljson_text(object, "kind"), yamljson_text(object, "name"))
 
-enum { PAUSE_MS = 5000, WAIT_MS = 240000, RANKS = 3 };
+enum { PAUSE_MS = 5000, WAIT_MS = 240000, RANKS = 3, SAMPLES = 3 };
 
 static int record_keys(struct exec_ctx *ctx, json_t *keys, struct err *err)
 {
-    json_auto_t *secret = json_pack("{s:{s:s}, s:o}", "metadata", "name", NAME, "data", keys);
+    json_auto_t *secret = json_pack("{s:s, s:s, s:{s:s}, s:o}", "apiVersion", "v1", "kind", "Secret",
+                                    "metadata", "name", NAME, "data", keys);
 
     return api_create(ctx, API_OPTIONAL, SECRETS, secret, err)
                ? err->code
@@ -78,25 +79,23 @@ static int check_new(struct exec_ctx *ctx, time_t since, bool *is_new, struct er
     return 0;
 }
 
-/* kubectl prints KIND[.GROUP]/NAME without the namespace, so all namesakes in the batch must be there. */
-static bool is_printed(json_t *batch, const json_t *object, const char *output)
+/* Adds to the count of KIND[.GROUP]/NAME, whatever its group and case, and returns the sum. */
+static json_int_t count_name(json_t *counts, const char *name, int more)
 {
-    const char *kind = yamljson_text(object, "kind"), *name = yamljson_text(object, "name");
-    const char *pattern = TEXTF("%s?(.*)/%s", kind, name);
-    int missing = 0;
+    char *key = TEXTF("%.*s%s", (int)strcspn(name, "./"), name, strchrnul(name, '/'));
 
-    for (void *at = json_object_iter(batch); at; at = json_object_iter_next(batch, at))
-        missing += yamljson_is(json_object_iter_value(at), "name", name) &&
-                   yamljson_is(json_object_iter_value(at), "kind", kind);
-    for (struct text_lines l = {.rest = output}; text_next_line(&l);)
-        missing -= fnmatch(pattern, l.line, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
-    return missing == 0;
+    for (char *c = key; *c; c++)
+        *c = (char)tolower((unsigned char)*c);
+    json_int_t sum = json_integer_value(json_object_get(counts, key)) + more;
+    json_object_set_new(counts, key, json_integer(sum));
+    return sum;
 }
 
-/* Applies and releases `objects`. Those that succeed are recorded, and removed from `left`. */
-static int apply_batch(struct exec_ctx *ctx, json_t *objects, json_t *left, struct err *err)
+/* Applies and releases `objects`. Those that succeed are recorded, and removed from `left`. kubectl prints no
+ * namespaces, so where only some objects of one name succeed, they all become `unsure`. */
+static int apply_batch(struct exec_ctx *ctx, json_t *objects, json_t *left, json_t *unsure, struct err *err)
 {
-    json_auto_t *batch = objects, *keys = json_object();
+    json_auto_t *batch = objects, *keys = json_object(), *sent = json_object(), *printed = json_object();
     cleanup_result struct spawn_result res = {0};
     cleanup_text char *yaml = NULL;
     size_t n = 0;
@@ -105,13 +104,21 @@ static int apply_batch(struct exec_ctx *ctx, json_t *objects, json_t *left, stru
     for (void *at = json_object_iter(batch); f && at; at = json_object_iter_next(batch, at)) {
         const char *text = yamljson_text(json_object_iter_value(at), "text");
         (void)fprintf(f, MANIFESTS_DOCUMENT(text));
+        count_name(sent, NAME_OF(json_object_iter_value(at)), 1);
     }
     if (!f || fclose(f))
         return err_set(err, KPEER_ENOMEM, "out of memory");
     int code = api_apply_confidential(ctx, yaml, &res, err);
-    for (void *at = json_object_iter(batch); at; at = json_object_iter_next(batch, at))
-        if (!code || is_printed(batch, json_object_iter_value(at), res.out))
-            json_object_set_new(keys, json_object_iter_key(at), json_string(""));
+    for (struct text_lines l = {.rest = res.out}; text_next_line(&l);)
+        count_name(printed, l.line, 1);
+    for (void *at = json_object_iter(batch); at; at = json_object_iter_next(batch, at)) {
+        const char *name = NAME_OF(json_object_iter_value(at));
+        json_int_t done = count_name(printed, name, 0);
+
+        if (!code || done)
+            json_object_set_new(!code || done == count_name(sent, name, 0) ? keys : unsure,
+                                json_object_iter_key(at), json_string(""));
+    }
     if (json_object_size(keys) && record_keys(ctx, json_incref(keys), err))
         return err->code;
     for (void *at = json_object_iter(keys); at; at = json_object_iter_next(keys, at))
@@ -119,20 +126,22 @@ static int apply_batch(struct exec_ctx *ctx, json_t *objects, json_t *left, stru
     return code;
 }
 
-/* kubectl's errors do not always name their object. Returns the first rejection, or else the first failure.
- */
-static int apply_each(struct exec_ctx *ctx, json_t *left, struct err *err)
+/* kubectl's errors do not always name their object, so this function tries a few objects of each kind alone,
+ * and all `unsure` ones. It returns the first rejection, or else the first failure. */
+static int apply_each(struct exec_ctx *ctx, json_t *left, const json_t *unsure, struct err *err)
 {
-    json_auto_t *all = json_copy(left);
+    json_auto_t *all = json_copy(left), *tried = json_object();
     int code = 0;
 
     for (void *at = json_object_iter(all); at && !spawn_canceled(); at = json_object_iter_next(all, at)) {
         json_t *object = json_object_iter_value(at);
+        const char *key = json_object_iter_key(at), *kind = yamljson_text(object, "kind");
         struct err why = {0};
 
-        if (apply_batch(ctx, json_pack("{s:O}", json_object_iter_key(at), object), left, &why) &&
+        if ((json_object_get(unsure, key) || count_name(tried, kind, 1) <= SAMPLES) &&
+            apply_batch(ctx, json_pack("{s:O}", key, object), left, NULL, &why) &&
             (!code || (code != KPEER_EREFUSED && why.code == KPEER_EREFUSED)))
-            code = err_set(err, why.code, "%s %s in %s is not applied: %s", yamljson_text(object, "kind"),
+            code = err_set(err, why.code, "%s %s in %s is not applied: %s", kind,
                            yamljson_text(object, "name"), yamljson_text(object, "where"), why.text);
     }
     return code;
@@ -144,15 +153,19 @@ static int apply_left(struct exec_ctx *ctx, json_t *left, struct err *err)
         uint64_t until_ms = clock_ms() + WAIT_MS;
 
         exec_say(ctx, "manifests", -1, "applying %zu object%s", count, count == 1 ? "" : "s");
-        (void)apply_batch(ctx, json_copy(left), left, &(struct err){0});
-        int code = json_object_size(left) < count ? 0 : apply_each(ctx, left, err);
-        while (json_object_size(left) == count) {
+        for (int code = 0, before = 0, now = 0;; before = now) {
+            json_auto_t *unsure = json_object();
+
+            now = apply_batch(ctx, json_copy(left), left, unsure, &(struct err){0});
+            if (json_object_size(unsure) || (json_object_size(left) == count && now != before))
+                code = apply_each(ctx, left, unsure, err);
+            if (json_object_size(left) < count)
+                break;
             if (code == KPEER_EREFUSED || clock_ms() > until_ms)
                 return err->code = KPEER_EIO;
-            exec_say(ctx, "manifests", -1, "retrying: %s", location_hide(err->text));
+            exec_say(ctx, "manifests", -1, "retrying: %s", err->text);
             if (exec_pause(ctx, PAUSE_MS, NULL))
                 return spawn_canceled() ? err_set(err, KPEER_ECANCELED, "canceled") : code;
-            (void)apply_batch(ctx, json_copy(left), left, &(struct err){0});
         }
     }
     return 0;
@@ -175,8 +188,13 @@ int manifests_apply(struct exec_ctx *ctx, const struct step *step, struct step_r
         files_private_write(ctx, "admin", (const char *)step->blob, step->blob_bytes, &admin, err))
         return err->code;
     own.kubeconfig = admin.path[0] ? admin.path : NULL;
-    if (!own.kubeconfig && !files_exists(ctx, KUBE_ADMIN))
-        return err_set(err, KPEER_EAUTH, "this host needs the admin kubeconfig to apply its manifests");
+    if (!own.kubeconfig && !files_exists(ctx, KUBE_ADMIN)) {
+        /* All hosts may have the same setting, and then a master applies it. */
+        if (!ctx->cfg->manifest_count || json_object_get(pending, "flags"))
+            return err_set(err, KPEER_EAUTH, "this host needs the admin kubeconfig to apply its manifests");
+        text_format(result->text, sizeof result->text, "manifests skipped: host not in roles.console");
+        return file_remove(MANIFESTS_PENDING(ctx), err);
+    }
     if (api_get(&own, API_OPTIONAL, SECRETS "/" NAME, &secret, err))
         return err->code;
     const json_t *applied = json_object_get(secret, "data");

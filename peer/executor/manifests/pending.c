@@ -41,7 +41,7 @@ int manifests_stage(struct exec_ctx *ctx, const struct step *step, struct step_r
 
     (void)step;
     result->manifests = !ctx->dry_run && access(MANIFESTS_PENDING(ctx), F_OK) == 0;
-    if (has_cluster && !result->manifests && is_typed)
+    if (has_cluster && !result->manifests && is_typed && strcmp(ctx->cfg->manifests[0], "none") != 0)
         exec_say(ctx, "manifests", -1, "warning: " EXECUTOR_USE_KUBECTL);
     if (result->manifests ? !ctx->cfg->staging : has_cluster)
         return 0;
@@ -56,9 +56,14 @@ int manifests_stage(struct exec_ctx *ctx, const struct step *step, struct step_r
                      source);
             return 0;
         }
-        if (manifests_read(ctx, source, true, objects, err))
-            return err_wrap(err, "manifests");
+        if (!manifests_read(ctx, source, true, objects, err))
+            continue;
+        if (!err->hint[0])
+            err_hint(err, "correct that, or continue without manifests: `sudo kpeer up --manifests none`");
+        return err_wrap(err, "manifests");
     }
+    if (before && access(MANIFESTS_PENDING(ctx), F_OK) != 0) /* The agent has finished meanwhile. */
+        return 0;
     if (json_array_size(objects))
         exec_say(ctx, "manifests", -1, "checked the manifests for the new cluster");
     result->manifests |= !ctx->dry_run && json_array_size(configured);

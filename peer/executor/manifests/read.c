@@ -15,6 +15,13 @@
 #define DEPTH_MAX 16
 #define BOM       "\xef\xbb\xbf"
 
+struct reading {
+    struct exec_ctx *ctx;
+    json_t *objects;
+    const char *root; /* All files below this real path are read; NULL inside a kustomization. */
+    bool may_defer;
+};
+
 /* NOLINTBEGIN(misc-no-recursion): DEPTH_MAX and the YAML reader limit the depth. */
 
 /* Custom resources have pod templates at any depth. */
@@ -44,8 +51,9 @@ static int add_object(const char *where, json_t *object, const char *text, json_
         return 0;
     for (size_t i = 0; i < COUNT_OF(required); i++)
         if (!*yamljson_text(object, required[i])) {
-            err_set(err, KPEER_EINVAL, "%s: not a Kubernetes object: it has no %s", where, required[i]);
-            return err_hint(err, "add that field, or move the file away; for a chart, use `helm template`");
+            err_set(err, KPEER_EINVAL, "%s: not a Kubernetes object: it has no string %s", where,
+                    required[i]);
+            return err_hint(err, "fix that field, or move the file away; for a chart, use `helm template`");
         }
     cleanup_text char *dumped = json_dumps(object, JSON_COMPACT | JSON_SORT_KEYS);
     if (!dumped)
@@ -97,43 +105,49 @@ static int download_url(struct exec_ctx *ctx, const char *url, int fd, struct er
 }
 
 /* Reads what curl or kubectl prints for a URL or a kustomization. */
-static int read_output(struct exec_ctx *ctx, const char *source, bool may_defer, json_t *objects,
-                       struct err *err)
+static int read_output(const struct reading *r, const char *source, struct err *err)
 {
     cleanup_fd int fd = memfd_create("manifests", MFD_CLOEXEC);
     int code = fd < 0           ? err_errno(err, errno, "cannot read %s", source)
-               : *source == '/' ? api_kustomize(ctx, source, fd, err)
-                                : download_url(ctx, source, fd, err);
+               : *source == '/' ? api_kustomize(r->ctx, source, fd, err)
+                                : download_url(r->ctx, source, fd, err);
 
-    if (code == KPEER_ENOTFOUND && may_defer)
-        return json_array_append_new(objects, json_pack("{s:s}", "source", source));
-    return code ? code : read_file(TEXTF("/proc/self/fd/%d", fd), source, objects, err);
+    if (code == KPEER_ENOTFOUND && r->may_defer)
+        return json_array_append_new(r->objects, json_pack("{s:s}", "source", source));
+    return code ? code : read_file(TEXTF("/proc/self/fd/%d", fd), source, r->objects, err);
 }
 
-static int read_path(struct exec_ctx *ctx, const char *path, int depth, bool may_defer, json_t *objects,
-                     struct err *err);
+static int read_path(const struct reading *r, const char *path, int depth, struct err *err);
 
 /* A new host has no kubectl yet, so this function checks a kustomization's local resources. */
-static int check_kustomization(struct exec_ctx *ctx, const char *directory, const char *file, int depth,
-                               struct err *err)
+static int check_resources(const struct reading *r, const char *directory, const char *file, int depth,
+                           struct err *err)
 {
     cleanup_free char *text = NULL;
-    json_auto_t *documents = NULL, *unused = json_array();
+    json_auto_t *documents = NULL, *unused = json_array(), *names = json_array();
     const char *name = NULL;
     size_t n = 0;
 
     if (file_read(file, FILE_MAX, &text, &n, err) ||
         yamljson_load_manifest(file, 0, text, n, &documents, err))
         return err->code;
-    for (size_t i = 0; *(name = yamljson_text(documents, TEXTF("0.resources.%zu", i))); i++)
+    json_array_extend(names, json_object_get(json_array_get(documents, 0), "resources"));
+    json_array_extend(names, json_object_get(json_array_get(documents, 0), "bases"));
+    for (size_t i = 0; (name = json_string_value(json_array_get(names, i))); i++) {
+        const char *path = TEXTF("%s/%s", directory, name);
+        cleanup_free char *real = r->root && strstr(name, "../") ? realpath(path, NULL) : NULL;
+
+        if (depth && real && text_after(real, TEXTF("%s/", r->root)))
+            return err_set(err, KPEER_EINVAL, "%s would be applied twice: name only an overlay, such as %s",
+                           real, directory);
         if (*name != '/' && !strpbrk(name, ":?") && !text_after(name, "github.com/") &&
-            read_path(ctx, TEXTF("%s/%s", directory, name), depth + 1, true, unused, err))
+            read_path(&(struct reading){r->ctx, unused, NULL, true}, path, depth + 1, err))
             return err->code;
+    }
     return 0;
 }
 
-static int read_path(struct exec_ctx *ctx, const char *path, int depth, bool may_defer, json_t *objects,
-                     struct err *err)
+static int read_path(const struct reading *r, const char *path, int depth, struct err *err)
 {
     cleanup_list struct file_list own = file_list(path, "@(kustomization.y?(a)ml|Kustomization)");
     cleanup_list struct file_list files = file_list(path, "*");
@@ -142,15 +156,13 @@ static int read_path(struct exec_ctx *ctx, const char *path, int depth, bool may
     if (depth > DEPTH_MAX)
         return err_set(err, KPEER_EINVAL, "directories include each other: %s", path);
     if (files.error)
-        return read_file(path, path, objects, err);
+        return read_file(path, path, r->objects, err);
     if (own.count)
-        return check_kustomization(ctx, path, own.of[0].path, depth, err)
-                   ? err->code
-                   : read_output(ctx, path, may_defer, objects, err);
+        return check_resources(r, path, own.of[0].path, depth, err) ? err->code : read_output(r, path, err);
     for (const struct file_entry *file = files.of; file && file < files.of + files.count; file++)
         if ((fnmatch("*.@(yaml|yml|json)", file->name, FNM_EXTMATCH | FNM_CASEFOLD) == 0 ||
              (stat(file->path, &st) == 0 && S_ISDIR(st.st_mode))) &&
-            read_path(ctx, file->path, depth + 1, may_defer, objects, err))
+            read_path(r, file->path, depth + 1, err))
             return err->code;
     return 0;
 }
@@ -159,14 +171,15 @@ static int read_path(struct exec_ctx *ctx, const char *path, int depth, bool may
 
 int manifests_read(struct exec_ctx *ctx, const char *source, bool may_defer, json_t *objects, struct err *err)
 {
+    cleanup_free char *root = realpath(source, NULL);
+    const struct reading r = {ctx, objects, root, may_defer};
     size_t before = json_array_size(objects);
 
     if (strcmp(source, "none") == 0)
         return 0;
     if (fnmatch("/*/@(kustomization.y?(a)ml|Kustomization)", source, FNM_EXTMATCH) == 0)
         return err_set(err, KPEER_EINVAL, "%s is a kustomization: name its directory", source);
-    int code = *source == '/' ? read_path(ctx, source, 0, may_defer, objects, err)
-                              : read_output(ctx, source, may_defer, objects, err);
+    int code = *source == '/' ? read_path(&r, source, 0, err) : read_output(&r, source, err);
     if (code || json_array_size(objects) > before)
         return code;
     return err_set(err, KPEER_EINVAL, "%s has no Kubernetes objects", source);

@@ -453,7 +453,8 @@ void serve_kubeconfig_reply(struct node *n, struct member *m, uint64_t number, c
     } else if (out_requester(n, request) == &part_images) {
         images_kubeconfig(n, plain, code ? 0 : size);
     } else if (out_requester(n, request) == &part_manifests) {
-        manifests_run(n, plain, code ? 0 : size);
+        if (!code || code == KPEER_EREFUSED) /* After any other failure, that part asks again. */
+            manifests_run(n, plain, code ? 0 : size);
     } else if (code == KPEER_EREFUSED) {
         out_reply(n, request, code, "this host is not allowed to have the admin kubeconfig",
                   "add this host on a master: `sudo kpeer config set roles.console=NAME,NAME`");

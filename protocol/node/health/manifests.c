@@ -2,6 +2,8 @@
 #include "protocol/check/probe.h"
 #include "protocol/node/health/health_state.h"
 
+#define THEN_UP "then here: `sudo kpeer up`; to skip the rest: `sudo kpeer up --manifests none`"
+
 enum {
     RETRY_MS = 20000,
     DOUBLINGS_MAX = 5,
@@ -90,13 +92,12 @@ void manifests_show(const struct node *n, struct node_status *out)
     if (m->code)
         status_error(out, MATTER_MANIFESTS,
                      m->code == KPEER_EAUTH
-                         ? "add this host to roles.console on a master, then here: `sudo kpeer up`"
-                         : "correct the file, then: `sudo kpeer up`; to skip the rest: `sudo kpeer up "
-                           "--manifests none`",
+                         ? "add this host to roles.console on a master, " THEN_UP
+                         : "kpeer keeps retrying; if a file is wrong, correct it, " THEN_UP,
                      "%s", m->text);
     else if (m->ended_ms && m->text[0] && n->now_ms < m->ended_ms + NOTICE_MS)
         conditions_add(out->conditions, probe_condition(PROBE_MANIFESTS_SKIPPED),
-                       "to get kubectl's configuration: `sudo kpeer kubeconfig --install`", "%s", m->text);
+                       "to use kubectl, on a master: `sudo kpeer kubeconfig --install`", "%s", m->text);
 }
 
 /* The agent's heartbeat is frequent enough for this part's timers. */

@@ -19,6 +19,8 @@
 
 #define STEP_MS            60000
 #define OBJECT(kind, name) "apiVersion: v1\nkind: " kind "\nmetadata: {name: " name "}\n"
+#define NAMESPACES         12
+#define REJECT             "echo 'The K \"a\" is invalid: ' >&2; exit 1"
 #define HEX                "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define CREATED(year)      "{\"metadata\": {\"creationTimestamp\": \"" year "-01-01T00:00:00Z\"}}"
 
@@ -83,6 +85,8 @@ static void test_mistakes_name_file_and_line(void **state)
         {"/site/a.yaml", OBJECT("K", "a") "---\na: b\n c: d\n", "/site/a.yaml:6: invalid YAML"},
         {"/site/a.yaml", OBJECT("K", "a") "---\nreplicas: 2\n", "/site/a.yaml:5: not a Kubernetes object"},
         {"/site/a.yaml", "\n---\nname: {{ .Values.name }}\n", "/site/a.yaml:3: a key must be text"},
+        {"/site/a.yaml", OBJECT("K", "a") OBJECT("K", "b"), "/site/a.yaml:6: a line with --- is missing"},
+        {"/site/a.yaml", OBJECT("K", "2048"), "it has no string metadata.name"},
         {"/site/a.yaml", "", "/site has no Kubernetes objects"},
         {"/site/kustomization.yaml", "resources: [b.yaml]", "/site/b.yaml"},
         {"/site/kustomization.yaml", "resources: [.]", "include each other"},
@@ -94,6 +98,7 @@ static void test_mistakes_name_file_and_line(void **state)
         assert_has(err.text, cases[i][2]);
         assert_int_not_equal(access(MANIFESTS_PENDING(&ctx), F_OK), 0);
     }
+    assert_has(err.hint, "--manifests none");
     put_text("/executor/adopted", ""); /* A disaster recovery does not read them. */
     assert_true(manifests_stage(&ctx, NULL, &result, &err) == 0 && !result.manifests);
 }
@@ -176,6 +181,85 @@ static void test_an_applied_object_is_not_applied_again(void **state)
     assert_int_not_equal(access(MANIFESTS_PENDING(&ctx), F_OK), 0);
 }
 
+static size_t count_in(const char *file, const char *part)
+{
+    size_t count = 0;
+
+    for (const char *at = get_file(file); (at = strstr(at, part)) != NULL; at++)
+        count++;
+    return count;
+}
+
+/* Applies an object of the same name in each of many namespaces, with this script as kubectl. */
+static int apply_namesakes(const char *script)
+{
+    for (int i = 0; i < NAMESPACES; i++)
+        put_text(TEXTF("/site/%02d.yaml", i), TEXTF(OBJECT("K", "a, namespace: n%02d"), i));
+    put_text("/standin-kubectl", TEXTF("#!/bin/sh\ncat >$0.last; echo >>$0.runs\n%s", script));
+    assert_int_equal(manifests_stage(&ctx, NULL, &result, &err), 0);
+    return manifests_apply(&ctx, &(struct step){0}, &result, &err);
+}
+
+static void test_one_rejected_object_among_namesakes(void **state)
+{
+    assert_int_equal(apply_namesakes("sed -n '/n07/d; s,^metadata.*,k.example.com/a,p' $0.last\n"
+                                     "! grep -q n07 $0.last || { " REJECT "; }"),
+                     KPEER_EIO);
+    assert_has(err.text, "/site/07.yaml:1 is not applied");
+    assert_int_equal(count_in("/PATCH", "\"\"") - count_in("/PATCH", "begun"), NAMESPACES - 1);
+}
+
+static void test_a_rejection_ends_the_wait_of_many_objects(void **state)
+{
+    assert_int_equal(
+        apply_namesakes("[ $(grep -c kind $0.last) = 1 ] || echo >>$0.batches\n"
+                        "[ $(wc -l <$0.batches) = 1 ] || { " REJECT "; }\n"
+                        "echo 'Error from server (NotFound): namespaces \"n\" not found' >&2; exit 1"),
+        KPEER_EIO);
+    assert_has(err.text, "is invalid");
+    assert_true(count_in("/standin-kubectl.runs", "\n") < NAMESPACES);
+}
+
+static void test_a_base_is_not_applied_beside_its_overlays(void **state)
+{
+    json_auto_t *objects = json_array();
+
+    put_text("/site/base/a.yaml", OBJECT("K", "a"));
+    put_text("/site/base/kustomization.yaml", "resources: [a.yaml]");
+    put_text("/site/overlays/prod/kustomization.yaml", "resources: [../../base]");
+    assert_int_equal(manifests_read(&ctx, cfg.manifests[0], true, objects, &err), KPEER_EINVAL);
+    assert_has(err.text, "/site/base would be applied twice");
+    put_text("/site/overlays/prod/kustomization.yaml", "bases: [../../base]");
+    assert_int_equal(manifests_read(&ctx, cfg.manifests[0], true, objects, &err), KPEER_EINVAL);
+    assert_int_equal(manifests_read(&ctx, TEXTF("%s/site/overlays", root), true, objects, &err), 0);
+    put_text("/site/kustomization.yaml", "resources: [overlays/prod]");
+    assert_int_equal(manifests_read(&ctx, cfg.manifests[0], true, objects, &err), 0);
+}
+
+static void test_nothing_stays_pending_if_the_agent_finishes_while_up_reads(void **state)
+{
+    put_text("/site/kustomization.yaml", "resources: []");
+    assert_int_equal(manifests_stage(&ctx, NULL, &result, &err), 0);
+    put_text("/standin-kubectl",
+             TEXTF("#!/bin/sh\nrm %s && echo '" OBJECT("K", "a") "'", MANIFESTS_PENDING(&ctx)));
+    cfg.staging = &(struct executor_staging){0};
+    assert_int_equal(manifests_stage(&ctx, NULL, &result, &err), 0);
+    cfg.staging = NULL;
+    assert_int_not_equal(access(MANIFESTS_PENDING(&ctx), F_OK), 0);
+}
+
+static void test_a_host_that_is_no_console_skips_the_setting_but_not_the_flag(void **state)
+{
+    static const struct executor_staging typed = {.force = true};
+
+    put_text("/site/a.yaml", OBJECT("K", "good"));
+    assert_int_equal(unlink(in_root("/etc/kubernetes/admin.conf")), 0);
+    assert_int_equal(apply_site(), 0);
+    assert_has(result.text, "not in roles.console");
+    cfg.staging = &typed;
+    assert_int_equal(apply_site(), KPEER_EAUTH);
+}
+
 static void test_a_running_cluster_gets_nothing(void **state)
 {
     put_text("/site/a.yaml", OBJECT("K", "good"));
@@ -213,6 +297,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_mistakes_name_file_and_line, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_errors_quote_no_value, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_an_applied_object_is_not_applied_again, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_one_rejected_object_among_namesakes, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_rejection_ends_the_wait_of_many_objects, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_base_is_not_applied_beside_its_overlays, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_nothing_stays_pending_if_the_agent_finishes_while_up_reads,
+                                        setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_host_that_is_no_console_skips_the_setting_but_not_the_flag,
+                                        setup, remove_root),
         cmocka_unit_test_setup_teardown(test_a_running_cluster_gets_nothing, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_a_bundle_has_the_images_of_all_pod_templates, setup,
                                         remove_root),

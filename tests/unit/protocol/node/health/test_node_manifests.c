@@ -14,7 +14,7 @@
 #define WORKER    2
 #define MINUTE_MS ((uint64_t)60000)
 
-static size_t runs;
+static size_t runs, kubeconfig_failures;
 static int outcome;
 static bool has_network;
 
@@ -34,6 +34,10 @@ static void fill_result(struct world *w, size_t who, struct step_result *r)
     if (r->kind == STEP_MANIFESTS_APPLY && outcome) {
         r->code = outcome;
         mem_copy_text(r->text, sizeof r->text, "rejected");
+    }
+    if (r->kind == STEP_KUBECONFIG && kubeconfig_failures) {
+        kubeconfig_failures--;
+        r->code = KPEER_EIO;
     }
     if (r->kind == STEP_PROVE || r->kind == STEP_HEALTH)
         r->network = has_network ? STEP_NETWORK_OTHER : STEP_NETWORK_NONE;
@@ -114,12 +118,24 @@ static void test_a_rejection_lasts_until_it_is_corrected(void **state)
     world_free(w);
 }
 
+static void test_a_failure_of_the_master_is_no_refusal(void **state)
+{
+    kubeconfig_failures = 2;
+    struct world *w = start_hosts(0);
+
+    (void)state;
+    world_run(w, MINUTE_MS);
+    assert_true(kubeconfig_failures == 0 && runs == 1);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_hosts_wait_for_the_network),
         cmocka_unit_test(test_the_wait_ends_if_no_network_comes),
         cmocka_unit_test(test_a_rejection_lasts_until_it_is_corrected),
+        cmocka_unit_test(test_a_failure_of_the_master_is_no_refusal),
     };
     return sodium_init() < 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }
