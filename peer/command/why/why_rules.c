@@ -337,7 +337,8 @@ static void find_waiting(struct why *w)
     char took[32];
 
     if (!w->own || w->ready || !*waits_for(w) || writer_is(w->facts, "waiting", "step") ||
-        writer_is(w->facts, "waiting", "apps") || (!*hint && (for_ms < STALE_MS || makes_master(w))))
+        writer_is(w->facts, "waiting", "apps") || writer_is(w->facts, "waiting", "manifests") ||
+        (!*hint && (for_ms < STALE_MS || makes_master(w))))
         return;
     if (!*hint && writer_is(w->facts, "waiting", "probe"))
         hint = "allow traffic between pods in each firewall and security group (Flannel: UDP 8472, unless "

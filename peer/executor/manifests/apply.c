@@ -112,12 +112,11 @@ static int apply_batch(struct exec_ctx *ctx, json_t *objects, json_t *left, json
     for (struct text_lines l = {.rest = res.out}; text_next_line(&l);)
         count_name(printed, l.line, 1);
     for (void *at = json_object_iter(batch); at; at = json_object_iter_next(batch, at)) {
-        const char *name = NAME_OF(json_object_iter_value(at));
-        json_int_t done = count_name(printed, name, 0);
+        const char *key = json_object_iter_key(at), *name = NAME_OF(json_object_iter_value(at));
+        json_int_t done = count_name(printed, name, 0), all = count_name(sent, name, 0);
 
         if (!code || done)
-            json_object_set_new(!code || done == count_name(sent, name, 0) ? keys : unsure,
-                                json_object_iter_key(at), json_string(""));
+            json_object_set_new(code && done < all ? unsure : keys, key, json_string(""));
     }
     if (json_object_size(keys) && record_keys(ctx, json_incref(keys), err))
         return err->code;

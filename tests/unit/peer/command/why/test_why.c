@@ -657,6 +657,12 @@ static void test_a_master_takes_its_time(void **state)
     assert_false(json_is_object(json_object_get(f.answer, "cause")));
     json_decref(f.answer);
 
+    f = look(NULL,
+             STATUS("'waiting': 'the manifests', 'facts': {'waiting': 'manifests'}") "'members': {'members': "
+                                                                                     "[%s%s]},",
+             waits, MEMBER("node2", "12", "alive", "settling", "null"));
+    nothing(&f, "it waits for the manifests");
+
     /* The future master pulls its images; a host that came later installs its packages. */
     static const char *const busy[] = {"'phase': 'preparing', 'kubernetes': 'v1.33.4'",
                                        "'phase': 'electing', 'kubernetes': null"};
