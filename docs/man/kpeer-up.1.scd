@@ -153,7 +153,7 @@ with a _kustomization.yaml_ is built by *kubectl kustomize*. Name an overlay, no
 base. A file can have 64 MiB, and cannot be a pipe. A path or URL can have 255 characters, and no comma.
 
 *kpeer up* checks the files before it changes the host, and keeps a copy until they are applied. On a host without curl
-or kubectl, a URL is downloaded and a kustomization is built only after the host has joined.
+or kubectl, a URL is downloaded and a kustomization is built only after the host has joined, so keep its directory.
 
 The host applies them with kubectl's server-side apply, and overrides conflicts. It must be allowed the admin kubeconfig
 (_roles.console_); any other host skips the setting _manifests_, so that all hosts can have the same configuration.
