@@ -6,14 +6,17 @@ to_build=(
     gcc libc6-dev cmake ninja-build pkg-config
     libzmq3-dev libsodium-dev libmsgpack-dev libyaml-dev libssl-dev libjansson-dev libseccomp-dev
 )
+to_test_units=(
+    libcmocka-dev scdoc python3 python3-yaml python3-cryptography iproute2 procps openssl curl rsync gpg zstd
+)
 to_raise_hosts=(
     python3 python3-yaml python3-cryptography iproute2 util-linux kmod procps
     iptables nftables conntrack ebtables ethtool socat iputils-ping dnsmasq-base curl openssl ca-certificates
 )
 packages=( # what a script installs: all of it, unless it says otherwise
-    "${to_build[@]}" "${to_raise_hosts[@]}"
-    git ccache gcc-11 clang lld libclang-rt-14-dev libcmocka-dev valgrind spin gnupg rsync restic zstd
-    clang-format clang-tidy shellcheck flake8 scdoc zsh fish tmux dpkg-dev file lintian rpm
+    "${to_build[@]}" "${to_test_units[@]}" "${to_raise_hosts[@]}"
+    git ccache gcc-11 clang lld libclang-rt-14-dev valgrind spin gnupg restic
+    clang-format clang-tidy shellcheck flake8 zsh fish tmux dpkg-dev file lintian rpm
 )
 # shellcheck disable=SC2034,SC2154 # for and from the caller
 build="$top/build-dev"
@@ -145,13 +148,48 @@ step() {
     return "$status"
 }
 
+# ---- background jobs ----
+
+declare -A background=() # process groups, by name
+start_background() { # NAME COMMAND...
+    start run_background "$@" > "$logs/$1" 2>&1
+    background[$1]=$group group=''
+}
+run_background() {
+    "${@:2}" || true
+    : > "$logs/$1-done"
+}
+
+# await_background NAME LABEL SECONDS: a job that is not done by then is stopped, and the end of its output is shown.
+await_background() {
+    local status=0
+    step "$2" poll_background "$1" "$3" || status=$?
+    stop_background "$1"
+    return "$status"
+}
+poll_background() { # NAME SECONDS
+    local end=$((SECONDS + $2))
+    until [ -e "$logs/$1-done" ]; do
+        [ "$SECONDS" -lt "$end" ] || { cat "$logs/$1"; say "the job '$1' did not finish within $2 s"; return 1; }
+        sleep 1
+    done
+}
+stop_background() { # NAME
+    [ -e "$logs/$1-done" ] || { group=${background[$1]}; stop_group; } # A finished job's ID may be another's by now.
+    unset "background[$1]"
+}
+end_background() {
+    local name
+    for name in "${!background[@]}"; do stop_background "$name"; done
+}
+
 # ---- getting ready ----
 
 missing_packages() {
     local there
     # shellcheck disable=SC2016 # dpkg's own placeholders
     there=$(dpkg-query -W -f '${Package} ${db:Status-Status}\n' | sed -n 's/ installed$//p')
-    printf '%s\n' "${packages[@]}" | grep -vxF "$there" || true
+    printf '%s\n' "${packages[@]}" | sort -u | grep -vxF "$there" || true
 }
 
 install_packages() {
@@ -164,6 +202,11 @@ install_packages() {
     step "install packages (${#missing[@]})" env DEBIAN_FRONTEND=noninteractive \
         apt-get -q install -y --no-install-recommends "${missing[@]}" || { unbreakable=''; return 1; }
     unbreakable=''
+}
+
+install_only() { # PACKAGE...
+    local packages=("$@")
+    install_packages
 }
 
 # build_preset PRESET [TARGET...]: configures and builds it, all of it unless targets are named. It yields to the

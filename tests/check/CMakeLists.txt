@@ -23,6 +23,8 @@ set(lint ${here}/lint ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 add_test(NAME check.lint COMMAND ${lint})
 set_tests_properties(check.lint PROPERTIES SKIP_RETURN_CODE 77)
 add_test(NAME check.configure COMMAND ${here}/configure ${CMAKE_SOURCE_DIR})
+add_test(NAME check.runner COMMAND ${here}/runner)
+set_tests_properties(check.runner PROPERTIES LABELS check TIMEOUT 300)
 # Compiled and linked with the options of every test program; check.plain-build builds it.
 add_executable(check_links EXCLUDE_FROM_ALL links.c)
 target_link_libraries(check_links PRIVATE kpeer_options)

@@ -6,9 +6,13 @@ target_link_libraries(unit_disk PRIVATE kpeer_options)
 set_source_files_properties(${tests} PROPERTIES COMPILE_OPTIONS -Wno-unused-parameter)
 # Optimizing a test takes longer than compiling it, and the test's time is spent in the libraries.
 set_property(SOURCE ${tests} APPEND PROPERTY COMPILE_OPTIONS -O0 -U_FORTIFY_SOURCE)
+# `tests/run unit` builds this target. Its quick checks read the program.
+add_custom_target(unit_tests)
+add_dependencies(unit_tests kpeer)
 foreach(source ${tests})
   get_filename_component(name ${source} NAME_WE)
   add_executable(${name} ${source})
+  add_dependencies(unit_tests ${name})
   target_link_libraries(${name} PRIVATE kpeer_peer unit_disk PkgConfig::CMOCKA)
   target_compile_definitions(${name} PRIVATE TEST_DATA="${CMAKE_CURRENT_SOURCE_DIR}/data")
   if((KPEER_SANITIZE OR NOT KPEER_SANDBOX) AND name MATCHES "^test_(filter|landlock)$")

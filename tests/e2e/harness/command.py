@@ -3,6 +3,7 @@
 import argparse
 import os
 import pathlib
+import re
 import subprocess
 import sys
 
@@ -37,11 +38,19 @@ def runs_here(program):
         return False
 
 
+def parse_shard(text: str) -> slice:
+    match = re.fullmatch(r"(\d+)/(\d+)", text)
+    if not match or not 1 <= int(match[1]) <= int(match[2]):
+        raise argparse.ArgumentTypeError(f"{text} must be I/N with I from 1 to N, such as 2/4")
+    return slice(int(match[1]) - 1, None, int(match[2]))
+
+
 def parser(text, jobs, why):
     made = argparse.ArgumentParser(description=text, formatter_class=argparse.RawDescriptionHelpFormatter)
     made.add_argument("-k", metavar="PATTERN", default="", help="only tests whose name holds PATTERN (a|b: either)")
     made.add_argument("--kpeer", metavar="PATH", help="the binary (default: the newest below build*/)")
     made.add_argument("--jobs", type=int, default=jobs, metavar="N", help=f"tests side by side (default: {why})")
+    made.add_argument("--shard", type=parse_shard, default="1/1", metavar="I/N", help="every Nth test, from the Ith on")
     made.add_argument("--list", action="store_true", help="only tell the tests' names")
     made.add_argument("--quick", action="store_true",
                       help="without what other tests prove as well, and what takes long and seldom changes")
@@ -67,8 +76,9 @@ def main(made, modules, cache=None):
     tests = [(name, test) for name, test in all_tests(modules) if any(part in name for part in options.k.split("|"))]
     if options.quick:
         tests = [(name, test) for name, test in tests if not hasattr(test, "left_out")]
+    tests = tests[options.shard]
     if options.list:
-        print("\n".join(name for name, _ in tests))
+        sys.stdout.writelines(f"{name}\n" for name, _ in tests)
         return 0
     if options.jobs < 1:
         made.error("--jobs: one at least")
