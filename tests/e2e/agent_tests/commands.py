@@ -6,7 +6,7 @@ import re
 import signal
 import time
 
-from harness.agree import all_well
+from harness.agree import all_well, one_cluster
 from harness.document import furnish, play
 from harness.lab import wait_until
 from harness.run import seldom
@@ -196,6 +196,7 @@ def test_a_laptop_gets_a_kubeconfig(trial):
     lab = trial.lab(2)
     host, laptop = lab.hosts
     host.up("--expect", "1", "--interface", "eth1", "--timeout", "300s").wait(110).expect(0, "ready")
+    one_cluster([host])
     told = laptop.kpeer("kubeconfig", "--install").expect(3, "for a machine that is not a member")
     there, here = re.search(r"sudo (kpeer .*?);? then here:\s*(.* ~/.kube/config)", told.text, re.S).groups()
     furnish(laptop)

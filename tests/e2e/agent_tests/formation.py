@@ -132,6 +132,7 @@ def test_without_a_number_the_hosts_settle(trial):
     one_cluster(lab.hosts)
 
 
+@seldom
 def test_a_lone_host_founds_alone(trial):
     lab = trial.lab(1)
     lab.form("--expect", "1", "--interface", "eth1")

@@ -321,3 +321,5 @@ def test_leaving_without_the_master(trial):
     said = f"waiting: the master {master.name} to drain.*to leave anyway: sudo (kpeer leave --force)"
     command = wait_until("it says so", lambda: re.search(said, job.text(), re.S), 10)[1]
     worker.run(*command.split(), seconds=90).expect(0, "left the group")
+    assert not worker.has("/etc/kubernetes/kubelet.conf")
+    wait_until("its agent has ended", lambda: not worker.agents(), 20)

@@ -207,6 +207,7 @@ def test_a_leave_that_was_broken_off_is_ended_by_another_one(trial):
     worker.kpeer("leave").expect(3, "no agent")
 
 
+@seldom
 def test_a_forced_leave_works_without_a_control_plane(trial):
     lab = trial.lab(2)
     lab.form("--expect", "2")
