@@ -67,7 +67,7 @@ def add(host: Host, *names: str) -> None:
     shutil.copytree(download(*names) / "debs", host.path("/srv/debs"))
 
 
-def use_complete_mirror(host: Host) -> None:
+def use_complete_mirror(host: Host, names: tuple[str, ...] = COMPLETE) -> None:
     """The lab's usual Debian mirror lacks the backup tools, and the packages that a bare host already has."""
-    (host.lab.mirrors.folder / "complete").symlink_to(download_with_dependencies(*COMPLETE) / "debs")
+    (host.lab.mirrors.folder / "complete").symlink_to(download_with_dependencies(*names) / "debs")
     host.put("/etc/apt/sources.list", "deb [trusted=yes] http://192.168.56.1/complete ./\n")
