@@ -171,7 +171,8 @@ def owners_files(options):
 
 
 def _make_dmi(folder, host):
-    for name, value in {"product_name": "VirtualBox", "sys_vendor": "innotek GmbH"}.items():
+    # On Azure, as on GitHub's runners, the machine's own asset tag would tell kpeer that the host is in a cloud.
+    for name, value in {"product_name": "VirtualBox", "sys_vendor": "innotek GmbH", "chassis_asset_tag": ""}.items():
         (folder / name).write_text(value + "\n")
     (folder / "product_uuid").write_text(host.product_uuid + "\n")
     (folder / "product_uuid").chmod(0o400)
@@ -310,7 +311,7 @@ def _plan_dmi(plan, folder, root, options):
     """Where the machine has no DMI, /sys/class is put together anew with one."""
     target = root / "sys/class"
     if os.path.exists("/sys/class/dmi/id/product_uuid"):
-        for name in os.listdir(folder / "dmi"):
+        for name in set(os.listdir(folder / "dmi")) & set(os.listdir("/sys/class/dmi/id")):
             plan.bind(folder / "dmi" / name, target / "dmi/id" / name)
         return
     staging = root / "run/class"
