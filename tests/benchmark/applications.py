@@ -236,12 +236,13 @@ def section(results: list[Result]) -> list[str]:
         f"A paused host's processes are frozen, but its kernel still responds. An overloaded host has {OVERLOAD_CPUS} "
         f"CPUs and runs {OVERLOAD_LOOPS} busy loops. The switch isolates all hosts, and the port of the worker with "
         "the servers returns 15 s after the others. A dead host loses power, and boots afterwards.", "",
-        "Cells show kpeer / kubeadm. The aim: no more lost commits, second writers or failed Jobs than with kubeadm, "
-        f"no Service silent for more than {SILENCE_AIM} s longer, and {MASTER_AIM:.0%} of requests served without the "
-        "master.",
+        "Cells show kpeer / kubeadm.",
         *table(["fault", "lost commits", "second writers", "failed Jobs", "restarts", "new pods", "longest silence",
                 "largest difference of silence", "machine's load", "aim"], map(harm_cells, results)),
         *(["", *notes] if notes else []), "", report.DETAILS,
+        "", "The aim: no more lost commits, second writers or failed Jobs than with kubeadm, "
+        f"no Service silent for more than {SILENCE_AIM} s longer, and {MASTER_AIM:.0%} of requests served without the "
+        "master.",
         "", "The longest silence of each Service, in seconds:",
         *table(["fault", *(f"`{name}`" for name in services)],
                ([ROWS[result.row][0], *(" / ".join(f"{result.reports[way].services[name].silence:.1f}" for way in WAYS)

@@ -143,8 +143,8 @@ def section(figures: Figures) -> list[str]:
              "the cluster's backup and a consistent copy; `restic backup` only reads the live files. A changed file "
              f"has {PAGES} new pages of 8 KiB. Memory is the anonymous memory of all restic and kpeer processes. The "
              "third row follows an untimed backup, because a file that was copied is read once more. The 200,000 files "
-             "are in one directory. Extra disk space is the peak, with the repository's growth. The aim is at most "
-             "twice restic's time. The 20,000 snapshots are those of 200 backups, whose catalogs the master has "
+             "are in one directory. Extra disk space is the peak, with the repository's growth. "
+             "The 20,000 snapshots are those of 200 backups, whose catalogs the master has "
              "cached, and a prune forgets 2,400 more.", "",
              report.line(["", "kpeer", "restic", "ratio", "pause", "kpeer's peak memory", "restic's",
                           "kpeer's extra disk space", "restic's"]),

@@ -72,7 +72,7 @@ def section(figures: Figures) -> list[str]:
     columns = ("downtime", "whole move")
     return ["## Moving a volume", "",
             "Two full hosts share one disk. The downtime runs from the exit of the pod's process to the start of its "
-            "successor. The 3 GB are 300 random files. The aim is at most 2 s more downtime than with an empty volume.",
+            "successor. The 3 GB are 300 random files.",
             "", report.line(["", *columns]), report.line(["---"] * 3),
             *(report.line([row, *(report.cell(figures.summary(2, each, row), report.seconds) for each in columns)])
               for row in ROWS)]

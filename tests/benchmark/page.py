@@ -1,5 +1,7 @@
 """The section on membership, and the update of docs/dev/benchmarks.md."""
 
+import re
+
 from . import membership, programs, report
 from .figures import LIMIT
 
@@ -37,9 +39,16 @@ def membership_section(figures, plan, plots):
     return lines + (["### Not reported", "", *(f"- {each}" for each in missing)] if missing else [])
 
 
+def without_aims(text: str) -> str:
+    """Only the detailed report has the aims and their verdicts: in brackets, or as a table's last column."""
+    text = re.sub(r" \(aim: [^)]*\)", "", text)
+    return re.sub(r"^\|.*\| aim \|(\n\|.*)+", lambda table: re.sub(r"[^|]*\|$", "", table[0], flags=re.M), text,
+                  flags=re.M)
+
+
 def renew(page, parts):
     """The page with these sections, without their details, in place of those with the same titles, or at its end."""
     head, *sections = page.split("\n## ")
-    sections += ["\n".join(part).removeprefix("## ").partition(report.DETAILS)[0] for part in parts]
+    sections += [without_aims("\n".join(part).removeprefix("## ").partition(report.DETAILS)[0]) for part in parts]
     by_title = {each.partition("\n")[0]: each for each in sections}
     return "\n## ".join(each.rstrip("\n") + "\n" for each in (head, *by_title.values()))
