@@ -65,6 +65,14 @@ Before 1.34, a kubelet's restart can interrupt DNS on its host for a few seconds
 In a new cluster, kube-proxy requests 100m of CPU on each host, unless the master has only one CPU. Without a request
 it starts slowly on a busy master, and DNS waits for it. _kubeadm upgrade_ removes the request.
 
+From Kubernetes 1.31 on, two defaults make a new cluster cheaper while it is idle:
+
+- The readiness probes of etcd, the API server and the scheduler run every 10 seconds instead of every second.
+- etcd has _--backend-batch-interval=5s_ and _--backend-batch-limit=100_, unless you set either. It still syncs each
+  write to its log. If etcd crashes and that log is destroyed, a repair can lose the last 5 seconds.
+
+Your patches override both. A manifest that you generate with kubeadm has neither.
+
 Clusters created with Kubernetes before 1.31, or by kpeer 0.4.0, have a _nodeStatusUpdateFrequency_ of 3 seconds
 instead of 10, so a Node is Ready sooner. That is also the timeout of its heartbeats. If API requests can take longer
 for a minute, set it to _10s_.

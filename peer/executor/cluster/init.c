@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/kubeadm/config/defaults.h"
 #include "peer/executor/kubeadm/config/mask.h"
 #include "peer/executor/preflight/host.h"
 #include "peer/executor/tls/ca.h"
@@ -195,6 +196,7 @@ int kube_init(struct exec_ctx *ctx, const struct step *step, struct step_result 
         rc = custom_read(ctx, &source, &custom, err);
     if (ctx->dry_run) /* it prints the document, and more users can read events than the file */
         mask_configuration(custom);
+    json_object_set_new(custom, DEFAULTS_KEY, json_true());
     return rc ? rc : kube_init_with(ctx, step, custom, err);
 }
 

@@ -7,6 +7,7 @@
 #include "peer/executor/kubeadm/config/capture.h"
 #include "peer/executor/kubeadm/config/changes.h"
 #include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/kubeadm/config/defaults.h"
 #include "peer/executor/kubeadm/config/encrypt.h"
 #include "peer/executor/kubeadm/config/render.h"
 #include "peer/executor/formats/yamljson.h"
@@ -227,6 +228,7 @@ int plane_reconfigure(struct exec_ctx *ctx, const struct step *step, const json_
     if (rc)
         return rc;
     json_object_set_new(next, "edits", json_deep_copy(json_object_get(before, "edits")));
+    json_object_set(next, DEFAULTS_KEY, json_object_get(before, DEFAULTS_KEY));
     bool affected[PLANE_PODS];
     find_affected(ctx, step, before, next, affected);
     rc = regenerate_plane(ctx, step, next, before, affected, false, err);

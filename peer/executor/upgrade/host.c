@@ -6,6 +6,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/kubeadm/config/defaults.h"
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/health/health.h"
 #include "peer/executor/preflight/host.h"
@@ -28,12 +29,13 @@
 
 /* ---- kubeadm ---- */
 
-/* Hand edits are applied to the manifests that the new kubeadm generates from the ConfigMap. */
+/* Hand edits and defaults depend on the manifests that the new kubeadm generates from the ConfigMap. */
 static int prepare_patches(struct exec_ctx *ctx, const struct step *step, json_t *custom, struct err *err)
 {
     cleanup_text char *document = NULL;
     int rc = 0;
-    if (custom_has_edits(custom) && (rc = custom_cluster_refresh(ctx, NULL, err)) == 0)
+    if ((custom_has_edits(custom) || json_object_get(custom, DEFAULTS_KEY)) &&
+        (rc = custom_cluster_refresh(ctx, NULL, err)) == 0)
         rc = custom_cluster_document(ctx, step->node_name, step->address, &document, err);
     return rc ? rc : custom_begin(ctx, custom, document, err);
 }

@@ -11,6 +11,7 @@ from harness.released import install_release
 from harness.stick import Stick, invite
 
 from . import upgrade
+from .defaults import check_defaults
 from .masters import PROMOTE_SECONDS, await_masters
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
@@ -109,6 +110,7 @@ def check_all(trial, step, hosts):
         certificate = x509.load_pem_x509_certificate(host.get("/etc/kubernetes/pki/apiserver.crt").encode())
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         assert NAME in names.get_values_for_type(x509.DNSName), host.name
+        check_defaults(host)
         assert "cpu: 42m" in host.get("/etc/kubernetes/manifests/kube-scheduler.yaml"), host.name
     nodes = json.loads(masters[0].kubectl("get", "nodes", "-o", "json").expect(0).out)["items"]
     assert [node["status"]["capacity"]["pods"] for node in nodes] == ["150"] * len(hosts)

@@ -7,6 +7,7 @@
 #include "peer/executor/formats/yamljson.h"
 #include "peer/executor/kubeadm/config/capture.h"
 #include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/kubeadm/config/defaults.h"
 #include "peer/executor/kubeadm/config/edits.h"
 #include "peer/executor/kubeadm/config/render.h"
 #include "protocol/base/mem.h"
@@ -41,7 +42,7 @@ static int add_edits(struct exec_ctx *ctx, const json_t *custom, const char *doc
         const char *manifest = yamljson_text(edits, "manifest");
         int rc = manifest[0] ? save_manifest(ctx, component, manifest, err) : 0;
         if (rc == 0 && edits_exist(edits) && !generated)
-            rc = render_pods(ctx, document, json_object_get(custom, "patches"), false, &generated, err);
+            rc = render_pods(ctx, document, patches, false, &generated, err);
         if (rc)
             return err_wrap(err, "cannot keep the hand edits of %s.yaml", component);
         if (!edits_exist(edits))
@@ -60,13 +61,13 @@ static int add_edits(struct exec_ctx *ctx, const json_t *custom, const char *doc
 int custom_begin(struct exec_ctx *ctx, json_t *custom, const char *document, struct err *err)
 {
     char warnings[ERR_TEXT_BYTES];
-    json_auto_t *patches = json_object();
+    json_auto_t *patches = NULL;
     if (ctx->dry_run)
         return 0;
     custom_warnings(custom, warnings, sizeof warnings);
     if (warnings[0])
         exec_say(ctx, NULL, -1, "warning: %s", warnings);
-    json_object_update(patches, json_object_get(custom, "patches"));
+    patches = defaults_patches(custom, document, NULL);
     json_object_set_new(custom, CAPTURE_BUSY, json_true());
     int rc = file_remove_tree(exec_at(ctx, PATCHES), true, err);
     if (rc == 0)

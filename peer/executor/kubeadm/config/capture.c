@@ -8,6 +8,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/kube/paths.h"
 #include "peer/executor/kubeadm/config/custom.h"
+#include "peer/executor/kubeadm/config/defaults.h"
 #include "peer/executor/kubeadm/config/edits.h"
 #include "peer/executor/kubeadm/config/mounted.h"
 #include "peer/executor/kubeadm/config/render.h"
@@ -71,9 +72,8 @@ static int generate_pods(struct capture *c, struct err *err)
         rc = custom_cluster_document(c->ctx, name, c->address, &document, err);
     if (rc == 0)
         rc = yamljson_load("kubeadm-config", document, strlen(document), &c->documents, NULL, err);
-    return rc ? rc
-              : render_pods(c->ctx, document, json_object_get(c->custom, "patches"), false, &c->generated,
-                            err);
+    json_auto_t *patches = rc ? NULL : defaults_patches(c->custom, document, c->pods);
+    return rc ? rc : render_pods(c->ctx, document, patches, false, &c->generated, err);
 }
 
 /* After an interrupted upgrade a manifest may be of another minor version than the installed kubeadm. The

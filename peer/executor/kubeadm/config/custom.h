@@ -15,6 +15,7 @@
  *   files    {PATH: {mode, data in base64}}: what the control plane reads from its host
  *   edits    {COMPONENT: hand edits} (edits.h); these belong to one host, the rest to the cluster
  *   applied  when `kpeer config apply` read it, in Unix seconds
+ *   idle_defaults  true if the cluster gets the patches of defaults.h
  *   without_proxy  true in the backup of a cluster that has no kube-proxy
  *   without_dns  likewise, no CoreDNS
  *   without_flannel  likewise, with another pod network
@@ -145,7 +146,7 @@ int custom_place_files(struct exec_ctx *ctx, const json_t *custom, struct err *e
 
 /* Stores `custom` as this master's copy, saves copies of edited manifests, and fills the patch directory with
  * the user's patches and the hand edits. `document` is what the installed kubeadm will generate from; it is
- * needed only if there are edits. */
+ * needed only if there are edits or defaults. */
 int custom_begin(struct exec_ctx *ctx, json_t *custom, const char *document, struct err *err);
 
 /* For a configuration that is new to this host: custom_merge, custom_place_files, custom_begin, and
