@@ -16,6 +16,8 @@
 #include "protocol/base/mem.h"
 
 #define COPY_BYTES ((size_t)256 * 1024)
+/* For a file in /proc/sys, the kernel allocates and clears as many bytes as one read asks for. */
+#define READ_BYTES ((size_t)64 * 1024)
 #define NEW_SUFFIX ".kpeer-new"
 
 void file_close(const int *fd)
@@ -35,7 +37,7 @@ ssize_t file_read_up_to(int fd, void *out, size_t n)
     size_t have = 0;
 
     while (have < n) {
-        ssize_t got = read(fd, (char *)out + have, n - have);
+        ssize_t got = read(fd, (char *)out + have, n - have < READ_BYTES ? n - have : READ_BYTES);
 
         if (got < 0 && errno == EINTR)
             continue;

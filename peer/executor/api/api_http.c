@@ -64,11 +64,31 @@ static bool copy_pem(const json_t *config, const char *kind, const char *field, 
     return copied;
 }
 
+/* The periodic steps are short, have one thread, and change neither certificates nor servers. */
+static bool is_periodic(const struct exec_ctx *ctx)
+{
+    return ctx->kind == STEP_HEALTH || ctx->kind == STEP_APPS;
+}
+
+/* Parsing costs more than a request on an open connection, so a periodic step parses each text only once. */
+static json_t *parse_kubeconfig(const struct exec_ctx *ctx, const char *text)
+{
+    static json_t *by_text;
+    json_t *config = json_incref(json_object_get(by_text, text));
+
+    if (!config && yamljson_load_first(text, strlen(text), &config, NULL) == 0 && is_periodic(ctx)) {
+        by_text = by_text ? by_text : json_object();
+        json_object_set(by_text, text, config);
+    }
+    return config;
+}
+
 /* Returns the server's ADDRESS:PORT; NULL if the file is unreadable or has a DNS name there. */
-static const char *load_kubeconfig(const char *path, json_t **config)
+static const char *load_kubeconfig(const struct exec_ctx *ctx, const char *path, json_t **config)
 {
     cleanup_text char *text = file_text(path, YAMLJSON_MAX_BYTES);
-    if (!text || yamljson_load_first(text, strlen(text), config, NULL) != 0)
+    *config = text ? parse_kubeconfig(ctx, text) : NULL;
+    if (!*config)
         return NULL;
     const char *url = find_current(*config, "cluster", "server");
     const char *server = url && strstr(url, "://") ? strstr(url, "://") + strlen("://") : "";
@@ -85,11 +105,11 @@ int api_exchange(const struct exec_ctx *ctx, bool as_kubelet, struct web_request
 {
     json_auto_t *admin = NULL, *kubelet = NULL;
     const char *path = as_kubelet ? NULL : api_find_kubeconfig(ctx);
-    const char *server = path ? load_kubeconfig(path, &admin) : NULL;
+    const char *server = path ? load_kubeconfig(ctx, path, &admin) : NULL;
     bool is_admins = server != NULL;
 
     memset(out, 0, sizeof(*out));
-    server = server ? server : load_kubeconfig(exec_at(ctx, KUBE_KUBELET), &kubelet);
+    server = server ? server : load_kubeconfig(ctx, exec_at(ctx, KUBE_KUBELET), &kubelet);
     if (!server)
         return err_set(err, KPEER_EINVAL, "cannot read the API server's address in %s",
                        path ? path : KUBE_KUBELET);
@@ -104,9 +124,7 @@ int api_exchange(const struct exec_ctx *ctx, bool as_kubelet, struct web_request
         !(copy_pem(admin, "user", "client-certificate", own) && copy_pem(admin, "user", "client-key", own)))
         return err_set(err, KPEER_EINVAL, "cannot read the client certificate in %s", path);
     server = request.address ? OWN_SERVER : server;
-    /* The periodic steps are short, and change neither certificates nor servers. */
-    bool reuses = ctx->kind == STEP_HEALTH || ctx->kind == STEP_APPS;
-    int code = send_to(server, !reuses ? NULL : path ? "admin" : "kubelet", request, out, err);
+    int code = send_to(server, !is_periodic(ctx) ? NULL : path ? "admin" : "kubelet", request, out, err);
     if (code)
         err_wrap(err, "the API server at %s does not answer", server);
     return code;

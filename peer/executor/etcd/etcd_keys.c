@@ -47,8 +47,7 @@ int etcd_post(const struct exec_ctx *ctx, const char *address, const char *path,
                                         .media_type = "application/json",
                                         .timeout_ms = timeout_ms};
     struct web_answer answer = {0};
-    cleanup_fd int fd = web_connect(request.address, CLIENT_PORT);
-    int rc = fd < 0 ? err_errno(err, -fd, "cannot connect") : web_ask(fd, &request, &answer, err);
+    int rc = web_send(address, CLIENT_PORT, ctx->kind == STEP_HEALTH ? "etcd" : NULL, &request, &answer, err);
     cleanup_text char *text = answer.body;
 
     if (rc == 0 && answer.status != WEB_OK)

@@ -10,7 +10,7 @@
 #include "peer/executor/system/look.h"
 #include "protocol/base/mem.h"
 
-#define TABLE_MAX ((size_t)1024 * 1024)
+#define ROW_BYTES 256
 
 /* Each needs the ones before it. */
 static const struct component {
@@ -25,19 +25,28 @@ static const struct component {
     {"kube-scheduler", 10259, "the scheduler does not run: new pods are not scheduled"},
 };
 
-/* On whatever address. A table that cannot be read, as one of very many sockets, shows nothing wrong. */
+/* The listening sockets come first. Reading on would make the kernel walk its whole table of connections. A
+ * table that cannot be read shows nothing wrong. */
+static bool table_has_listener(const struct exec_ctx *ctx, const char *path, uint16_t port)
+{
+    FILE *table = fopen(exec_at(ctx, path), "re");
+    char row[ROW_BYTES];
+    bool found = false;
+
+    if (!table)
+        return true;
+    while (!found && fgets(row, sizeof row, table))
+        found = parse_tcp_listens(row, port);
+    found |= ferror(table) != 0;
+    (void)fclose(table);
+    return found;
+}
+
+/* Any address counts. The kernel may lack IPv6. */
 static bool is_listening(const struct exec_ctx *ctx, uint16_t port)
 {
-    static const char *const tables[] = {"/proc/net/tcp", "/proc/net/tcp6"};
-
-    for (size_t i = 0; i < COUNT_OF(tables); i++) {
-        cleanup_free char *text = files_text(ctx, tables[i], TABLE_MAX);
-        bool has_table = i == 0 || files_exists(ctx, tables[i]); /* the kernel may lack IPv6 */
-
-        if (text ? parse_tcp_listens(text, port) : has_table)
-            return true;
-    }
-    return false;
+    return table_has_listener(ctx, "/proc/net/tcp", port) ||
+           (files_exists(ctx, "/proc/net/tcp6") && table_has_listener(ctx, "/proc/net/tcp6", port));
 }
 
 void health_etcd(struct health *h)

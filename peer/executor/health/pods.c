@@ -90,14 +90,26 @@ void health_pods(struct health *h)
         memcpy(h->result->health.pod_address, pod.ip, sizeof(h->result->health.pod_address));
 }
 
+/* The list of this Node's pods usually has the verified probe pod, which saves a request. */
+static bool find_probe_pod(const struct health *h, struct parse_pod *pod)
+{
+    const json_t *listed =
+        yamljson_find(json_object_get(h->pods, "items"), "metadata.labels.app", PROBE_NAME);
+
+    if (yamljson_is(listed, "metadata.namespace", PROBE_NAMESPACE) && !h->result->health.pod_address[0] &&
+        parse_pod_named(h->pods, yamljson_text(listed, "metadata.name"), pod) && pod->running &&
+        strcmp(pod->ip, h->step->pod_address) == 0)
+        return true;
+    return probes_find_pod(h->ctx, h->step, pod);
+}
+
 void health_apps(struct health *h)
 {
     struct parse_pod pod = {0};
 
     if (*health_first_fault(h->result))
         return;
-    if (!probes_find_pod(h->ctx, h->step, &pod) || !pod.running ||
-        !probes_run(h->ctx, h->step, pod.uid, NULL, h->result))
+    if (!find_probe_pod(h, &pod) || !pod.running || !probes_run(h->ctx, h->step, pod.uid, NULL, h->result))
         probe_add(
             h->result,
             probe_finding(PROBE_UNCHECKED, FINDING_WARN,
