@@ -1,6 +1,8 @@
 """The defaults that make a new cluster cheaper while it is idle. custom.py also checks them after each upgrade,
 promotion, change of address and restore."""
 
+import hashlib
+import json
 import re
 
 import yaml
@@ -46,9 +48,11 @@ def check_no_edits(master: Host) -> None:
     """A comment changes each manifest's digest, so the backup compares the contents."""
     for name in FIRST_MINORS:
         master.sh(f"echo '# a comment' >>{MANIFESTS}/{name}.yaml").expect(0)
-    wait_until("status names the changes", lambda: master.status()["hand_edits"], 120)
     wait_until("a backup is taken", lambda: master.ask("backup").status == 0, 120)
-    wait_until("status names no edit", lambda: master.status()["hand_edits"] is None, 120)
+    edits = json.loads(master.get("/var/lib/kpeer/executor/custom.json"))["edits"]
+    for name in FIRST_MINORS:
+        digest = hashlib.sha256(master.path(f"{MANIFESTS}/{name}.yaml").read_bytes()).hexdigest()
+        assert edits[name] == {"digest": digest}, (name, edits[name])
 
 
 def test_they_survive_and_the_user_wins(trial: Trial) -> None:
