@@ -104,7 +104,9 @@ def test_kubelet_and_runtime(trial):
     worker.sh(hint.replace("sudo ", "")).expect(0)
     well(worker)
     for program in ("containerd", "kubelet"):  # what ended by itself is started again
-        worker.sh(f"kill -9 $(cut -d' ' -f1 /run/standin/{program}.pid)").expect(0)
+        # A kubelet that is still starting exits with its runtime, and kpeer then restarts both.
+        kill = f"kill -9 $(cut -d' ' -f1 /run/standin/{program}.pid)"
+        wait_until(f"{program} is killed", lambda kill=kill: worker.sh(kill).status == 0, MINUTE)
         wait_until(f"{program} runs again", lambda program=program: worker.running(program), MINUTE)
     well(worker)
     worker.orders("systemctl-start containerd fail")
@@ -158,7 +160,8 @@ def test_host_under_a_node(trial):
     worker.put("/etc/resolv.conf", "")
     well(worker)
     for fault, words in (("ip link del cni0", "^pods on this host do not answer"),
-                         ("rm /etc/cni/net.d/*", "^the configuration of the pod network in /etc/cni/net.d is gone")):
+                         ("rm /etc/cni/net.d/*", r"^after an edit of \S+/10-flannel.conflist, "
+                          "the configuration of the pod network in /etc/cni/net.d is gone")):
         mended(worker, fault, words)
 
 
