@@ -70,7 +70,7 @@ From Kubernetes 1.31 on, two defaults make a new cluster cheaper while it is idl
 - The readiness probes of etcd, the API server and the scheduler run every 10 seconds instead of every second.
 - etcd has the flags _backend-batch-interval=5s_ and _backend-batch-limit=100_, unless you set either.
   It still syncs each write to its log.
-  If etcd crashes and that log is destroyed, a repair can lose the last 5 seconds.
+  After a crash, a repair that rebuilds etcd can lose the last 5 seconds.
 
 Your patches override both. A manifest that you generate with kubeadm has neither.
 

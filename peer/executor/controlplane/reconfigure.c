@@ -157,8 +157,17 @@ static json_t *render_custom(struct exec_ctx *ctx, const struct step *step, cons
     cleanup_text char *document = NULL;
     json_t *pods = NULL;
     struct err why = {0};
-    if (merge_document(ctx, step, custom, &document, &why) == 0)
-        (void)render_pods(ctx, document, json_object_get(custom, "patches"), false, &pods, &why);
+    if (merge_document(ctx, step, custom, &document, &why) != 0)
+        return NULL;
+    /* Whether a user's patch changes a manifest depends on the defaults that this manifest has. */
+    json_auto_t *present = json_object();
+    for (size_t i = 0; i < PLANE_PODS; i++) {
+        json_t *pod = NULL;
+        if (files_load(ctx, COMPONENT_MANIFEST(plane_pods[i].name), &pod, NULL) == 0)
+            json_object_set_new(present, plane_pods[i].name, pod);
+    }
+    json_auto_t *patches = defaults_patches(custom, document, present);
+    (void)render_pods(ctx, document, patches, false, &pods, &why);
     return pods;
 }
 

@@ -96,7 +96,9 @@ def check_secret_and_flag(host, provider):
     word = wait_until(f"{host.name} reads the Secret", lambda: host.kubectl(
         *own, "get", "secret", "kept", "-o", "jsonpath={.data.word}").out, 120)
     assert base64.b64decode(word).decode() == WORD
-    stored = host.path("/var/lib/etcd/member/snap/db").read_bytes()
+    database = host.path("/var/lib/etcd/member/snap/db")
+    wait_until("etcd writes the Secret to its database", lambda: b"/secrets/default/kept" in database.read_bytes(), 60)
+    stored = database.read_bytes()
     assert f"k8s:enc:{provider}:".encode() in stored and WORD.encode() not in stored, host.name
     assert runs_with(host, FLAG), host.name
 

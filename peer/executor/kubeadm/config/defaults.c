@@ -9,14 +9,14 @@
 #include "protocol/base/mem.h"
 
 #define ANNOTATION "kpeer/defaults"
-/* kubeadm applies patches in the order of their names, so the user's come later and win. */
-#define PATCH_NAME "%s!kpeer+%s.yaml"
+/* kubeadm applies patches in the order of their names, so the user's come later and win, even with a space in
+ * the name. The annotation comes last, because a patch can replace all annotations. */
+#define PATCH_NAME      "%s !kpeer+%s.yaml"
+#define ANNOTATION_NAME "%s~defaults.yaml"
 
 /* kubeadm probes every second. Neither it nor kpeer waits for these pods to be ready, and the kubelet probes
  * a container as soon as it has started. */
-#define SLOW_PROBE                                                                                           \
-    "metadata: {annotations: {" ANNOTATION ": idle}}\n"                                                      \
-    "spec: {containers: [{name: %s, readinessProbe: {periodSeconds: 10}}]}\n"
+#define SLOW_PROBE "spec: {containers: [{name: %s, readinessProbe: {periodSeconds: 10}}]}\n"
 
 /* etcd syncs each write to its log, and by default to its database 100 ms later, which costs several times as
  * much. The limit keeps the transactions of a busy cluster small. */
@@ -41,14 +41,20 @@ static unsigned find_minor(const char *document)
     return wanted_minor(yamljson_text(cluster, "kubernetesVersion"), &version) ? version.minor : 0;
 }
 
-/* The last flag of a name wins, and etcd refuses a flag beside its environment variable. */
-static bool user_sets_batching(const json_t *custom, const char *document)
+static bool mentions_batching(const char *text)
+{
+    return text && (strstr(text, BATCH_FLAGS) || strstr(text, "ETCD_BACKEND_BATCH_"));
+}
+
+/* The last flag of a name wins, and etcd refuses a flag beside its environment variable. The stored hand
+ * edits are out of date while the manifests are compared. */
+static bool user_sets_batching(const json_t *custom, const char *document, bool is_comparing)
 {
     cleanup_text char *patches = json_dumps(json_object_get(custom, "patches"), JSON_COMPACT);
-    const char *variables = "ETCD_BACKEND_BATCH_";
+    cleanup_text char *variables = json_dumps(yamljson_at(custom, "edits.etcd.env"), JSON_COMPACT);
 
-    return strstr(document, BATCH_FLAGS) || strstr(document, variables) ||
-           (patches && strstr(patches, variables));
+    return mentions_batching(document) || mentions_batching(patches) ||
+           (!is_comparing && mentions_batching(variables));
 }
 
 json_t *defaults_patches(const json_t *custom, const char *document, const json_t *pods)
@@ -63,7 +69,9 @@ json_t *defaults_patches(const json_t *custom, const char *document, const json_
             (pods && !yamljson_at(json_object_get(pods, name), "metadata.annotations." ANNOTATION)))
             continue;
         json_object_set_new(patches, TEXTF(PATCH_NAME, name, "strategic"), json_sprintf(SLOW_PROBE, name));
-        if (strcmp(name, "etcd") == 0 && !user_sets_batching(custom, document))
+        json_object_set_new(patches, TEXTF(ANNOTATION_NAME, name),
+                            json_string("metadata: {annotations: {" ANNOTATION ": idle}}\n"));
+        if (strcmp(name, "etcd") == 0 && !user_sets_batching(custom, document, pods != NULL))
             json_object_set_new(patches, TEXTF(PATCH_NAME, name, "json"), json_string(batch_writes));
     }
     json_object_update(patches, json_object_get(custom, "patches"));

@@ -11,10 +11,10 @@
 #include "peer/executor/kubeadm/config/defaults.h"
 
 #define NEW       DEFAULTS_KEY ": true\n"
-#define API       "kube-apiserver!kpeer+strategic.yaml"
-#define ETCD      "etcd!kpeer+strategic.yaml"
-#define BATCHING  "etcd!kpeer+json.yaml"
-#define SCHEDULER "kube-scheduler!kpeer+strategic.yaml"
+#define API       "kube-apiserver !kpeer+strategic.yaml kube-apiserver~defaults.yaml"
+#define ETCD      "etcd !kpeer+strategic.yaml etcd~defaults.yaml"
+#define BATCHING  "etcd !kpeer+json.yaml"
+#define SCHEDULER "kube-scheduler !kpeer+strategic.yaml kube-scheduler~defaults.yaml"
 #define CLUSTER   "kind: InitConfiguration\n---\nkind: ClusterConfiguration\nkubernetesVersion: "
 
 static json_t *parse_yaml(const char *text)
@@ -30,7 +30,7 @@ static void assert_patches(const char *custom_yaml, const char *document, const 
 {
     json_auto_t *custom = parse_yaml(custom_yaml);
     json_auto_t *patches = defaults_patches(custom, document, pods);
-    char names[256] = "";
+    char names[512] = "";
 
     for (void *at = json_object_iter(patches); at; at = json_object_iter_next(patches, at))
         text_append(names, sizeof names, " ", "%s", json_object_iter_key(at));
@@ -59,6 +59,35 @@ static void test_the_users_batching_wins(void **state)
                    NULL, API " " ETCD);
     assert_patches(NEW "patches: {etcd.yaml: ETCD_BACKEND_BATCH_LIMIT}", CLUSTER "v1.31.0", NULL,
                    API " " ETCD " etcd.yaml");
+    assert_patches(NEW "patches: {etcd+json.yaml: --backend-batch-interval=1s}", CLUSTER "v1.31.0", NULL,
+                   API " " ETCD " etcd+json.yaml");
+}
+
+static void test_a_hand_edited_variable_gets_no_flag_beside_it(void **state)
+{
+    const char *custom = NEW "edits: {etcd: {env: [{name: ETCD_BACKEND_BATCH_LIMIT}]}}";
+    json_auto_t *reverted = parse_yaml("etcd: {metadata: {annotations: {kpeer/defaults: idle}}}");
+
+    assert_patches(custom, CLUSTER "v1.31.0", NULL, API " " ETCD);
+    assert_patches(custom, CLUSTER "v1.31.0", reverted, ETCD " " BATCHING);
+}
+
+static void test_only_the_annotation_follows_the_users_patches(void **state)
+{
+    json_auto_t *custom = parse_yaml(NEW);
+    json_auto_t *patches = defaults_patches(custom, CLUSTER "v1.33.4", NULL);
+    const char *name;
+    json_t *text;
+
+    json_object_foreach(patches, name, text)
+    {
+        if (!text_after(name, "etcd"))
+            continue;
+        if (strstr(json_string_value(text), "annotations"))
+            assert_true(strcmp(name, "etcdz+json.yaml") > 0);
+        else
+            assert_true(strcmp(name, "etcd (1).yaml") < 0);
+    }
 }
 
 static void test_manifests_are_compared_with_the_defaults_that_they_have(void **state)
@@ -76,6 +105,8 @@ int main(void)
         cmocka_unit_test(test_existing_clusters_have_only_the_users_patches),
         cmocka_unit_test(test_only_existing_probes_are_patched),
         cmocka_unit_test(test_the_users_batching_wins),
+        cmocka_unit_test(test_a_hand_edited_variable_gets_no_flag_beside_it),
+        cmocka_unit_test(test_only_the_annotation_follows_the_users_patches),
         cmocka_unit_test(test_manifests_are_compared_with_the_defaults_that_they_have),
     };
 
