@@ -114,7 +114,7 @@ def measure(tell: Tell) -> dict[str, list[Sample]]:
 
 def format_cell(samples: list[Sample], row: str) -> str:
     own, plain = (statistics.median(sample[way][row] for sample in samples) for way in range(2))
-    return f"{own:,.0f} / {plain:,.0f} = **{own / plain:.2f}**" if row in TOTALS else f"{own:.1f} / {plain:.1f}"
+    return f"{own:,.0f} / {plain:,.0f} = **{own / plain:.2f}**" if row in TOTALS else f"{own:z.1f} / {plain:z.1f}"
 
 
 def section(found: dict[str, list[Sample]]) -> list[str]:
