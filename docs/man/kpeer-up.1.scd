@@ -71,6 +71,7 @@ From Kubernetes 1.31 on, two defaults make a new cluster cheaper while it is idl
 - etcd has the flags _backend-batch-interval=5s_ and _backend-batch-limit=100_, unless you set either.
   It still syncs each write to its log.
   After a crash, a repair that rebuilds etcd can lose the last 5 seconds.
+  So can a new address of the only master, while etcd still lists former members.
 
 Your patches override both. A manifest that you generate with kubeadm has neither.
 

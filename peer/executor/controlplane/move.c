@@ -126,8 +126,12 @@ static int move_etcd(struct move *m, struct err *err)
     size_t count = 0;
     int rc = restart_etcd(m, false, list, &count, err);
     bool has_others = rc == 0 && count > 1;
-    if (has_others)
+    if (has_others) {
+        exec_say(m->ctx, "move", -1,
+                 "warning: removing etcd's former members: if etcd had crashed, this can lose the writes of "
+                 "its last 5 seconds");
         rc = restart_etcd(m, true, list, &count, err);
+    }
     if (rc == 0 && count != 1)
         rc = err_set(err, KPEER_ESTATE, "etcd still has %zu members", count);
     if (rc == 0) /* masters that join later get its address from etcd */
