@@ -37,7 +37,7 @@ def test_unusable_files_and_arguments(trial: Trial) -> None:
         (make_bundle("ubuntu 24.04 amd64"), f"is for ubuntu 24.04 amd64, but this host is {own}"),
         (make_bundle(own.rpartition(" ")[0] + " s390x"), "s390x, but this host is"),
         (make_bundle(own, bytes=1 << 50), "is too full"),
-        (make_bundle(own, format=2), "newer format"),
+        (make_bundle(own, format=3), "newer format"),
         (b"", "is not a kpeer bundle"),
     ):
         host.path(FILE).write_bytes(data)
