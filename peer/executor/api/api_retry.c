@@ -39,6 +39,7 @@ static const struct {
     {"exceeded quota", API_REJECTED},
     {"database space exceeded", API_REJECTED},
     {"request is too large", API_REJECTED},
+    {"message larger than max", API_REJECTED},
 
     {CALLING, API_WEBHOOK},
 
@@ -66,7 +67,7 @@ static const struct {
     {"request did not complete within", API_UNAVAILABLE},
     {"could not be completed at this time", API_UNAVAILABLE},
     {"etcdserver: ", API_UNAVAILABLE},
-    {"rpc error: code = Unavailable", API_UNAVAILABLE},
+    {"rpc error: code = ", API_UNAVAILABLE}, /* a stopping etcd also causes Unknown and Internal */
     {"Unable to connect to the server", API_UNAVAILABLE},
     {"was refused - did you specify", API_UNAVAILABLE},
     {"dial tcp ", API_UNAVAILABLE},

@@ -163,6 +163,10 @@ static void test_what_errors_mean(void **state)
         {API_UNAVAILABLE, "error: unexpected EOF"},
         {API_UNAVAILABLE, "error: http2: client connection lost"},
         {API_UNAVAILABLE, "Error from server: etcdserver: leader changed"},
+        {API_UNAVAILABLE,
+         "rpc error: code = Internal desc = server closed the stream without sending trailers"},
+        {API_REJECTED, "Error from server: rpc error: code = ResourceExhausted desc = trying to send message "
+                       "larger than max (2200000 vs. 2097152)"},
         {API_UNAVAILABLE, "error: unable to recognize \"STDIN\": etcdserver: leader changed"},
         {API_UNAVAILABLE, "error: unable to recognize \"STDIN\": the server has received too many requests "
                           "and has asked us to try again later"},
@@ -295,6 +299,8 @@ static void test_kubeadm_follows_the_same_rule(void **state)
     const char *const *upgrade = ARGS("kubeadm", "upgrade", "node");
     plan_failure("error: unable to fetch the kubeadm-config ConfigMap: failed to get config map: configmaps "
                  "\"kubeadm-config\" is forbidden: User \"system:node:node2\" cannot get resource");
+    plan_failure("[preflight] Some fatal errors occurred:\n\t[ERROR CoreDNSUnsupportedPlugins]: rpc error: "
+                 "code = Unknown desc = malformed header: missing HTTP content-type");
     plan_success("");
     assert_int_equal(kubeadm_run(&ctx, upgrade, 0, &err), 0);
     plan_failure("couldn't upgrade control plane. kubeadm has tried to recover everything into the earlier "

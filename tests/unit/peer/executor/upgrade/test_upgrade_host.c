@@ -245,6 +245,9 @@ static void test_advice_when_kubeadm_fails(void **state)
     assert_advice("\t[ERROR CoreDNSUnsupportedPlugins]: CoreDNS cannot migrate the following plugins:",
                   "Corefile");
     assert_advice("error: a file already exists", "kpeer events"); /* and not kubeadm reset */
+    ctx.api_down = true;                                           /* no retries */
+    assert_advice("\t[ERROR CoreDNSUnsupportedPlugins]: etcdserver: request timed out",
+                  "check the API server");
 }
 
 /* The Node never reports the new version. */
