@@ -179,7 +179,7 @@ foreach(function clock_gettime restic_read space_check syncfs freeze_begin setti
 endforeach()
 
 # A clock that skips.
-target_link_options(test_kube_prove PRIVATE -Wl,--wrap=clock_gettime,--wrap=ioctl)
+target_link_options(test_kube_prove PRIVATE -Wl,--wrap=clock_gettime,--wrap=spawn_pause,--wrap=ioctl)
 
 # All ways in which the root side starts a program or changes a file.
 foreach(function execve open fopen mkostemp mkdir rename remove rmdir unlink symlink chmod chown utimensat sethostname)
@@ -209,10 +209,10 @@ target_link_options(test_account PRIVATE -Wl,--wrap=fopen)
 
 # These wait for most of their time. They begin first, and two at once, so that both processors have work beside them; then
 # those with most work.
-foreach(test kube_verify kube_prove transport sharing sharing_images)
+foreach(test kube_verify transport sharing sharing_images)
   set_tests_properties(unit.test_${test} PROPERTIES COST 100 RESOURCE_LOCK waiting)
 endforeach()
-set_tests_properties(unit.test_kube_prove unit.test_transport PROPERTIES RESOURCE_LOCK waiting-too)
+set_tests_properties(unit.test_transport unit.test_sharing unit.test_sharing_images PROPERTIES RESOURCE_LOCK waiting-too)
 set_tests_properties(unit.test_install unit.test_images_steps PROPERTIES COST 90)
 
 # What takes long and hangs on little of the source runs with the slow checks.

@@ -52,15 +52,24 @@ int __wrap_ioctl(int fd, unsigned long call, struct ifreq *request)
     return 0;
 }
 
-static time_t skipped_s; /* by the clock */
+static _Atomic uint64_t skipped_ms; /* by the clock */
 
 int __real_clock_gettime(clockid_t clock, struct timespec *out);
 int __wrap_clock_gettime(clockid_t clock, struct timespec *out);
 int __wrap_clock_gettime(clockid_t clock, struct timespec *out)
 {
     int rc = __real_clock_gettime(clock, out);
-    out->tv_sec += skipped_s;
+    uint64_t ns = (uint64_t)out->tv_nsec + skipped_ms * 1000000;
+    out->tv_sec += (time_t)(ns / 1000000000);
+    out->tv_nsec = (long)(ns % 1000000000);
     return rc;
+}
+
+int __wrap_spawn_pause(uint32_t ms, struct err *e);
+int __wrap_spawn_pause(uint32_t ms, struct err *e)
+{
+    skipped_ms += ms;
+    return 0;
 }
 
 static void note(void *arg, const struct step_progress *p)
@@ -639,7 +648,7 @@ static void test_a_kubelet_that_missed_the_api_server(void **state)
 static void note_and_skip(void *arg, const struct step_progress *p)
 {
     note(arg, p);
-    skipped_s += strstr(p->line, "restarting it") ? 60 : 0;
+    skipped_ms += strstr(p->line, "restarting it") ? 60000 : 0;
 }
 
 /* On a busy host, the Node keeps its old message for a long time after the restart. */
