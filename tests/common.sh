@@ -17,6 +17,7 @@ packages=( # what a script installs: all of it, unless it says otherwise
     "${to_build[@]}" "${to_test_units[@]}" "${to_raise_hosts[@]}"
     git ccache gcc-11 clang lld libclang-rt-14-dev valgrind spin gnupg restic
     clang-format clang-tidy shellcheck flake8 zsh fish tmux dpkg-dev file lintian rpm
+    systemd wget openssh-client # Light hosts run this machine's programs.
 )
 # shellcheck disable=SC2034,SC2154 # for and from the caller
 build="$top/build-dev"
