@@ -17,6 +17,8 @@ from .run import exclusive, run
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[3]
 LIGHT_ROOT = pathlib.Path(os.environ.get("LAB_LIGHT_ROOT", "/"))  # Light hosts run the system in this directory.
+# kubeadm's preflight needs this file if the kernel has no /proc/config.gz, as on Ubuntu.
+KERNEL_CONFIG = pathlib.Path(f"/boot/config-{os.uname().release}")
 PRIVATE = ("boot", "dev", "home", "media", "mnt", "opt", "proc", "root", "run", "srv", "sys", "tmp", "var")
 SHARED = ("bin", "sbin", "usr", "etc")
 PROGRAM_FOLDERS = ("usr/bin", "usr/sbin", "usr/local/bin", "usr/local/sbin")
@@ -135,6 +137,9 @@ def make_disk(instance, host, options):
     )
     (upper / "etc/resolv.conf").write_text(f"nameserver {dns.ADDRESS if options.boots_systemd() else network.NAT_DNS}\n")
     _make_dmi(folder / "dmi", host)
+    if options.boots_systemd() and KERNEL_CONFIG.exists():
+        (upper / "boot").mkdir(exist_ok=True)
+        shutil.copy(KERNEL_CONFIG, upper / "boot")
     for path, text in owners_files(options).items():
         if host.number in options.dnf:
             path = path.replace("etc/default/", "etc/sysconfig/")
