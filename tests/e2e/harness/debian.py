@@ -17,7 +17,11 @@ echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 
 mkdir -p lists/partial
 apt=(apt-get -qq -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=- -o Dir::Cache="$PWD"
     -o Dir::State::Lists="$PWD/lists" -o APT::Sandbox::User=root -o Acquire::Check-Valid-Until=false)
-"${apt[@]}" -o Acquire::Languages=none update
+if ! "${apt[@]}" -o Acquire::Languages=none update; then
+    [ "$1" = bullseye ] # Mirrors drop a release after its end of life.
+    sed -i "s|$mirror|http://archive.debian.org/debian|" sources.list
+    "${apt[@]}" -o Acquire::Languages=none update
+fi
 "${apt[@]}" download "${@:2}"
 for package in *.deb; do dpkg -x "$package" root; done"""
 
