@@ -129,7 +129,8 @@ memory.
 *--yes*
 	Do not ask for confirmation.
 
-On a new host, it also takes the agent's flags; see *kpeer-up*(1). For global flags, see *kpeer*(1).
+On a new host, it also takes the agent's flags; see *kpeer-up*(1). There, *--timeout* limits the wait for the host to
+be ready. It has no effect on a member of a cluster. For global flags, see *kpeer*(1).
 
 # LIMITS
 

@@ -225,9 +225,9 @@ const struct command command_table[] = {
      .about = "On a worker, replaces a master that is permanently lost; pods keep running. FILE defaults to "
               "the newest backup on this host. On a master, --to rolls the running cluster back, or with "
               "--namespace restores one namespace. On a new host, FILE and its code recover the cluster "
-              "after the loss of all hosts, or --backup-repository does so with the volumes. There, flags "
-              "such as --interface and --mirror set up the host, as for `kpeer up`. Each restore asks for "
-              "confirmation.",
+              "after the loss of all hosts, or --backup-repository does so with the volumes. The flags of "
+              "`kpeer up`, such as --interface, --mirror and --timeout, are only for a new host. Each "
+              "restore asks for confirmation.",
      .example = "  sudo kpeer restore\n  sudo kpeer restore --yes /mnt/usb/cluster.backup\n"
                 "  sudo kpeer restore --to 2026-12-28T21\n  sudo kpeer restore --to latest --namespace shop",
      .takes_agent_flags = true},
