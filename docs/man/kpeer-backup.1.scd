@@ -93,8 +93,8 @@ Two kinds of volume delay the next backup:
 
 # LOCKS AND RESOURCES
 
-kpeer removes a stale lock after 30 minutes, or at once if the master's own restic left it. A restore ignores locks,
-and works from a read-only drive.
+A host removes the stale locks of its own restic in the next backup that it takes part in. Other stale locks are removed
+after 30 minutes. A restore ignores locks, and works from a read-only drive.
 
 restic runs at a low priority. kpeer stops it if it takes half of a host's memory, or if a disk nears the kubelet's
 eviction threshold.

@@ -462,6 +462,8 @@ int spawn_run(const struct spawn_request *req, struct spawn_result *res, struct 
         run.begun_ms = clock_ms();
         run.end_ms = req->timeout_ms ? run.begun_ms + req->timeout_ms : 0;
         run.look_ms = req->look ? run.begun_ms + SPAWN_LOOK_MS : 0;
+        if (req->on_start)
+            req->on_start(req->ctx, run.pid);
         follow_program(&run);
         code = tell_outcome(&run, err);
     }

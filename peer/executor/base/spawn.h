@@ -48,6 +48,7 @@ struct spawn_request {
      * run with `err`. */
     int (*look)(void *look_ctx, pid_t group, uint64_t *end_ms, struct err *err);
     void *look_ctx;
+    void (*on_start)(void *ctx, pid_t pid); /* may be NULL */
 };
 
 struct spawn_result {

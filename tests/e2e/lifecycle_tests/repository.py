@@ -18,9 +18,10 @@ from harness.lab import Done, Host, wait_until
 from harness.outside import Outside
 from harness.workload import DATABASES, NAMESPACE, PROGRAM, BUILT, Object, Workload, load_images
 
+from .floating import apply
 from .masters import BACK_SECONDS, FORM_SECONDS
 from .moves import CLAIM, DATABASE, VOLUMES, Databases
-from .volumes import claims_and_pod
+from .volumes import await_field, claims_and_pod
 
 DRIVE = "/mnt/usb"
 DIRECTORY = f"{DRIVE}/kpeer"
@@ -277,7 +278,6 @@ def assert_faults_are_reported(db: Databases, password: str) -> None:
     assert not master.has(DIRECTORY)
     master.sh(f"mount --bind /mnt/away {DRIVE} && "
               f"mount -o remount,size=$(($(du -sk {DRIVE} | cut -f1) + 32 * 1024 + 20))k {DRIVE}").expect(0)
-    master.sh(f"rm -f {DIRECTORY}/locks/*").expect(0)  # of the killed worker
     fails("full")
     assert not [*master.path(DIRECTORY).glob("locks/*")], "a backup that kpeer stopped left its lock"
     master.sh(f"mount -o remount,size=2g {DRIVE}").expect(0)
@@ -297,6 +297,29 @@ def assert_faults_are_reported(db: Databases, password: str) -> None:
     assert master.get(f"/tmp/files{path}/dump") == "dump\n"
     worker.kpeer("volumes").expect(0, f"{CLAIM} .* s ago", "db-recreate .* never")
     worker.kpeer("metrics").expect(0, "backup_failed 0", f'backup_timestamp_seconds{{claim="{CLAIM}"}} [1-9]')
+
+
+def test_workers_remove_the_locks_of_interrupted_uploads(trial: Any) -> None:
+    """Both workers upload at once. restic's check needs a repository without locks."""
+    master, *workers = form(trial.full(3))
+    for worker in workers:
+        apply(master, *claims_and_pod(worker.name, 2, worker))
+        await_field(master, f"pod/{worker.name}", "status.phase", "Running")
+    back_up(master)
+    locks = master.path(f"{DIRECTORY}/locks")
+    for victims in (workers, [master]):
+        agents = [(host, pid) for host in victims for pid in host.agents()]
+        job = master.start("kpeer", "backup")
+        while not [*locks.glob("?" * 64)]:  # too short for wait_until
+            assert job.running(), job.text()
+        for host, pid in agents:
+            host.signal(pid, signal.SIGKILL)
+        assert [*locks.glob("?" * 64)]
+        job.wait(SECONDS)
+        all_ready([master, *workers], SECONDS)
+        back_up(master)
+        assert not [*locks.iterdir()]
+        master.kpeer("backup", "--check", seconds=SECONDS).expect(0)
 
 
 def test_faults_of_a_drive_and_old_backups(trial: Any) -> None:

@@ -8,7 +8,8 @@
 #include "peer/executor/formats/yamljson.h"
 #include "protocol/base/mem.h"
 
-#define STALE_S 1800
+#define STALE_S    1800
+#define ROUNDS_MAX 5
 
 /* Adds their IDs as keys. */
 static int list_locks(struct exec_ctx *ctx, const json_t *settings, json_t *ids, struct err *err)
@@ -49,15 +50,17 @@ static bool has_expired(const json_t *lock)
            time(NULL) - (timegm(&made) - zone.tm_gmtoff) > STALE_S;
 }
 
-static bool should_unlock(struct exec_ctx *ctx, const json_t *settings, json_t *ids)
+/* Reads the locks that are still marked true. False: restic would remove one that may be in use. */
+static bool examine_locks(struct exec_ctx *ctx, const json_t *settings, json_t *ids, bool *any_stale)
 {
-    json_auto_t *again = json_object();
     struct utsname host = {0};
     struct err ignored = {0};
-    bool any_stale = false;
 
     (void)uname(&host);
     for (void *at = json_object_iter(ids); at; at = json_object_iter_next(ids, at)) {
+        if (!json_is_true(json_object_iter_value(at)))
+            continue;
+        json_object_iter_set_new(ids, at, json_false());
         const struct restic_call cat = {
             .args = RESTIC_ARGS("cat", "--no-lock", "lock", json_object_iter_key(at))};
         cleanup_result struct spawn_result res = {0};
@@ -67,9 +70,28 @@ static bool should_unlock(struct exec_ctx *ctx, const json_t *settings, json_t *
         bool ran_here = access(RESTIC_PID(ctx, json_integer_value(json_object_get(lock, "pid"))), F_OK) == 0;
         if (same_name && !ran_here && !has_expired(lock))
             return false;
-        any_stale |= same_name || has_expired(lock);
+        *any_stale |= same_name || has_expired(lock);
     }
-    return any_stale && !list_locks(ctx, settings, again, &ignored) && json_equal(ids, again);
+    return true;
+}
+
+/* Other hosts may be uploading, so this repeats until no new lock has appeared. */
+static bool should_unlock(struct exec_ctx *ctx, const json_t *settings, json_t *ids)
+{
+    json_auto_t *seen = json_copy(ids);
+    struct err ignored = {0};
+    bool any_stale = false;
+
+    for (int round = 0; round < ROUNDS_MAX; round++) {
+        json_auto_t *now = json_object();
+        size_t count = json_object_size(seen);
+        if (!examine_locks(ctx, settings, seen, &any_stale) || !any_stale ||
+            list_locks(ctx, settings, now, &ignored) || json_object_update_missing(seen, now))
+            return false;
+        if (json_object_size(seen) == count)
+            return true;
+    }
+    return false;
 }
 
 int locks_remove_stale(struct exec_ctx *ctx, const json_t *settings, struct err *err)
@@ -86,7 +108,15 @@ int locks_remove_stale(struct exec_ctx *ctx, const json_t *settings, struct err 
         list_locks(ctx, settings, after, err))
         return err->code;
     if (json_object_size(after) < json_object_size(before))
-        exec_say(ctx, NULL, -1, "removed stale locks from the repository: %zu",
-                 json_object_size(before) - json_object_size(after));
+        exec_say(ctx, NULL, -1, "removed stale locks from the repository");
     return 0;
+}
+
+void locks_remove_own(struct exec_ctx *ctx, const json_t *access)
+{
+    cleanup_list struct file_list failed = file_list(RESTIC_STATE(ctx, "pids"), "*");
+    struct err ignored = {0};
+
+    if (failed.count && locks_remove_stale(ctx, access, &ignored) == 0)
+        (void)file_remove_tree(RESTIC_STATE(ctx, "pids"), false, NULL);
 }

@@ -9,4 +9,8 @@
  * theirs. */
 int locks_remove_stale(struct exec_ctx *ctx, const json_t *settings, struct err *err);
 
+/* The same, but only if a restic on this host has failed. The master cannot tell that its process is gone,
+ * and could neither verify nor prune the repository for 30 minutes. */
+void locks_remove_own(struct exec_ctx *ctx, const json_t *access);
+
 #endif

@@ -115,6 +115,16 @@ static void note_line(void *arg, bool is_stderr, const char *line)
         text_after(line, "Save(") && (strstr(line, "no space left") || strstr(line, "507 Insufficient"));
 }
 
+/* restic can lock the repository before the first check_process. */
+static void record_pid(void *arg, pid_t pid)
+{
+    struct watch *w = arg;
+
+    w->pid = pid;
+    if (file_make_parents(RESTIC_PID(w->ctx, pid), NULL) == 0)
+        (void)file_put(RESTIC_PID(w->ctx, pid), "", 0, S_IRUSR, (uid_t)-1, (gid_t)-1, NULL);
+}
+
 static int check_process(void *arg, pid_t pid, uint64_t *end_ms, struct err *err)
 {
     struct watch *w = arg;
@@ -122,9 +132,6 @@ static int check_process(void *arg, pid_t pid, uint64_t *end_ms, struct err *err
              written = read_counter(pid, "io", "wchar:");
 
     (void)end_ms;
-    if (!w->pid && file_make_parents(RESTIC_PID(w->ctx, pid), NULL) == 0)
-        (void)file_put(RESTIC_PID(w->ctx, pid), "", 0, S_IRUSR, (uid_t)-1, (gid_t)-1, NULL);
-    w->pid = pid;
     if (read + written > w->moved_bytes + PROGRESS_BYTES) {
         w->moved_bytes = read + written;
         w->moved_ms = now_ms;
@@ -292,7 +299,8 @@ static int spawn_restic(struct watch *w, const json_t *access, json_t *paths, st
     /* restic 0.14 removes its lock on SIGINT, but not on SIGTERM. It needs its ssh for that. */
     return spawn_run(&(struct spawn_request){argv[0], argv, password, strlen(password), .env = env,
                                              .out_fd = w->call->out_fd, .on_line = note_line, .ctx = w,
-                                             .look = check_process, .look_ctx = w, .interrupt = true},
+                                             .look = check_process, .look_ctx = w, .on_start = record_pid,
+                                             .interrupt = true},
                      res, err);
 }
 

@@ -12,6 +12,7 @@
 #include "peer/base/file.h"
 #include "peer/executor/backup/restic/capture.h"
 #include "peer/executor/backup/restic/freeze.h"
+#include "peer/executor/backup/restic/locks.h"
 #include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/backup/restic/settings.h"
 #include "peer/executor/backup/restic/upload.h"
@@ -398,6 +399,11 @@ static size_t postpone_uploads(struct exec_ctx *ctx, const json_t *order, json_t
     return json_array_size(late);
 }
 
+static bool repository_works(int failure)
+{
+    return !failure || failure == KPEER_ELIMIT || failure == KPEER_ETIMEOUT;
+}
+
 /* Uploads share three quarters of the interval, so that the next backup starts on time. */
 static void store_claims(struct exec_ctx *ctx, const json_t *order, json_t *claims, json_t *results)
 {
@@ -415,7 +421,7 @@ static void store_claims(struct exec_ctx *ctx, const json_t *order, json_t *clai
         uint64_t slice_ms = (end_ms - MIN(end_ms, now_ms)) / shares;
         g.until_ms = interval_ms ? now_ms + slice_ms : UINT64_MAX;
         /* No pod is paused for a repository that does not work. */
-        if (!failure || failure == KPEER_ELIMIT || failure == KPEER_ETIMEOUT)
+        if (repository_works(failure))
             failure = store_group(&g, &why);
         for (size_t i = 0; failure && i < g.count; i++) {
             const json_t *claim = json_array_get(members, i);
@@ -424,6 +430,8 @@ static void store_claims(struct exec_ctx *ctx, const json_t *order, json_t *clai
                                 json_integer(why.reason.kind));
         }
     }
+    if (repository_works(failure))
+        locks_remove_own(ctx, order);
 }
 
 /* Each cold file takes a descriptor. */
