@@ -55,4 +55,8 @@ def login(master: Host, config: str) -> list[str]:
 
 
 def accepts(master: Host, config: str) -> bool:
-    return {200: True, 401: False}[int(master.run(*login(master, config)).expect(0).out)]
+    """With this machine's curl: a bare host has none."""
+    done = subprocess.run(["nsenter", f"--net=/proc/{master.pid}/ns/net", *login(master, config)],
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 0, f"{master.name}: curl exited with status {done.returncode}"
+    return {200: True, 401: False}[int(done.stdout)]

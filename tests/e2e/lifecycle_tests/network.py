@@ -45,7 +45,9 @@ def leave(host: Host, *flags: str) -> float:
     host.put(network.WAITS, "")
     done = host.kpeer("leave", *flags, seconds=300).expect(0, "sudo reboot")
     assert not host.get(network.WAITS), host.get(network.WAITS)
-    assert not host.sh("ctr -n k8s.io containers ls -q").expect(0).out
+    assert not host.running("containerd-shim-runc-v2")
+    if host.has("/usr/bin/ctr"):  # leave uninstalls containerd if kpeer installed it
+        assert not host.sh("ctr -n k8s.io containers ls -q").expect(0).out
     network.assert_untouched(host)
     return done.seconds
 
