@@ -38,7 +38,7 @@ def follow_incident(receiver: Receiver, pattern: str, repair: Callable[[], objec
     began = time.monotonic()
     wait_until(pattern, lambda: receiver.messages, SIX_MINUTES)
     took = time.monotonic() - began
-    assert re.search(f"(?s)kpeer cluster [0-9a-f]{{8}}.*{pattern}.*try: ", receiver.messages[0]), receiver.messages
+    assert re.search(f"(?s){pattern}.*try: .*kpeer cluster [0-9a-f]{{8}}", receiver.messages[0]), receiver.messages
     repair()
     wait_until(f"the end of {pattern}", lambda: receiver.messages[1:], SIX_MINUTES)
     await_heartbeats(receiver, 2)
