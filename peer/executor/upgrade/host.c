@@ -11,7 +11,6 @@
 #include "peer/executor/health/health.h"
 #include "peer/executor/preflight/host.h"
 #include "peer/executor/api/api.h"
-#include "peer/executor/api/api_retry.h"
 #include "peer/executor/network/cni.h"
 #include "peer/executor/kubeadm/kubeadm.h"
 #include "peer/executor/node/kubelet.h"
@@ -95,7 +94,7 @@ static int upgrade_worker(struct exec_ctx *ctx, struct err *err)
 /* kubeadm_run's advice is for a host that is joining: a Node must not be reset. */
 static void advise_on_kubeadm(struct err *err)
 {
-    if (strstr(err->text, "CoreDNS") && api_classify(err->text, NULL) <= API_REJECTED)
+    if (strstr(err->text, "CoreDNS") && !strstr(err->hint, "API server"))
         err_hint(err, "check the Corefile: `kubectl -n kube-system get configmap coredns -o yaml`; to keep "
                       "it, add CoreDNSUnsupportedPlugins to ignore_preflight on the masters");
     else if (hint_has_command(err->hint, "sudo kubeadm reset") ||
