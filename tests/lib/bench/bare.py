@@ -109,7 +109,7 @@ def section(figures: Figures) -> list[str]:
             "large layers are not compressed. kpeer's time runs from `kpeer up --invite` (one host: `--expect 1`) "
             "until the last `kpeer up` exits, with pods and DNS verified. The limit is the time that the line needs "
             "for kpeer's bytes, with headers. The script installs and pulls on all hosts at once, forms the cluster as "
-            "the parallel script below, and ends when all Nodes are Ready.",
+            "the parallel script above, and ends when all Nodes are Ready.",
             "",
             report.line(titles), report.line(["---"] * len(titles)),
             *(table_row(figures, hosts, mbit) for hosts in HOSTS for mbit in MBITS)]
