@@ -6,7 +6,7 @@ from harness.agree import all_ready, all_seen, one_cluster
 from harness.lab import wait_until
 from harness.operations import ConfigApply, Reboot, UpgradeKpeer, install
 from harness.package import ids_of
-from harness.released import LATEST, install_release
+from harness.released import BEFORE_MOVES, LATEST, install_release
 from harness.run import Trial, seldom
 
 from .apps import claim_volume, serve, service, set_phase, volumes
@@ -83,7 +83,7 @@ def write_to_a_volume(master, host, spare):
 def test_a_released_worker_gets_a_volume_for_each_claim(trial: Trial) -> None:
     lab = trial.lab(2)
     master, old = lab.hosts
-    install_release(old, LATEST)
+    install_release(old, BEFORE_MOVES)
     lab.form("--expect", "1", "--interface", "eth1", hosts=[master])
     lab.form(hosts=[old])
     paths = {claim_volume(master, old, f"data-{number}")["spec"]["local"]["path"] for number in range(5)}

@@ -47,6 +47,15 @@ def download_with_dependencies(*names: str) -> pathlib.Path:
     return download(*sorted(line.split()[1] for line in plan.splitlines() if line.startswith("Inst ")))
 
 
+def install(host: Host, name: str) -> None:
+    """On a bare host, with its dependencies. The host's own sources stay as they are."""
+    shutil.copytree(download_with_dependencies(name) / "debs", host.path("/srv/added"))
+    host.put("/srv/added.list", "deb [trusted=yes] copy:/srv/added ./\n")
+    sources = "-o Dir::Etc::SourceList=/srv/added.list -o Dir::Etc::SourceParts=-"
+    apt = f"DEBIAN_FRONTEND=noninteractive apt-get -qy {sources}"
+    host.sh(f"{apt} update && {apt} install --no-install-recommends {name} && rm -r /srv/added*", seconds=200).expect(0)
+
+
 def unpack_from(release: str, name: str) -> pathlib.Path:
     """A cached directory with the files of a package of another Debian release, from this machine's mirror."""
     directory = kubernetes.cache() / "debian" / f"{name}@{release}"

@@ -15,10 +15,11 @@ from .lab import CONFIG, Skip, write_program
 COMMIT = "328a53e"
 BEFORE_CONFIG_APPLY = "977af51a"
 WITH_REPOSITORY = "2e291fa1"
-LATEST = "f4a77e29"
+BEFORE_MOVES = "f4a77e29"
 BEFORE_REPAIR = "26fcb256"
 WITH_REPAIR = "0fc24080"
 BEFORE_MEMBERS_ONLY = "68618ded"
+LATEST = BEFORE_MEMBERS_ONLY
 # What it takes Flannel from, and today's images are not called.
 IMAGES = {"flannel": "docker.io/flannel/flannel:v0.22.3",
           "flannel-cni-plugin": "docker.io/flannel/flannel-cni-plugin:v1.2.0"}

@@ -13,10 +13,7 @@ CONFIGURE = "cd /usr/share/ufw; cp *.rules ufw.conf /etc/ufw"
 def enable(host: Host) -> None:
     """A light host has this machine's Python and iptables. A bare one installs the package with its dependencies."""
     if host.has("/run/systemd/system"):
-        shutil.copytree(debian.download_with_dependencies("ufw") / "debs", host.path("/srv/ufw"))
-        host.put("/srv/ufw.list", "deb [trusted=yes] copy:/srv/ufw ./\n")
-        apt = "DEBIAN_FRONTEND=noninteractive apt-get -qy -o Dir::Etc::SourceList=/srv/ufw.list"
-        host.sh(f"{apt} update && {apt} install --no-install-recommends ufw && rm -r /srv/ufw*", seconds=200).expect(0)
+        debian.install(host, "ufw")
     else:
         shutil.copy(next((debian.download("ufw") / "debs").glob("*.deb")), host.path("/run/ufw.deb"))
         host.sh(f"dpkg-deb --fsys-tarfile /run/ufw.deb | tar -x --keep-directory-symlink -C / && {CONFIGURE}").expect(0)

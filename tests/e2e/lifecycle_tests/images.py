@@ -10,7 +10,7 @@ from harness import debian
 from harness.agree import all_ready, master_of
 from harness.full import CACHE, CTR
 from harness.lab import Host, wait_until
-from harness.released import LATEST, TOP, give_newer, install_release
+from harness.released import BEFORE_MOVES, TOP, give_newer, install_release
 from harness.run import Trial
 
 from .masters import FORM_SECONDS
@@ -104,7 +104,7 @@ def test_loaded_images_reach_every_host(trial: Trial) -> None:
 def test_loaded_images_with_an_older_master_and_garbage_collection(trial: Trial) -> None:
     lab = trial.full(2)
     old, new = lab.hosts
-    install_release(old, LATEST)
+    install_release(old, BEFORE_MOVES)
     old.configure("role: master\n")
     lab.form("--expect", "2", seconds=FORM_SECONDS)
     make_archive(new, "/root/app.tar", "app:1")

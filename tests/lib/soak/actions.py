@@ -11,7 +11,7 @@ from harness.full import CTR
 from harness.lab import KEY, Host, Lab, wait_until
 from harness.operations import install
 from harness.probe import Probe
-from harness.released import WITH_REPAIR, released
+from harness.released import LATEST, released
 from harness.user import User
 from lifecycle_tests import addons, upgrade
 from lifecycle_tests.moves import VOLUMES
@@ -25,7 +25,7 @@ POLICY = "persistentVolumeReclaimPolicy"
 
 
 def start(life: Life, is_released: bool = False, is_bare: bool = False) -> None:
-    life.form(released(WITH_REPAIR) if is_released else Lab.kpeer, is_bare)
+    life.form(released(LATEST) if is_released else Lab.kpeer, is_bare)
 
 
 def wait(life: Life) -> None:
