@@ -105,4 +105,7 @@ bool firewall_leads_to(const struct parse_chain *c, const char *manager);
  * the names of those that are active, whose rules are left out. */
 void firewall_look_rules(struct check_run *s, const char *managers);
 
+/* Where iptables' rules are saved for the next boot. It may not exist. */
+const char *iptables_saved_file(const struct exec_ctx *ctx);
+
 #endif

@@ -19,14 +19,14 @@
 #define OWN_CHAIN "-A !(@(FORWARD|OUTPUT|ufw|KUBE|DOCKER|cali|CILIUM|FLANNEL)*)"
 #define ACCEPT    "-m comment --comment kpeer -j ACCEPT"
 
-static const char *find_file(const struct exec_ctx *ctx)
+const char *iptables_saved_file(const struct exec_ctx *ctx)
 {
     return files_exists(ctx, "/etc/iptables/rules.v4") ? "/etc/iptables/rules.v4" : "/etc/sysconfig/iptables";
 }
 
 static char *read_rules(struct exec_ctx *ctx, bool is_saved)
 {
-    return is_saved ? files_text(ctx, find_file(ctx))
+    return is_saved ? files_text(ctx, iptables_saved_file(ctx))
                     : mend_ask(ctx, TOOL_IPTABLES_SAVE, FIREWALL_ARGV("-t filter"));
 }
 
@@ -123,8 +123,8 @@ static int change_file(struct exec_ctx *ctx, const char *text, struct err *err)
     char path[PATH_MAX];
     struct stat st;
 
-    if (!realpath(exec_at(ctx, find_file(ctx)), path) || stat(path, &st) != 0)
-        return err_errno(err, errno, "cannot access %s", find_file(ctx));
+    if (!realpath(exec_at(ctx, iptables_saved_file(ctx)), path) || stat(path, &st) != 0)
+        return err_errno(err, errno, "cannot access %s", iptables_saved_file(ctx));
     return file_put(path, text, strlen(text), st.st_mode & ALLPERMS, st.st_uid, st.st_gid, err);
 }
 
@@ -145,7 +145,7 @@ static int add_rule(struct exec_ctx *ctx, const char *name, struct err *err)
     if (!is_saved)
         return change_kernel(ctx, TEXTF("-I %s %u %s", chain.chain, position, rule + strlen(start)), err);
     int size = end ? asprintf(&changed, "%.*s%s\n%s", (int)(end - text), text, rule, end) : -1;
-    return size < 0 ? err_set(err, KPEER_EINVAL, "%s has no COMMIT", find_file(ctx))
+    return size < 0 ? err_set(err, KPEER_EINVAL, "%s has no COMMIT", iptables_saved_file(ctx))
                     : change_file(ctx, changed, err);
 }
 

@@ -11,6 +11,7 @@
 #include "peer/executor/base/kube_paths.h"
 #include "peer/executor/base/system/dial.h"
 #include "peer/executor/checks/preflight/check.h"
+#include "peer/executor/checks/preflight/firewall_rules.h"
 #include "peer/executor/checks/preflight/firewall_state.h"
 #include "peer/executor/checks/preflight/members_rules.h"
 #include "peer/executor/kube/api/api.h"
@@ -22,7 +23,7 @@
 #define CLOSE     "`sudo kpeer config set members_only=true`"
 #define OPEN      "any host can reach etcd, the kubelet and the pod tunnel"
 #define RECHECK_S 60
-#define PRIVATE_S 300 /* on a host with neither a public address nor a firewall */
+#define PRIVATE_S 300 /* on a host without a public address, a firewall or saved rules */
 
 int members_only_update(struct exec_ctx *ctx, json_t *changes, struct err *err)
 {
@@ -136,7 +137,8 @@ void members_only_follow(struct exec_ctx *ctx, const char *node, const json_t *s
 {
     json_auto_t *state = firewall_state_read(ctx), *changes = json_object();
     const char *nodes = apps_annotation(service, MEMBERS_ONLY_ANNOTATION);
-    bool is_private = !*jpath_text(state, "exposure") && !jpath_flag(state, "filtered");
+    bool is_private = !*jpath_text(state, "exposure") && !jpath_flag(state, "filtered") &&
+                      !files_exists(ctx, iptables_saved_file(ctx));
     struct stat last;
 
     if (nodes[0] && !firewall_stays_open(ctx->cfg) && !jpath_is(state, "nodes", nodes))
