@@ -164,3 +164,24 @@ def test_a_repaired_host_of_an_existing_cluster_can_be_closed(trial: Trial) -> N
     master.kpeer("repair", worker.name, "--yes", seconds=120).expect(0, "joining again")
     set_for_cluster(master, "members_only=true")
     wait_until("the wide rules are gone", lambda: not has_rule(worker, "allow 10250/tcp"), 30)
+
+
+@seldom
+def test_an_old_host_with_ufw_joins_a_new_cluster(trial: Trial) -> None:
+    lab = trial.lab(2)
+    master, old = lab.hosts
+    install_release(old, BEFORE_MEMBERS_ONLY)
+    for host in lab.hosts:
+        ufw.enable(host)
+    before = ufw.snapshot(old)
+    lab.form("--expect", "1", "--interface", "eth1", hosts=[master])
+    lab.form(hosts=[old])
+    all_ready(lab.hosts)
+    assert from_host(old).passes(master.address, ALL) == ALL and not from_lan(lab).passes(master.address, FOR_MEMBERS)
+    install(old)
+    restart(old)
+    all_ready(lab.hosts)
+    wait_for_ports(lab, set())
+    wait_until("the wide rules are gone", lambda: not has_rule(old, "allow 10250/tcp"), 60)
+    leave_all(lab)
+    assert ufw.snapshot(old) == before, set(ufw.snapshot(old)) ^ set(before)

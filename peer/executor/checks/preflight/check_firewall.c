@@ -165,7 +165,8 @@ int host_fit_firewall(struct exec_ctx *ctx, const struct step *step, struct step
 
     if (!ctx->is_root || !json_object_size(place))
         return 0;
-    bool is_narrow = !s.member || ctx->cfg->members_only == POLICY_SETTING_ON || jpath_flag(state, "narrow");
+    bool is_narrow = !s.member || ctx->cfg->members_only == POLICY_SETTING_ON ||
+                     jpath_flag(state, "narrow") || members_only_is_cluster_closed(ctx, state);
     const char *plugin = firewall_find_plugin(&s, state);
     bool has_changed = is_narrow != jpath_flag(state, "narrow") || jpath_flag(state, "searching") ||
                        (plugin && !jpath_is(state, "plugin", plugin)) ||

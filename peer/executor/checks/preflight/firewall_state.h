@@ -4,7 +4,7 @@
  *   address, interface, network   this host's place in the cluster
  *   pods                          the pod range
  *   members, nodes                addresses, separated by spaces: from the agent, and from the API
- *   narrow                        the host has joined with rules for one network, not with an older kpeer's
+ *   narrow                        the host has rules for one network, not an older kpeer's for any
  *   plugin                        the user's pod network: "calico", "cilium", "other", or "none" until it has
  *                                 written its CNI file. Empty with Flannel; absent if an older kpeer joined
  *   searching                     other networks were opened for discovery while the address was missing

@@ -14,6 +14,7 @@
 #include "peer/executor/checks/preflight/firewall_rules.h"
 #include "peer/executor/checks/preflight/firewall_state.h"
 #include "peer/executor/checks/preflight/members_rules.h"
+#include "peer/executor/host/network/addons.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/objects.h"
 #include "protocol/base/mem.h"
@@ -86,6 +87,14 @@ static void print_addresses(FILE *out, const json_t *node)
     (void)fprintf(out, "%.*s %s %s ", (int)strcspn(calico, "/"), calico,
                   apps_annotation(node, "flannel.alpha.coreos.com/public-ip"),
                   apps_annotation(node, SOURCES));
+}
+
+bool members_only_is_cluster_closed(const struct exec_ctx *ctx, const json_t *state)
+{
+    if (firewall_stays_open(ctx->cfg) || firewall_is_closed(ctx, state))
+        return firewall_is_closed(ctx, state);
+    json_auto_t *service = api_read(ctx, ADDONS_SERVICE);
+    return apps_annotation(service, MEMBERS_ONLY_ANNOTATION)[0];
 }
 
 json_t *members_only_annotate(struct exec_ctx *ctx, const json_t *service)

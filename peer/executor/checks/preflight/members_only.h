@@ -27,6 +27,9 @@ int members_only_begin(struct exec_ctx *ctx, struct err *err);
 /* On the first master of a new cluster. */
 int members_only_confirm(struct exec_ctx *ctx, const char *address, struct err *err);
 
+/* Asks the API server, unless this host is closed already. False without an answer. */
+bool members_only_is_cluster_closed(const struct exec_ctx *ctx, const json_t *state);
+
 /* On a master: the annotation's next value for the probe's Service; NULL: it gets none. */
 json_t *members_only_annotate(struct exec_ctx *ctx, const json_t *service);
 
