@@ -7,6 +7,7 @@ from harness.lab import wait_until
 from harness.run import seldom
 
 from agent_tests.keys import code_in
+from cluster_tests.readme import END_OF_SUPPORT
 
 WARNING = re.compile(r"^(cause|waiting|note|failed|WARNING|\s+try):", re.M)
 
@@ -17,9 +18,10 @@ def wait_in_phase(host, seconds):
 
 
 def assert_ready_without_warning(jobs):
+    """Except that the stand-ins' Kubernetes is old."""
     for job in jobs:
         done = job.wait(200).expect(0)
-        assert not WARNING.search(done.text), done
+        assert not WARNING.search(END_OF_SUPPORT.sub("", done.text)), done
 
 
 @seldom
