@@ -101,8 +101,14 @@ def test_every_interface_and_packet_filter(trial: Trial) -> None:
     host.sh("sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.eth1.forwarding=0").expect(0)
     assert_hint_helps(host, "ip-forward")
     rules = "table inet %s { chain forward { type filter hook forward priority 0; policy drop; }; }"
-    host.put("/usr/bin/firewall-cmd", "#!/bin/sh\n# A stand-in that has every rule.\n"
-             "echo running 1-65535/tcp 1-65535/udp cni0 flannel.1\n", 0o755)
+    host.put("/usr/bin/firewall-cmd", """#!/bin/sh
+        # A stand-in that has every rule.
+        case $* in
+            --state) echo running ;;
+            --get-default-zone) echo public ;;
+            *--list-all) printf 'public\\n  ports: 1-65535/tcp 1-65535/udp\\n' ;;
+            *--list-interfaces) echo cni0 flannel.1 ;;
+        esac\n""", 0o755)
     host.run("nft", rules % "firewalld").expect(0)
     assert_finding(host, "firewall", "ok", "firewalld")
     host.run("nft", rules % "site").expect(0)
