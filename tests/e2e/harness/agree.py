@@ -1,6 +1,6 @@
 """What must hold of every formed group, whatever happened on the way."""
 
-from .lab import wait_until
+from .lab import Host, wait_until
 
 
 def record_of(hosts):
@@ -84,3 +84,9 @@ def master_of(hosts):
 def worker_of(hosts):
     master = master_of(hosts)
     return next(host for host in hosts if host is not master)
+
+
+def list_objects(master: Host, kinds: str) -> list[dict]:
+    """In all namespaces. Without those of the new-pod test, which may run at any time."""
+    items = master.kubectl("get", kinds, "--all-namespaces", "-o", "json").expect(0).json()["items"]
+    return [item for item in items if not item["metadata"]["name"].startswith("kpeer-new-pod-")]

@@ -10,7 +10,7 @@ import time
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from harness.agree import all_ready, master_of
+from harness.agree import all_ready, list_objects, master_of
 from harness.lab import wait_until
 from harness.stick import Stick, invite
 
@@ -139,8 +139,7 @@ def objects(master):
     """Identity of whatever a user or kubeadm made."""
     kinds = ("namespaces,configmaps,services,serviceaccounts,deployments,daemonsets,"
              "roles,clusterroles,clusterrolebindings")
-    items = master.kubectl("get", kinds, "--all-namespaces", "-o", "json").expect(0).json()["items"]
-    return {(item["kind"], item["metadata"]["name"], item["metadata"]["uid"]) for item in items}
+    return {(item["kind"], item["metadata"]["name"], item["metadata"]["uid"]) for item in list_objects(master, kinds)}
 
 
 def nodes(master):

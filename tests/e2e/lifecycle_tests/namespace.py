@@ -10,6 +10,7 @@ from typing import Any
 import yaml
 
 from harness import storage
+from harness.agree import list_objects
 from harness.lab import Done, Host, wait_until
 from harness.workload import NAMESPACE, Object
 
@@ -80,7 +81,7 @@ def await_pods(master: Host, space: str = NAMESPACE) -> None:
 
 
 def other_containers(master: Host) -> set[str]:
-    return {each["containerID"] for pod in get(master, "pods", "-A")["items"]
+    return {each["containerID"] for pod in list_objects(master, "pods")
             if pod["metadata"]["namespace"] != NAMESPACE for each in pod["status"]["containerStatuses"]}
 
 

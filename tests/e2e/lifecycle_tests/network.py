@@ -4,6 +4,7 @@ import json
 import re
 
 from harness import standin_network as network
+from harness.agree import list_objects
 from harness.lab import Host, wait_until
 from harness.run import Trial, seldom
 
@@ -32,8 +33,7 @@ def up(host, *flags):
 
 def daemonsets(master):
     """Without coredns-local, which comes and goes with the second host. dns.py tests it."""
-    found = master.kubectl("get", "daemonsets", "-A", "-o", "jsonpath={.items[*].metadata.name}").expect(0)
-    return set(found.out.split()) - {"coredns-local"}
+    return {each["metadata"]["name"] for each in list_objects(master, "daemonsets")} - {"coredns-local"}
 
 
 def assert_no_flannel(host):
@@ -100,7 +100,7 @@ def test_pods_are_removed_before_the_networks_agent(trial: Trial) -> None:
     network.install(host, pause_image(OWN))
     agent.wait().expect(0)
     up(host).expect(0, "ready: ")
-    assert daemonsets(host) == {"kube-proxy", "kpeer-probe", "standin-network"}
+    assert daemonsets(host) == {"kube-proxy", "kpeer-probe", "standin-network"}, daemonsets(host)
     assert "kpeer/network-policy" not in host.kubectl("get", "nodes", "--show-labels").expect(0).out
     trial.note(f"leave {leave(host, '--force'):.0f} s")
 
