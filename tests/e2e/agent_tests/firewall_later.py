@@ -15,6 +15,7 @@ from .firewall import ALL, API, FOR_MEMBERS, KUBELET, NODE_PORT, SAVED, leave_al
 from .newer import restart
 
 POD = "10.244.9.9"
+WIDE = "allow 10250/tcp"
 
 
 def has_rule(host: Host, words: str) -> bool:
@@ -163,7 +164,53 @@ def test_a_repaired_host_of_an_existing_cluster_can_be_closed(trial: Trial) -> N
     worker.sh(f"rm -f {STATE}/executor/known-good.json; kubeadm reset -f").expect(0)
     master.kpeer("repair", worker.name, "--yes", seconds=120).expect(0, "joining again")
     set_for_cluster(master, "members_only=true")
-    wait_until("the wide rules are gone", lambda: not has_rule(worker, "allow 10250/tcp"), 30)
+    wait_until("the wide rules are gone", lambda: not has_rule(worker, WIDE), 30)
+
+
+def join_old_host(trial: Trial) -> tuple[Host, Host]:
+    """It has ufw and a public address, and the cluster is closed."""
+    lab = trial.lab(2, nics=3)
+    add_stranger(lab)
+    master, old = lab.hosts
+    install_release(old, BEFORE_MEMBERS_ONLY)
+    ufw.enable(old)
+    lab.form("--expect", "1", "--interface", "eth1", hosts=[master])
+    lab.form("--interface", "eth1", hosts=[old])
+    all_ready(lab.hosts)
+    assert has_rule(old, WIDE)
+    return master, old
+
+
+@seldom
+def test_an_old_host_is_upgraded_while_the_api_is_down(trial: Trial) -> None:
+    master, old = join_old_host(trial)
+    block = f"INPUT -p tcp --dport {API} -j DROP"
+    master.sh(f"iptables -I {block}").expect(0)
+    install(old)
+    old.signal_agent(signal.SIGTERM)
+    wait_until("the agent has exited", lambda: not old.agents(), 20)
+    old.up()
+    state = f"{STATE}/executor/firewall.json"
+    wait_until("the agent has asked", lambda: old.has(state) and '"narrow": false' in old.get(state), 60)
+    master.sh(f"iptables -D {block}").expect(0)
+    wait_until("the wide rules are gone", lambda: not has_rule(old, WIDE), 60)
+
+
+@seldom
+def test_an_old_host_is_upgraded_while_ufw_is_disabled(trial: Trial) -> None:
+    _, old = join_old_host(trial)
+    old.sh("ufw disable").expect(0)
+    install(old)
+    restart(old)
+    state = f"{STATE}/executor/firewall.json"
+    wait_until("it is closed", lambda: old.has(state) and '"narrow": true' in old.get(state), 60)
+    old.sh("ufw --force enable").expect(0)
+    wait_until("the agent has seen ufw", lambda: '"filtered": true' in old.get(state), 90)
+    assert "anyone can reach the API" in old.get(state)
+    assert "ufw still has an older kpeer's rules" in old.kpeer("preflight").text
+    assert "older kpeer" not in old.kpeer("preflight", "--fix", seconds=120).text
+    assert not has_rule(old, WIDE)
+    wait_until("the note is corrected", lambda: "kpeer has opened no port" in old.get(state), 90)
 
 
 @seldom
@@ -182,6 +229,6 @@ def test_an_old_host_with_ufw_joins_a_new_cluster(trial: Trial) -> None:
     restart(old)
     all_ready(lab.hosts)
     wait_for_ports(lab, set())
-    wait_until("the wide rules are gone", lambda: not has_rule(old, "allow 10250/tcp"), 60)
+    wait_until("the wide rules are gone", lambda: not has_rule(old, WIDE), 60)
     leave_all(lab)
     assert ufw.snapshot(old) == before, set(ufw.snapshot(old)) ^ set(before)

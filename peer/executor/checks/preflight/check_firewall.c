@@ -68,6 +68,9 @@ static void look_firewall(struct check_run *s)
                        "%s does not report its rules: %s", (*m)->name, e.text);
         else if (json_object_size(p.missing))
             report_missing(s, *m, p.missing);
+        else if (p.has_wide_rules && !p.is_older && !s->ctx->cfg->tell_firewall)
+            check_tell(s, FINDING_WARN, CHECK_FIX, "%s still has an older kpeer's rules for any interface",
+                       (*m)->name);
         else
             check_tell(s, FINDING_GREEN, "", "%s allows the required traffic", (*m)->name);
     }
@@ -165,8 +168,8 @@ int host_fit_firewall(struct exec_ctx *ctx, const struct step *step, struct step
 
     if (!ctx->is_root || !json_object_size(place))
         return 0;
-    bool is_narrow = !s.member || ctx->cfg->members_only == POLICY_SETTING_ON ||
-                     jpath_flag(state, "narrow") || members_only_is_cluster_closed(ctx, state);
+    bool is_narrow = !s.member || ctx->cfg->members_only == POLICY_SETTING_ON || jpath_flag(state, "narrow");
+    bool is_known = is_narrow || members_only_ask_cluster(ctx, state, &is_narrow);
     const char *plugin = firewall_find_plugin(&s, state);
     bool has_changed = is_narrow != jpath_flag(state, "narrow") || jpath_flag(state, "searching") ||
                        (plugin && !jpath_is(state, "plugin", plugin)) ||
@@ -188,6 +191,8 @@ int host_fit_firewall(struct exec_ctx *ctx, const struct step *step, struct step
     }
     if (s.member && ctx->cfg->members_only == POLICY_SETTING_ON && !firewall_is_closed(ctx, state))
         text_format(result->text, sizeof result->text, "waiting for a master to list the Nodes");
+    else if (!is_known)
+        text_format(result->text, sizeof result->text, "waiting for the API server");
     else if (jpath_is(place, "plugin", "none"))
         text_format(result->text, sizeof result->text, "waiting for the pod network's CNI file");
     return code;

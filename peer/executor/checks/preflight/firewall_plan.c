@@ -222,6 +222,7 @@ static void plan_opening(struct firewall_plan *p, const struct firewall_syntax *
         is_open |= strcmp(l.line, rule) == 0 ||
                    ((is_users || !p->prunes) && is_admitted(l.line, o, syntax->admits_networks));
         has_replacement |= is_users && is_replacement(p, l.line, o);
+        p->has_wide_rules |= !is_users && parse_opens_to_all(l.line, o->need->from);
     }
     firewall_want(p, rule, is_open || (has_replacement && is_deleted(p, syntax, o)));
 }

@@ -49,6 +49,7 @@ struct firewall_plan {
     bool is_older; /* the host keeps an older kpeer's rules for any interface, until the user closes the
                       cluster */
     bool prunes;
+    bool has_wide_rules; /* an older kpeer's, for any interface */
     struct firewall_place places[FIREWALL_PLACES_MAX];
     struct firewall_need needs[FIREWALL_NEEDS_MAX];
     size_t place_count, need_count;

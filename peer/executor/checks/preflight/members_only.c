@@ -89,12 +89,16 @@ static void print_addresses(FILE *out, const json_t *node)
                   apps_annotation(node, SOURCES));
 }
 
-bool members_only_is_cluster_closed(const struct exec_ctx *ctx, const json_t *state)
+bool members_only_ask_cluster(struct exec_ctx *ctx, const json_t *state, bool *is_closed)
 {
-    if (firewall_stays_open(ctx->cfg) || firewall_is_closed(ctx, state))
-        return firewall_is_closed(ctx, state);
-    json_auto_t *service = api_read(ctx, ADDONS_SERVICE);
-    return apps_annotation(service, MEMBERS_ONLY_ANNOTATION)[0];
+    json_auto_t *service = NULL;
+
+    *is_closed = firewall_is_closed(ctx, state);
+    if (*is_closed || firewall_stays_open(ctx->cfg))
+        return true;
+    int code = api_get(ctx, API_QUICK | API_KUBELET, ADDONS_SERVICE, &service, NULL);
+    *is_closed = apps_annotation(service, MEMBERS_ONLY_ANNOTATION)[0];
+    return code == 0 || code == KPEER_ENOTFOUND;
 }
 
 json_t *members_only_annotate(struct exec_ctx *ctx, const json_t *service)

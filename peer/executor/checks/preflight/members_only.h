@@ -27,8 +27,8 @@ int members_only_begin(struct exec_ctx *ctx, struct err *err);
 /* On the first master of a new cluster. */
 int members_only_confirm(struct exec_ctx *ctx, const char *address, struct err *err);
 
-/* Asks the API server, unless this host is closed already. False without an answer. */
-bool members_only_is_cluster_closed(const struct exec_ctx *ctx, const json_t *state);
+/* Asks the API server whether the cluster is closed, unless this host knows. False without an answer. */
+bool members_only_ask_cluster(struct exec_ctx *ctx, const json_t *state, bool *is_closed);
 
 /* On a master: the annotation's next value for the probe's Service; NULL: it gets none. */
 json_t *members_only_annotate(struct exec_ctx *ctx, const json_t *service);

@@ -283,6 +283,15 @@ void parse_rule(const char *text, struct parse_rule *out)
         !has_any(line, " ! | != | NOT | out |ipv6|ip6|ipset|-m set|-m mark|STABLISHED|sport|source-port");
 }
 
+bool parse_opens_to_all(const char *line, unsigned port)
+{
+    struct parse_rule rule;
+
+    parse_rule(line, &rule);
+    return rule.accepts && !rule.link[0] && strcmp(rule.source, PARSE_ANY) == 0 &&
+           strcmp(rule.destination, PARSE_ANY) == 0 && parse_names_ports(line, port, port);
+}
+
 static bool is_accepting(const char *line)
 {
     return strstr(line, "ACCEPT") || strstr(line, "accept");

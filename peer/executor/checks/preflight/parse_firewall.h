@@ -59,4 +59,7 @@ bool parse_next_ports(const char **at, unsigned *from, unsigned *to);
 /* Whether one of them covers from..to. With the two swapped: whether it overlaps. */
 bool parse_names_ports(const char *line, unsigned from, unsigned to);
 
+/* Whether the rule opens this port on any interface, from and to any address. */
+bool parse_opens_to_all(const char *line, unsigned port);
+
 #endif
