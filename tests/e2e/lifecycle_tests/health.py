@@ -148,7 +148,8 @@ PARTS = {
     "tunnel": comes_back("ip link del flannel.1", ROUTES),
     "routes": comes_back("ip route flush dev flannel.1", ROUTES),
     "routes of the master": lambda _, master: comes_back("ip route flush dev flannel.1", ROUTES)(master, None),
-    "configuration of the pod network": mends("rm /etc/cni/net.d/*", "^the configuration of the pod network"),
+    "configuration of the pod network": mends("rm /etc/cni/net.d/*", r"^after an edit of \S+/10-flannel.conflist, "
+                                              "the configuration of the pod network"),
     "disk": disk,
     "name server": name_server,
     "certificate": certificate,
