@@ -24,6 +24,7 @@
 #define SOONEST_MS   5000
 #define BLIND_MS     35000 /* if etcd does not report changes */
 #define LATEST_MS    300000
+#define CRASHED      "@(Error|OOMKilled)"
 
 struct surveying {
     struct exec_ctx *ctx;
@@ -155,6 +156,18 @@ struct pod_summary {
     time_t oldest_s;
 };
 
+/* A container in a crash loop is briefly running, or waiting for a new sandbox. */
+static bool is_between_crashes(const json_t *status)
+{
+    const json_t *last = jpath_at(status, "lastState.terminated");
+    time_t started = read_time(status, "state.running.startedAt");
+
+    return has_match(last, "reason", CRASHED) &&
+           read_time(last, "finishedAt") < read_time(last, "startedAt") + STABLE_S &&
+           (started ? time(NULL) < started + STABLE_S
+                    : has_match(status, "state.waiting.reason", "@(ContainerCreating|PodInitializing)"));
+}
+
 static struct pod_summary summarize_pods(const json_t *pods)
 {
     struct pod_summary sum = {0};
@@ -173,7 +186,7 @@ static struct pod_summary summarize_pods(const json_t *pods)
             if (has_match(each, "state.waiting.reason", "*Image*"))
                 sum.lacks_image = true;
             else if (has_match(each, "state.waiting.reason", "CrashLoopBackOff") ||
-                     has_match(each, "state.terminated.reason", "@(Error|OOMKilled)"))
+                     has_match(each, "state.terminated.reason", CRASHED) || is_between_crashes(each))
                 sum.crashes = true;
             else
                 sum.cannot_start |= has_match(each, "state.waiting.reason", "*Err*") ||

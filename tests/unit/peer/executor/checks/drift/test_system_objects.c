@@ -272,6 +272,33 @@ static void test_only_an_edit_of_the_image_explains_a_missing_image(void **state
     assert_int_equal(find_fault(COREDNS), OBJECT_CRASHES);
 }
 
+static void test_a_crash_loop_counts_between_its_crashes(void **state)
+{
+    char now[32];
+    const struct {
+        const char *state, *field, *value, *last_end;
+        enum object_fault fault;
+    } cases[] = {
+        {"running", "startedAt", now, "00:01", OBJECT_CRASHES},
+        {"waiting", "reason", "PodInitializing", "00:01", OBJECT_CRASHES},
+        {"running", "startedAt", now, "59:00", OBJECT_SOUND},
+        {"running", "startedAt", "2020-01-01T00:00:02Z", "00:01", OBJECT_SOUND},
+    };
+
+    assert_true(strftime(now, sizeof now, APPS_TIME_FORMAT, gmtime(&(time_t){time(NULL) + 600})));
+    edit_object(COREFILE, "data: {Corefile: kubernetes bad}");
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        set_dns_pod(TEXTF("%s: {%s: '%s'}", cases[i].state, cases[i].field, cases[i].value));
+        json_object_set(jpath_at(json_object_get(api, system_parts[SYSTEM_DNS].pods),
+                                 "items.0.status.containerStatuses.0"),
+                        "lastState",
+                        object_of("{terminated: {reason: Error, startedAt: '2020-01-01T00:00:00Z', "
+                                  "finishedAt: '2020-01-01T00:%sZ'}}",
+                                  cases[i].last_end));
+        assert_int_equal(find_fault(COREFILE), cases[i].fault);
+    }
+}
+
 static void test_hardening_is_a_note(void **state)
 {
     json_object_del(api, PUBLIC_INFO);
@@ -335,6 +362,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_regenerating_keeps_hardening, create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_only_an_edit_of_the_image_explains_a_missing_image,
                                         create_cluster, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_crash_loop_counts_between_its_crashes, create_cluster,
+                                        remove_root),
         cmocka_unit_test_setup_teardown(test_hardening_is_a_note, create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_dns_is_known_by_its_address, create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_each_deleted_object_returns_with_its_edits, create_cluster,
