@@ -1,4 +1,5 @@
 /* Containers outlive containerd. If it has forgotten them, the kubelet starts each a second time. */
+#include <fnmatch.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -14,6 +15,9 @@
 #define GRACE_MS 30000 /* Kubernetes' default */
 #define CALL_MS  20000
 #define ID_BYTES 65
+
+/* If containerd stops while it creates a container, `runc init` can stay behind. It never starts anything. */
+#define NO_APPLICATION "Name:\t@(pause|runc|runc:?[0-2]:+([A-Z])?)\n*"
 
 /* Whether the process is a shim of this containerd's pods. `id` gets its sandbox. */
 static bool is_shim(const struct exec_ctx *ctx, long pid, char id[static ID_BYTES])
@@ -58,7 +62,8 @@ static unsigned classify_process(const struct exec_ctx *ctx, long pid, char id[s
     bool has_shim = is_shim(ctx, parent, id);
     if (!has_shim && (!is_in_pod(ctx, pid) || is_in_pod(ctx, getpid())))
         return 0;
-    return (has_shim || parent == 1) && !text_after(status, "Name:\tpause\n") ? PROCESS_MAIN : PROCESS_OTHER;
+    return (has_shim || parent == 1) && fnmatch(NO_APPLICATION, status, FNM_EXTMATCH) != 0 ? PROCESS_MAIN
+                                                                                           : PROCESS_OTHER;
 }
 
 /* Signals the processes of these kinds, except those of `known` sandboxes. Returns one of them, or 0. */

@@ -248,6 +248,11 @@ static void test_orphans_are_unknown_containers(void **state)
     assert_int_equal(
         file_put(in_root("/proc/99999999/cmdline"), line, sizeof line, 0600, (uid_t)-1, (gid_t)-1, NULL), 0);
     assert_false(orphans_exist(&ctx, ""));
+    for (const char *const *name = (const char *const[]){"pause", "runc", "runc:[2:INIT]", NULL}; *name;
+         name++) {
+        put_file(TEXTF("/proc/%d/status", getpid()), TEXTF("Name:\t%s\nPPid:\t99999999\n", *name), 0600);
+        assert_false(orphans_exist(&ctx, "def\n"));
+    }
     put_file(TEXTF("/proc/%d/status", getpid()), "Name:\tweb\nPPid:\t99999999\n", 0600);
     assert_true(orphans_exist(&ctx, "def\n"));
     assert_false(orphans_exist(&ctx, "abc\ndef\n"));
