@@ -86,7 +86,12 @@ def worker_of(hosts):
     return next(host for host in hosts if host is not master)
 
 
+def is_temporary(item: dict) -> bool:
+    """It belongs to the new-pod test, which may run at any time."""
+    return item["metadata"]["name"].startswith("kpeer-new-pod-")
+
+
 def list_objects(master: Host, kinds: str) -> list[dict]:
-    """In all namespaces. Without those of the new-pod test, which may run at any time."""
+    """In all namespaces, without the temporary ones."""
     items = master.kubectl("get", kinds, "--all-namespaces", "-o", "json").expect(0).json()["items"]
-    return [item for item in items if not item["metadata"]["name"].startswith("kpeer-new-pod-")]
+    return [item for item in items if not is_temporary(item)]

@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable
 
 from . import api
+from .agree import is_temporary
 from .lab import Host, wait_until
 from .workload import Object, has_ended, is_ready
 
@@ -77,7 +78,7 @@ class Probe:
 
     def controllers(self) -> dict[str, Object]:
         return {each["metadata"]["name"]: each["status"] for each in self.get("daemonsets,deployments")
-                if each["metadata"]["namespace"] in SYSTEM}
+                if each["metadata"]["namespace"] in SYSTEM and not is_temporary(each)}
 
     def check_services(self) -> None:
         for unit in UNITS:

@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Iterable
 
 from harness import api
+from harness.agree import is_temporary
 from harness.firmware import Firmware
 from harness.lab import Host
 from harness.probe import CONTROL_PLANE, MANIFESTS, SYSTEM, UNITS, Probe
@@ -82,7 +83,8 @@ def candidates(probe: Probe, host: Host, category: str, chance: random.Random) -
         arguments = re.sub(r" ([()])", r" \\\1", CATEGORIES[category][1])
         return sorted(host.sh(f"find {arguments} -type f,l ! -path '* *' ! -name '.*-keep' -print").out.split())
     kind = chance.choice(KINDS)
-    return [f"{api.path_of(kind, meta.get('namespace', ''))}/{meta['name']}" for each in probe.get(kind)
+    lasting = [each for each in probe.get(kind) if not is_temporary(each)]
+    return [f"{api.path_of(kind, meta.get('namespace', ''))}/{meta['name']}" for each in lasting
             if (meta := each["metadata"]).get("namespace") in SYSTEM or SYSTEM_NAME.search(meta["name"])]
 
 
