@@ -197,6 +197,14 @@ static int try_reverts(struct repair *r, struct objects_survey s, const struct s
     enum system_component component = suspects[0]->component;
     size_t unready = count_unready(r->ctx, component);
 
+    /* A pod in a crash loop can be ready for a moment. */
+    for (uint64_t until_ms = clock_ms() + (uint64_t)STABLE_POLLS * POLL_MS;
+         !unready && waiting_until(r->ctx, until_ms, POLL_MS);)
+        unready = count_unready(r->ctx, component);
+    if (!unready) {
+        repair_note(r, "kept the edit of %s: its pods have recovered", OBJECTS_NAME(suspects[0]));
+        return 0;
+    }
     for (unsigned subset = 1; subset < 1U << count; subset++) {
         json_auto_t *edits = json_array(), *faults = json_object();
         char names[ERR_HINT_BYTES] = "";

@@ -20,6 +20,7 @@
 #define DNS_PORT     53
 #define VERSIONS_MAX 4
 #define STABLE_S     10
+#define BACK_OFF_S   330 /* the kubelet restarts a container within 300 s */
 #define FORMING_S    600
 #define SOONEST_MS   5000
 #define BLIND_MS     35000 /* if etcd does not report changes */
@@ -160,10 +161,10 @@ struct pod_summary {
 static bool is_between_crashes(const json_t *status)
 {
     const json_t *last = jpath_at(status, "lastState.terminated");
-    time_t started = read_time(status, "state.running.startedAt");
+    time_t started = read_time(status, "state.running.startedAt"), ended = read_time(last, "finishedAt");
 
-    return has_match(last, "reason", CRASHED) &&
-           read_time(last, "finishedAt") < read_time(last, "startedAt") + STABLE_S &&
+    return has_match(last, "reason", CRASHED) && ended < read_time(last, "startedAt") + STABLE_S &&
+           time(NULL) < ended + BACK_OFF_S &&
            (started ? time(NULL) < started + STABLE_S
                     : has_match(status, "state.waiting.reason", "@(ContainerCreating|PodInitializing)"));
 }

@@ -77,8 +77,8 @@ static void set_dns_pod(const char *state)
 {
     edit_object(system_parts[SYSTEM_DNS].pods,
                 TEXTF("items: [{metadata: {name: dns, creationTimestamp: '2020-01-01T00:00:00Z'}, status: "
-                      "{conditions: [{type: Ready, status: 'True'}], containerStatuses: [state: {%s}]}}]",
-                      state));
+                      "{conditions: [{type: Ready, status: '%s'}], containerStatuses: [state: {%s}]}}]",
+                      strstr(state, "waiting") ? "False" : "True", state));
 }
 
 static const char *check_health(void)
@@ -189,18 +189,18 @@ static void test_replaced_components_stay_away(void **state)
 
 static void test_only_the_edit_that_fails_is_reverted(void **state)
 {
-    edit_object(COREFILE, "data: {Corefile: kubernetes good}");
+    edit_object(COREFILE, "metadata: {labels: {version: good}}, data: {Corefile: kubernetes good}");
     check_health();
-    edit_object(COREFILE, "data: {Corefile: kubernetes bad}");
+    edit_object(COREFILE, "metadata: {labels: {version: bad}}, data: {Corefile: kubernetes bad}");
     check_health();
     assert_int_equal(run_repair(repair_objects), 0);
     set_dns_pod(CRASHING);
-    jpath_remove(jpath_at(json_object_get(api, system_parts[SYSTEM_DNS].pods), "items.0"),
-                 "status.conditions");
     assert_true(run_repair(repair_objects) > 0); /* the pod does not become ready without the edit either */
     assert_string_equal(jpath_text(json_object_get(api, COREFILE), "data.Corefile"), "kubernetes bad");
     set_dns_pod(CRASHING);
+    culprit = COREFILE;
     run_repair(repair_objects);
+    culprit = NULL;
     assert_string_equal(jpath_text(json_object_get(api, COREFILE), "data.Corefile"), "kubernetes good");
 
     set_dns_pod("running: {startedAt: '2020-01-01T00:00:00Z'}");
@@ -222,8 +222,6 @@ static void test_a_harmless_edit_beside_the_culprit_stays(void **state)
             check_health();
         }
         set_dns_pod(CRASHING);
-        jpath_remove(jpath_at(json_object_get(api, system_parts[SYSTEM_DNS].pods), "items.0"),
-                     "status.conditions");
         culprit = paths[i];
         run_repair(repair_objects);
         culprit = NULL;
@@ -272,31 +270,53 @@ static void test_only_an_edit_of_the_image_explains_a_missing_image(void **state
     assert_int_equal(find_fault(COREDNS), OBJECT_CRASHES);
 }
 
+static char *format_ago(char out[static 32], time_t seconds)
+{
+    assert_true(strftime(out, 32, APPS_TIME_FORMAT, gmtime(&(time_t){time(NULL) - seconds})));
+    return out;
+}
+
+#define AGO(seconds) format_ago((char[32]){0}, seconds)
+#define JUST_STARTED TEXTF("running: {startedAt: '%s'}", AGO(-600)) /* however slowly the test runs */
+
+static void set_restarted_pod(const char *state, time_t started_ago_s, time_t crashed_ago_s)
+{
+    set_dns_pod(state);
+    json_object_set(
+        jpath_at(json_object_get(api, system_parts[SYSTEM_DNS].pods), "items.0.status.containerStatuses.0"),
+        "lastState",
+        object_of("{terminated: {reason: Error, startedAt: '%s', finishedAt: '%s'}}", AGO(started_ago_s),
+                  AGO(crashed_ago_s)));
+}
+
 static void test_a_crash_loop_counts_between_its_crashes(void **state)
 {
-    char now[32];
     const struct {
-        const char *state, *field, *value, *last_end;
+        const char *state;
+        time_t started_ago_s, crashed_ago_s;
         enum object_fault fault;
     } cases[] = {
-        {"running", "startedAt", now, "00:01", OBJECT_CRASHES},
-        {"waiting", "reason", "PodInitializing", "00:01", OBJECT_CRASHES},
-        {"running", "startedAt", now, "59:00", OBJECT_SOUND},
-        {"running", "startedAt", "2020-01-01T00:00:02Z", "00:01", OBJECT_SOUND},
+        {JUST_STARTED, 31, 30, OBJECT_CRASHES},
+        {"waiting: {reason: PodInitializing}", 31, 30, OBJECT_CRASHES},
+        {"waiting: {reason: ContainerCreating}", 3601, 3600, OBJECT_SOUND},
+        {JUST_STARTED, 3600, 30, OBJECT_SOUND},
+        {TEXTF("running: {startedAt: '%s'}", AGO(20)), 31, 30, OBJECT_SOUND},
     };
 
-    assert_true(strftime(now, sizeof now, APPS_TIME_FORMAT, gmtime(&(time_t){time(NULL) + 600})));
     edit_object(COREFILE, "data: {Corefile: kubernetes bad}");
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        set_dns_pod(TEXTF("%s: {%s: '%s'}", cases[i].state, cases[i].field, cases[i].value));
-        json_object_set(jpath_at(json_object_get(api, system_parts[SYSTEM_DNS].pods),
-                                 "items.0.status.containerStatuses.0"),
-                        "lastState",
-                        object_of("{terminated: {reason: Error, startedAt: '2020-01-01T00:00:00Z', "
-                                  "finishedAt: '2020-01-01T00:%sZ'}}",
-                                  cases[i].last_end));
+        set_restarted_pod(cases[i].state, cases[i].started_ago_s, cases[i].crashed_ago_s);
         assert_int_equal(find_fault(COREFILE), cases[i].fault);
     }
+}
+
+static void test_an_edit_stays_after_a_single_crash(void **state)
+{
+    edit_object(COREFILE, "data: {Corefile: kubernetes cache 60}");
+    set_restarted_pod(JUST_STARTED, 6, 5);
+    assert_int_equal(find_fault(COREFILE), OBJECT_CRASHES);
+    assert_int_equal(run_repair(repair_objects), 0);
+    assert_string_equal(jpath_text(json_object_get(api, COREFILE), "data.Corefile"), "kubernetes cache 60");
 }
 
 static void test_hardening_is_a_note(void **state)
@@ -364,6 +384,7 @@ int main(void)
                                         create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_a_crash_loop_counts_between_its_crashes, create_cluster,
                                         remove_root),
+        cmocka_unit_test_setup_teardown(test_an_edit_stays_after_a_single_crash, create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_hardening_is_a_note, create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_dns_is_known_by_its_address, create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_each_deleted_object_returns_with_its_edits, create_cluster,
