@@ -109,6 +109,7 @@ def test_node_ports_follow_the_zones_of_firewalld(trial: Trial) -> None:
     stranger, host = add_stranger(lab), lab.hosts[0]
     host.sh("mkdir -p /etc/firewalld && nft -f -", text=f"""table inet firewalld {{
         chain filter_IN_work_allow {{ tcp dport {NODE_PORT} accept; }}
+        chain filter_IN_internal_allow {{ tcp dport 1024-65535 accept; }}
         chain filter_IN_work {{ jump filter_IN_work_allow; }}
         chain filter_IN_public {{ tcp dport 22 accept; }}
         chain filter_INPUT_ZONES {{ iifname "eth1" goto filter_IN_work; goto filter_IN_public; }}
@@ -116,6 +117,7 @@ def test_node_ports_follow_the_zones_of_firewalld(trial: Trial) -> None:
     lab.form("--expect", "1")
     add_node_port(host)
     assert not stranger.passes(public_address(host), [NODE_PORT])
+    assert "kpeer has opened no port" in host.get(f"{STATE}/executor/firewall.json")
     host.sh("nft insert rule inet firewalld filter_INPUT_ZONES iifname eth2 goto filter_IN_work").expect(0)
     wait_until("the zone's port is open", lambda: stranger.passes(public_address(host), [NODE_PORT]), 40)
 

@@ -125,6 +125,20 @@ def test_the_rules_of_an_older_kpeer_are_removed(trial: Trial) -> None:
 
 
 @seldom
+def test_the_rules_of_an_older_kpeer_are_narrowed(trial: Trial) -> None:
+    host = trial.bare(1, dnf=[1], config=CONFIG).hosts[0]
+    rules, newer = zones(host), str(host.path("/usr/bin/kpeer").readlink())
+    install_release(host, WITH_REPAIR)
+    fix(host).expect(RED)
+    host.run(newer, "preflight", seconds=240).expect(RED, "firewalld still has an older kpeer")
+    host.run(newer, "preflight", "--fix", seconds=240).expect(RED)
+    assert not firewall(host, "--zone=public --list-ports", "--permanent --zone=public --list-ports").strip()
+    assert '"10250"' in firewall(host, "--zone=public --list-rich-rules")
+    host.run(newer, "preflight", "--undo", seconds=240).expect(0)
+    assert zones(host) == rules, set(zones(host)) ^ set(rules)
+
+
+@seldom
 def test_the_invitation_works_while_a_slow_mirror_holds_up_the_first_host(trial: Trial) -> None:
     lab = trial.bare(2, dnf=[1, 2], keys=False, config=f"kubernetes: {OWN}\n")
     internet.connect(lab)

@@ -127,8 +127,8 @@ static int fix_firewall(struct check_run *s, struct err *err)
 
 const struct check check_firewall = {
     .name = "firewall",
-    .why = "hosts of a cluster must reach each other",
-    .mend = "open the required ports on the cluster's network",
+    .why = "the cluster's ports must be open, and only on its network",
+    .mend = "open the required ports only on the cluster's network",
     .kubeadm = "Firewalld FirewalldCheck",
     .look = look_firewall,
     .fix = fix_firewall,

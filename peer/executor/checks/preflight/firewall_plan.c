@@ -129,10 +129,13 @@ bool firewall_is_pruned(const struct journal_deed *d)
 
 static bool is_own(const struct firewall_plan *p, const char *rule)
 {
+    const char *port = strstr(rule, "--add-port="); /* kpeer 0.5.0 recorded it as "firewalld port=6443/tcp" */
     struct journal_deed d;
 
-    return journal_find_deed(p->s->ctx->journal, DEED_RULE, rule, &d) && !firewall_is_pruned(&d) &&
-           strcmp(d.before, "absent") == 0;
+    return (journal_find_deed(p->s->ctx->journal, DEED_RULE, rule, &d) ||
+            (port && journal_find_deed(p->s->ctx->journal, DEED_RULE,
+                                       TEXTF("firewalld %s", port + strlen("--add-")), &d))) &&
+           !firewall_is_pruned(&d) && strcmp(d.before, "absent") == 0;
 }
 
 static bool has_port(const char *line, const struct parse_rule *rule, const struct firewall_need *need,

@@ -247,10 +247,12 @@ static bool find_public_address(const struct rules *r, char out[static ADDRESS_T
     return best.n != 0;
 }
 
-static bool is_open_to_all(const struct rules *r, unsigned port)
+/* An older kpeer's rule ends at this port. A wider one is the user's, perhaps for another zone. */
+static bool has_older_rule(const struct rules *r, unsigned port)
 {
     for (struct text_lines l = {.rest = r->firewall}; text_next_line(&l);)
-        if (parse_opens_to_all(l.line, port) && fnmatch(NOT_INPUT, l.line, FNM_EXTMATCH | FNM_CASEFOLD) != 0)
+        if (parse_opens_to_all(l.line, port) && !parse_names_ports(l.line, port, port + 1) &&
+            fnmatch(NOT_INPUT, l.line, FNM_EXTMATCH | FNM_CASEFOLD) != 0)
             return true;
     return false;
 }
@@ -264,7 +266,7 @@ static json_t *describe_exposure(const struct rules *r, bool is_on)
     bool is_own = jpath_is(r->state, "address", address);
     /* An older kpeer has opened these two, among others, on any interface. */
     if (r->firewall && !is_own &&
-        !(is_open_to_all(r, r->ctx->cfg->port) && is_open_to_all(r, NODE_PORT_LAST)))
+        !(has_older_rule(r, r->ctx->cfg->port) && has_older_rule(r, NODE_PORT_LAST)))
         return is_on ? json_sprintf("kpeer has opened no port on the public address %s", address)
                      : json_sprintf("on the public address %s, anyone can reach node ports", address);
     return json_sprintf(
