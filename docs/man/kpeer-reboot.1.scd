@@ -26,7 +26,7 @@ With *-o json* it prints _dry_run_, _message_ (what the checks found), and _host
 
 # CHECKS BEFORE A DRAIN
 
-This command, *upgrade* and *leave* refuse because of:
+This command, *upgrade* and *leave* wait until Kubernetes has noticed any dead host. They refuse because of:
 
 - A pod without a controller: the pod would be lost.
 - A Job that the eviction would fail, by its _backoffLimit_ or _podFailurePolicy_.
@@ -55,8 +55,8 @@ They only list:
   if it fits nowhere else.
 . kpeer evicts the pods that can move, then the tied pods that a budget protects, and the other tied pods last.
   Static pods, finished pods and those of DaemonSets stay.
-. When the host is back, kpeer waits until those workloads are as ready as before. For a DaemonSet, its pod on
-  this host is enough. kpeer does not wait if you had cordoned the Node yourself.
+. When the host is back, kpeer waits until those workloads are as ready as before. It does not wait if you had
+  cordoned the Node yourself.
 
 Each wait lasts at most 10 minutes. Then the command stops and names the pod, budget or workload. Fix that first: a
 repeated command does not wait for a workload again. _evict_, *kpeer leave --abandon-pods* and a _leave_ that affects no

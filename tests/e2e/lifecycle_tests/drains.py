@@ -6,7 +6,7 @@ import time
 from harness import debian
 from harness.agree import all_ready
 from harness.cluster import Cluster
-from harness.lab import Host, wait_until
+from harness.lab import Done, Host, wait_until
 from harness.operations import ConfigApply, hang_up
 from harness.run import Trial
 from harness.workload import NAMESPACE, Workload, is_ready, load_images
@@ -135,6 +135,33 @@ def test_a_host_leaves_within_the_budgets(trial: Trial) -> None:
         workload.wait_until_recovered()
         report = workload.check(began)
         assert not (report.lost_commits or report.unreadable or report.second_writers), report
+
+
+def test_the_last_live_replica_stays_after_a_death(trial: Trial) -> None:
+    """Kubernetes reports the dead host's replica as ready for another 50 seconds."""
+    cluster = form(trial)
+    master, (servers, dying) = cluster.master, cluster.others
+
+    def kill_and_reboot() -> Done:
+        cluster.firmware.switch_off(dying)
+        wait_until("kpeer notices", lambda: "failed" in {each["state"] for each in master.members()["members"]}, 40)
+        return master.kpeer("reboot", "--needed", "--skip-unreachable", "--yes", seconds=SECONDS)
+
+    with Workload(master, servers, servers) as workload:
+        delete_unmovable(workload)
+        workload.kubectl("delete", "statefulset/trio", "pdb/trio")  # its pods start in order, so a dead one blocks it
+        workload.kubectl("create", "pdb", "pair", "--selector=app=pair", "--min-available=1")
+        wait_until("the budget is known", lambda: workload.get("pdb")[0]["status"]["disruptionsAllowed"], 60)
+        servers.put("/run/reboot-required", "")
+        kill_and_reboot().expect(6, "PodDisruptionBudget pair, which .* on a host that is down")
+        assert not cluster.firmware.halts
+
+        cluster.firmware.switch_on(dying)
+        all_ready(cluster.hosts, SECONDS)
+        workload.wait_until_recovered()
+        workload.kubectl("delete", "pdb", "pair")
+        kill_and_reboot().expect(0)
+        assert cluster.firmware.halts == [(servers.name, "reboot")]
 
 
 def test_a_worker_that_is_off_catches_up(trial: Trial) -> None:

@@ -1,13 +1,22 @@
 #include "peer/executor/apps/drain/check.h"
 
+#include <errno.h>
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/executor/apps/drain/plan.h"
+#include "peer/executor/base/system/dial.h"
+#include "peer/executor/base/waiting.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/objects.h"
+#include "peer/executor/kube/parse.h"
 #include "protocol/base/mem.h"
 
 #define FINDINGS_BYTES 1480
+#define KUBELET_PORT   10250
+#define SILENCE_MS     1000
+#define SETTLE_S       5 /* the controllers mark a dead Node's pods, and then count them again */
+#define LEASES         "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 int drain_list_pods(struct exec_ctx *ctx, const char *node, json_t *pods, struct err *err)
 {
@@ -52,6 +61,57 @@ int drain_view_read(struct exec_ctx *ctx, struct drain_view *view, struct err *e
     if (rc == 0)
         rc = api_list(ctx, API_RETRY, API_NODES, view->nodes, err);
     view->tied = plan_find_tied(view);
+    return rc;
+}
+
+static bool counts_as_alive(const json_t *node)
+{
+    const json_t *ready = parse_find_condition(node, "Ready");
+
+    return jpath_is(ready, "status", "True") ||
+           (jpath_is(ready, "status", "Unknown") &&
+            parse_age(jpath_text(ready, "lastTransitionTime"), time(NULL)) < SETTLE_S);
+}
+
+/* A kernel answers however busy the host is, with a refusal if the kubelet is stopped. */
+static bool is_silent(const json_t *node)
+{
+    const char *address =
+        jpath_text(jpath_find(jpath_at(node, "status.addresses"), "type", "InternalIP"), "address");
+    cleanup_fd int fd = dial_tcp(&(struct dial){DIAL_HOST, address, SILENCE_MS, 0}, KUBELET_PORT);
+
+    return fd < 0 && fd != -ECONNREFUSED;
+}
+
+/* A kubelet that renews its Lease is only behind a firewall. */
+static int await_node_timeout(struct exec_ctx *ctx, const char *name, struct err *err)
+{
+    struct waiting wait = waiting_begin(DRAIN_WAIT_S);
+    json_auto_t *first = NULL;
+    int rc = 0;
+
+    while (rc == 0) {
+        json_auto_t *node = NULL, *lease = NULL;
+
+        if (api_get(ctx, API_RETRY | API_OPTIONAL, API_NODE(name), &node, err) ||
+            api_get(ctx, API_RETRY | API_OPTIONAL, TEXTF(LEASES "/%s", name), &lease, err))
+            return err->code;
+        if (!counts_as_alive(node) || (first && !json_equal(first, lease)))
+            return 0;
+        first = first ? first : json_incref(lease);
+        rc = waiting_pause(ctx, &wait, err, "%s does not respond, but its pods still count as ready", name);
+    }
+    return rc == KPEER_ETIMEOUT ? err_hint(err, "try again when `kubectl get nodes` shows it NotReady") : rc;
+}
+
+int drain_await_dead_nodes(struct exec_ctx *ctx, const char *except, struct err *err)
+{
+    json_auto_t *nodes = json_array();
+    int rc = api_list(ctx, API_RETRY, API_NODES, nodes, err);
+
+    json_each_while (node, nodes, rc == 0)
+        if (strcmp(apps_name(node), except) != 0 && counts_as_alive(node) && is_silent(node))
+            rc = await_node_timeout(ctx, apps_name(node), err);
     return rc;
 }
 
@@ -100,6 +160,8 @@ int drain_check(struct exec_ctx *ctx, const char *node, bool force, struct step_
     bool is_only = false;
     int rc = drain_is_only_node(ctx, &is_only, err);
 
+    if (rc == 0)
+        rc = drain_await_dead_nodes(ctx, node, err);
     if (rc == 0 && !is_only)
         rc = drain_view_read(ctx, &view, err);
     if (rc != 0)

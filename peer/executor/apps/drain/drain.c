@@ -131,6 +131,8 @@ static int drain_node(struct exec_ctx *ctx, const json_t *node, json_t *marks, b
     if (rc == 0)
         rc = wait_for_proxies(ctx, err);
     if (rc == 0)
+        rc = drain_await_dead_nodes(ctx, view.node, err);
+    if (rc == 0)
         rc = force ? drain_view_read(ctx, &view, err) : wait_for_blockers(ctx, &view, err);
     if (rc == 0)
         rc = replicas_record(ctx, &view, err);

@@ -25,6 +25,7 @@ static struct executor_config cfg;
 static struct exec_ctx ctx;
 static struct err err;
 static json_t *objects; /* by the last segment of their path */
+static bool renews_leases;
 
 static json_t *items_of(const char *resource)
 {
@@ -36,7 +37,9 @@ static void serve_request(const struct web_request *r, struct web_answer *out)
     const char *name = strrchr(TEXTF("%.*s", (int)strcspn(r->path, "?"), r->path), '/') + 1;
 
     out->status = WEB_OK;
-    if (strcmp(r->method, "GET") == 0) {
+    if (renews_leases && strstr(r->path, "/leases/")) {
+        out->body = strdup(TEXTF("{\"metadata\": {\"resourceVersion\": \"%ju\"}}", (uintmax_t)clock_ms()));
+    } else if (strcmp(r->method, "GET") == 0) {
         out->body = json_dumps(json_object_get(objects, name), 0);
         out->status = out->body ? WEB_OK : WEB_NOT_FOUND;
     } else if (strcmp(name, "eviction") == 0 && json_array_size(items_of("poddisruptionbudgets"))) {
@@ -73,6 +76,7 @@ static void put_budget(int pods)
 
 static int setup(void **state)
 {
+    renews_leases = false;
     open_root();
     fake_api_open();
     fake_api_handler = serve_request;
@@ -146,6 +150,43 @@ static void test_pods_stay_while_no_controller_manager_works(void **state)
     assert_non_null(strstr(err.text, "the controller manager does not respond"));
 }
 
+/* No port answers for a Node without an address. */
+static void put_other_node(const char *ready, const char *address)
+{
+    json_t *node =
+        object_of("{metadata: {name: node3}, status: {addresses: [{type: InternalIP, address: '%s'}], "
+                  "conditions: [{type: Ready, %s}]}}",
+                  address, ready);
+
+    json_object_set(objects, "node3", node);
+    json_array_set(items_of("nodes"), 0, node);
+}
+
+static void test_pods_stay_while_a_dead_host_counts_as_ready(void **state)
+{
+    static struct step_result result;
+
+    put_other_node("status: 'True'", "");
+    assert_int_equal(drain_check(begin_step(STUCK_MS), "node2", false, &result, &err), KPEER_ETIMEOUT);
+    assert_non_null(strstr(err.text, "node3 does not respond"));
+    assert_int_equal(power_drain(begin_step(STUCK_MS), "node2", false, &err), KPEER_ETIMEOUT);
+    assert_null(find_call(EVICTION));
+    put_other_node("status: Unknown, lastTransitionTime: '2020-01-01T00:00:00Z'", "");
+    assert_int_equal(power_drain(begin_step(ENDS_MS), "node2", false, &err), 0);
+    assert_non_null(find_call(EVICTION));
+}
+
+static void test_a_host_that_is_alive_delays_no_drain(void **state)
+{
+    put_other_node("status: 'True'", "127.0.0.1");
+    assert_int_equal(power_drain(begin_step(ENDS_MS), "node2", false, &err), 0);
+    assert_null(find_call("/leases/"));
+    put_other_node("status: 'True'", "");
+    renews_leases = true;
+    assert_int_equal(power_drain(begin_step(ENDS_MS), "node2", false, &err), 0);
+    assert_non_null(find_call("/leases/node3"));
+}
+
 static void test_force_bypasses_only_an_impossible_budget(void **state)
 {
     put_budget(2);
@@ -212,6 +253,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_pods_go_when_all_hosts_learn_of_it, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pods_stay_while_a_proxy_is_missing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pods_stay_while_no_controller_manager_works, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_pods_stay_while_a_dead_host_counts_as_ready, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_host_that_is_alive_delays_no_drain, setup, teardown),
         cmocka_unit_test_setup_teardown(test_force_bypasses_only_an_impossible_budget, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_check_names_blockers_first_and_is_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_undo_removes_only_kpeers_cordon_and_does_not_wait, setup,
