@@ -151,15 +151,12 @@ static int repair_component(struct repair *r, const struct objects_survey *s, en
 static size_t count_unready(struct exec_ctx *ctx, enum system_component component)
 {
     json_auto_t *pods = json_array();
-    size_t all = 0, ready = 0;
+    int rc = objects_list_pods(ctx, API_BRIEF, component, pods, NULL);
+    size_t ready = 0;
 
-    (void)api_list(ctx, API_BRIEF, system_parts[component].pods, pods, NULL);
     json_each (pod, pods)
-        if (!jpath_at(pod, "metadata.deletionTimestamp")) {
-            all++;
-            ready += parse_has_condition(pod, "Ready", "True");
-        }
-    return ready ? all - ready : SIZE_MAX;
+        ready += parse_has_condition(pod, "Ready", "True");
+    return ready && rc == 0 ? json_array_size(pods) - ready : SIZE_MAX;
 }
 
 /* This also works in a step that was canceled. */

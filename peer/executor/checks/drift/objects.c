@@ -169,6 +169,24 @@ static bool is_between_crashes(const json_t *status)
                     : has_match(status, "state.waiting.reason", "@(ContainerCreating|PodInitializing)"));
 }
 
+int objects_list_pods(struct exec_ctx *ctx, unsigned how, enum system_component component, json_t *pods,
+                      struct err *err)
+{
+    json_auto_t *all = json_array();
+    int rc = system_parts[component].pods ? api_list(ctx, how, system_parts[component].pods, all, err) : 0;
+
+    json_each_while (pod, all, rc == 0) {
+        const char *name = jpath_text(pod, "spec.nodeName");
+        json_auto_t *node = NULL;
+
+        if (name[0] && !parse_has_condition(pod, "Ready", "True"))
+            rc = api_get(ctx, how | API_OPTIONAL, API_NODE(name), &node, err);
+        if (!jpath_at(pod, "metadata.deletionTimestamp") && !parse_has_condition(node, "Ready", "Unknown"))
+            json_array_append(pods, pod);
+    }
+    return rc;
+}
+
 static struct pod_summary summarize_pods(const json_t *pods)
 {
     struct pod_summary sum = {0};
@@ -178,8 +196,7 @@ static struct pod_summary summarize_pods(const json_t *pods)
         time_t created = read_time(pod, "metadata.creationTimestamp");
         json_auto_t *all = json_array();
 
-        if (jpath_at(pod, "metadata.deletionTimestamp") ||
-            has_match(pod, "status.phase", "@(Failed|Succeeded)"))
+        if (has_match(pod, "status.phase", "@(Failed|Succeeded)"))
             continue;
         json_array_extend(all, jpath_at(pod, "status.initContainerStatuses"));
         json_array_extend(all, jpath_at(pod, "status.containerStatuses"));
@@ -295,7 +312,6 @@ static bool is_needed(const struct system_object *row, const json_t *workload, c
 static int survey_component(const struct surveying *v, const struct system_object *rows, size_t count,
                             struct err *err)
 {
-    const char *selector = system_parts[rows->component].pods;
     json_auto_t *pods = json_array();
     json_auto_t *dns = NULL;
     bool is_standard = rows->component != SYSTEM_NETWORK || !v->ctx->cfg->flannel_manifest[0];
@@ -309,7 +325,7 @@ static int survey_component(const struct surveying *v, const struct system_objec
     }
     if ((rows->component == SYSTEM_DNS && find_dns_service(v, &rows[count - 2], &dns, err)) ||
         find_replacement(v, &rows[count - 1], dns, &replaced, err) ||
-        (selector && api_list(v->ctx, v->how, selector, pods, err)))
+        objects_list_pods(v->ctx, v->how, rows->component, pods, err))
         return err->code;
     for (size_t i = 0; !replaced && i < count; i++) {
         const char *path = OBJECTS_PATH(&rows[i]);

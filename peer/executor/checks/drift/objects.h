@@ -83,6 +83,10 @@ struct objects_survey {
 #define cleanup_survey __attribute__((cleanup(objects_survey_fini)))
 void objects_survey_fini(struct objects_survey *s);
 
+/* Leaves out the pods that are being deleted, and those on a dead host, whose status is outdated. */
+int objects_list_pods(struct exec_ctx *ctx, unsigned how, enum system_component component, json_t *pods,
+                      struct err *err);
+
 /* Changes nothing. Leaves out the components that the user has replaced. `how` as in api.h. */
 int objects_survey(struct exec_ctx *ctx, unsigned how, struct objects_survey *s, struct err *err);
 

@@ -319,6 +319,18 @@ static void test_an_edit_stays_after_a_single_crash(void **state)
     assert_string_equal(jpath_text(json_object_get(api, COREFILE), "data.Corefile"), "kubernetes cache 60");
 }
 
+static void test_a_pod_on_a_dead_host_blames_no_edit(void **state)
+{
+    edit_object(COREFILE, "data: {Corefile: kubernetes cache 60}");
+    set_dns_pod(CRASHING);
+    json_object_set(jpath_at(json_object_get(api, system_parts[SYSTEM_DNS].pods), "items.0"), "spec",
+                    object_of("nodeName: node3"));
+    edit_object("/api/v1/nodes/node3", "status: {conditions: [{type: Ready, status: 'True'}]}");
+    assert_int_equal(find_fault(COREFILE), OBJECT_CRASHES);
+    edit_object("/api/v1/nodes/node3", "status: {conditions: [{type: Ready, status: Unknown}]}");
+    assert_int_equal(find_fault(COREFILE), OBJECT_SOUND);
+}
+
 static void test_hardening_is_a_note(void **state)
 {
     json_object_del(api, PUBLIC_INFO);
@@ -385,6 +397,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_crash_loop_counts_between_its_crashes, create_cluster,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_an_edit_stays_after_a_single_crash, create_cluster, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_pod_on_a_dead_host_blames_no_edit, create_cluster,
+                                        remove_root),
         cmocka_unit_test_setup_teardown(test_hardening_is_a_note, create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_dns_is_known_by_its_address, create_cluster, remove_root),
         cmocka_unit_test_setup_teardown(test_each_deleted_object_returns_with_its_edits, create_cluster,
