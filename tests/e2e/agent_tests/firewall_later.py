@@ -117,7 +117,8 @@ def test_node_ports_follow_the_zones_of_firewalld(trial: Trial) -> None:
     lab.form("--expect", "1")
     add_node_port(host)
     assert not stranger.passes(public_address(host), [NODE_PORT])
-    assert "kpeer has opened no port" in host.get(f"{STATE}/executor/firewall.json")
+    note = host.get(f"{STATE}/executor/firewall.json")
+    assert "kpeer has opened no port" in note and "your own rules may expose the API" in note, note
     host.sh("nft insert rule inet firewalld filter_INPUT_ZONES iifname eth2 goto filter_IN_work").expect(0)
     wait_until("the zone's port is open", lambda: stranger.passes(public_address(host), [NODE_PORT]), 40)
 

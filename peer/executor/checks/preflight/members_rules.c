@@ -31,7 +31,7 @@
 #define NOT_INPUT "-A *([! ])@(output|forward)*"
 #define ALL_INPUT "-A *([! ])input +(-[sdi] +([! ]) )?(-m comment *)-j ACCEPT"
 
-enum { RUN_MS = 20000, FILE_MODE = 0644, GLOBAL_MASK = 0xe0, GLOBAL_PREFIX = 0x20 };
+enum { API_PORT = 6443, RUN_MS = 20000, FILE_MODE = 0644, GLOBAL_MASK = 0xe0, GLOBAL_PREFIX = 0x20 };
 
 struct rules {
     struct exec_ctx *ctx;
@@ -248,10 +248,10 @@ static bool find_public_address(const struct rules *r, char out[static ADDRESS_T
 }
 
 /* An older kpeer's rule ends at this port. A wider one is the user's, perhaps for another zone. */
-static bool has_older_rule(const struct rules *r, unsigned port)
+static bool is_open_to_all(const struct rules *r, unsigned port, bool by_kpeer)
 {
     for (struct text_lines l = {.rest = r->firewall}; text_next_line(&l);)
-        if (parse_opens_to_all(l.line, port) && !parse_names_ports(l.line, port, port + 1) &&
+        if (parse_opens_to_all(l.line, port) && !(by_kpeer && parse_names_ports(l.line, port, port + 1)) &&
             fnmatch(NOT_INPUT, l.line, FNM_EXTMATCH | FNM_CASEFOLD) != 0)
             return true;
     return false;
@@ -264,10 +264,12 @@ static json_t *describe_exposure(const struct rules *r, bool is_on)
     if (!find_public_address(r, address))
         return json_string("");
     bool is_own = jpath_is(r->state, "address", address);
+    bool may_be_open = is_open_to_all(r, API_PORT, false) || is_open_to_all(r, r->ctx->cfg->port, false);
     /* An older kpeer has opened these two, among others, on any interface. */
     if (r->firewall && !is_own &&
-        !(has_older_rule(r, r->ctx->cfg->port) && has_older_rule(r, NODE_PORT_LAST)))
-        return is_on ? json_sprintf("kpeer has opened no port on the public address %s", address)
+        !(is_open_to_all(r, r->ctx->cfg->port, true) && is_open_to_all(r, NODE_PORT_LAST, true)))
+        return is_on ? json_sprintf("kpeer has opened no port on the public address %s%s", address,
+                                    may_be_open ? ", but your own rules may expose the API or kpeer" : "")
                      : json_sprintf("on the public address %s, anyone can reach node ports", address);
     return json_sprintf(
         "on the public address %s, anyone can reach the API (TCP 6443 on masters), kpeer (%u), %s%s"
