@@ -90,7 +90,8 @@ struct masters_task {
     uint32_t demote_step;
     char address[STEP_ADDRESS_BYTES]; /* of this host when the step began */
     struct rpc_reply news;
-    uint64_t stray_ms; /* take the control plane away then; 0: it is on the list, or there is none */
+    uint64_t stray_ms;  /* take the control plane away then; 0: it is on the list, or there is none */
+    uint64_t rejoin_ms; /* until then, a promotion waits for the demoted host to be ready */
 };
 
 #endif

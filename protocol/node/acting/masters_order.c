@@ -5,9 +5,10 @@
 #include "protocol/base/mem.h"
 #include "protocol/node/acting/acting_state.h"
 
-#define FRESH_MS    2000  /* a master repeats its order within this time */
-#define STRAY_MS    60000 /* a control plane that no list names for so long is taken away */
-#define STRAY_SHIFT 6     /* … and after failures, doubled with each one in a row */
+#define FRESH_MS    2000   /* a master repeats its order within this time */
+#define REJOIN_MS   120000 /* after a demotion, the host verifies its Node again */
+#define STRAY_MS    60000  /* a control plane that no list names for so long is taken away */
+#define STRAY_SHIFT 6      /* … and after failures, doubled with each one in a row */
 
 static bool open_key(const struct node *n, const struct rpc *o, uint8_t key[static SHARES_KEY_BYTES])
 {
@@ -46,7 +47,9 @@ static void begin_promotion(struct node *n, struct masters_task *t)
 {
     t->news = (struct rpc_reply){0};
     t->copies = false;
-    if (!health_node_works(n, n->self) || !n->address[0] || !n->cfg.upkeep) {
+    if (n->now_ms < t->rejoin_ms && !health_node_works(n, n->self)) {
+        mem_copy_text(t->news.text, sizeof t->news.text, "rejoins as a worker first");
+    } else if (!health_node_works(n, n->self) || !n->address[0] || !n->cfg.upkeep) {
         t->news =
             rpc_done(KPEER_ESTATE,
                      n->cfg.upkeep ? "it is not ready" : "it keeps no backups, which a new master needs", "");
@@ -108,6 +111,7 @@ static void masters_task_result(struct node *n, const struct running *run, const
     if (run->kind == STEP_DEMOTE) {
         uint32_t failures = masters_end_demotion(n, r);
         t->demote_step = 0;
+        t->rejoin_ms = r->code ? 0 : n->now_ms + REJOIN_MS;
         t->stray_ms = n->now_ms + ((uint64_t)STRAY_MS << (failures < STRAY_SHIFT ? failures : STRAY_SHIFT));
         upkeep_look_soon(n); /* for what is kept of its data */
         return;

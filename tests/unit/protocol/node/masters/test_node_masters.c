@@ -899,6 +899,34 @@ static void test_a_promotion_that_fails_is_tried_elsewhere(void **state)
     world_free(w);
 }
 
+/* An interrupted promotion has left a control plane. After its removal, the host verifies its Node again. */
+static void test_a_promotion_waits_for_a_demoted_host(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 0);
+    size_t master = acting(w), demoted = HOSTS;
+
+    for (size_t i = 0; i < HOSTS; i++)
+        if (i != master)
+            masters_keep_plane(w->peer[i].node, NULL);
+    w->slow = STEP_PROVE;
+    want(w, master, 3, 0);
+    world_run(w, 20000);
+    for (size_t i = 0; i < HOSTS; i++)
+        demoted = s.runs[STEP_DEMOTE][i] ? i : demoted;
+    assert_int_not_equal(demoted, HOSTS);
+    assert_string_equal(w->peer[master].node->plan->error, "");
+    const struct step_result proven = {
+        .id = w->slow_step, .kind = STEP_PROVE, .health.pod_address = "10.244.9.2"};
+    w->slow = STEP_NONE;
+    world_feed(w, demoted, &(struct node_event){.kind = EV_STEP_DONE, .result = &proven});
+    world_run(w, 30000);
+    assert_agreed(w, 3);
+    assert_true(is_master(w, demoted));
+    free(w->holders);
+    world_free(w);
+}
+
 /* The new master goes on saying that it is at it: that, too, has an end. */
 static void test_a_promotion_that_never_ends_is_given_up(void **state)
 {
@@ -1103,6 +1131,7 @@ int main(void)
         cmocka_unit_test(test_a_promotion_survives_a_brief_silence),
         cmocka_unit_test(test_all_addresses_change_at_once),
         cmocka_unit_test(test_a_promotion_that_fails_is_tried_elsewhere),
+        cmocka_unit_test(test_a_promotion_waits_for_a_demoted_host),
         cmocka_unit_test(test_a_promotion_that_never_ends_is_given_up),
         cmocka_unit_test(test_a_promotion_that_nobody_wants_any_more_ends),
         cmocka_unit_test(test_a_promotion_begins_when_the_copy_is_there),
