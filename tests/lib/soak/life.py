@@ -204,7 +204,11 @@ class Life:
     # --- data ---
 
     def pick_backup(self, fits: Callable[[Backup], bool] = lambda backup: True) -> str:
-        return self.chance.choice([name for name, backup in self.backups.items() if fits(backup)])
+        """An automatic backup may have expired some, and the next one may expire the oldest."""
+        listed = sorted(each["made"] for each in self.masters()[0].ask("backup", "--list").expect(0).json()["backups"]
+                        if each["repository"])
+        fitting = [made for made, backup in self.backups.items() if fits(backup)]
+        return self.chance.choice([made for made in fitting if made in listed[1:]] or [max(fitting)])
 
     def expect_restored(self, made: str, names: Iterable[str]) -> None:
         for name in names:
