@@ -151,6 +151,9 @@ def check_backups(life: Life) -> None:
 def restore(life: Life, host: Host, *words: str) -> None:
     assert not life.is_refused(host, "kpeer", *words, "--yes"), life.remarks
     life.run(host, "kpeer", *words, "--yes")
+    for master in life.masters():  # the other two may have finished while it was cut off
+        wait_until(f"the API answers on {master.name}", lambda: not master.kubectl(
+            "get", "namespaces", f"--server=https://{master.address}:6443", "--request-timeout=10s").status, SECONDS)
 
 
 def restore_claim(life: Life) -> None:
