@@ -1,11 +1,9 @@
 #include "peer/executor/apps/drain/check.h"
 
-#include <errno.h>
 #include <string.h>
 
-#include "peer/base/file.h"
 #include "peer/executor/apps/drain/plan.h"
-#include "peer/executor/base/system/dial.h"
+#include "peer/executor/apps/failover/failover.h"
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/objects.h"
@@ -13,8 +11,6 @@
 #include "protocol/base/mem.h"
 
 #define FINDINGS_BYTES 1480
-#define KUBELET_PORT   10250
-#define SILENCE_MS     1000
 #define SETTLE_S       5 /* the controllers mark a dead Node's pods, and then count them again */
 #define LEASES         "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
@@ -73,14 +69,11 @@ static bool counts_as_alive(const json_t *node)
             parse_age(jpath_text(ready, "lastTransitionTime"), time(NULL)) < SETTLE_S);
 }
 
-/* A kernel answers however busy the host is, with a refusal if the kubelet is stopped. */
 static bool is_silent(const json_t *node)
 {
-    const char *address =
-        jpath_text(jpath_find(jpath_at(node, "status.addresses"), "type", "InternalIP"), "address");
-    cleanup_fd int fd = dial_tcp(&(struct dial){DIAL_HOST, address, SILENCE_MS, 0}, KUBELET_PORT);
+    const json_t *internal = jpath_find(jpath_at(node, "status.addresses"), "type", "InternalIP");
 
-    return fd < 0 && fd != -ECONNREFUSED;
+    return failover_is_silent(jpath_text(internal, "address"));
 }
 
 /* A kubelet that renews its Lease is only behind a firewall. */

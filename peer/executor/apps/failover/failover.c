@@ -45,11 +45,16 @@ static void check_again(struct check *c, time_t after_s)
 enum port { PORT_SILENT, PORT_CLOSED, PORT_OPEN };
 
 /* A kernel answers however busy the host is, with a refusal if the kubelet is stopped. */
-static enum port dial_kubelet(const struct apps_host *host)
+static enum port dial_kubelet(const char *address)
 {
-    cleanup_fd int fd = dial_tcp(&(struct dial){DIAL_HOST, host->address, SILENCE_S * 1000, 0}, KUBELET_PORT);
+    cleanup_fd int fd = dial_tcp(&(struct dial){DIAL_HOST, address, SILENCE_S * 1000, 0}, KUBELET_PORT);
 
     return fd >= 0 ? PORT_OPEN : fd == -ECONNREFUSED ? PORT_CLOSED : PORT_SILENT;
+}
+
+bool failover_is_silent(const char *address)
+{
+    return dial_kubelet(address) == PORT_SILENT;
 }
 
 static bool reaches_majority(const struct check *c)
@@ -57,7 +62,7 @@ static bool reaches_majority(const struct check *c)
     size_t needed = (c->failed.count + c->alive.count) / 2 + 1;
 
     for (size_t i = 0; needed && needed <= c->alive.count - i; i++)
-        needed -= dial_kubelet(&c->alive.host[i]) != PORT_SILENT;
+        needed -= !failover_is_silent(c->alive.host[i].address);
     return needed == 0;
 }
 
@@ -160,7 +165,7 @@ static int check_node(struct check *c, const json_t *node, struct err *err)
     if (!host || !is_on)
         return fail_back(c, node, err);
     bool had_majority = failed && reaches_majority(c);
-    enum port port = had_majority || find_taint(node) ? dial_kubelet(host) : PORT_SILENT;
+    enum port port = had_majority || find_taint(node) ? dial_kubelet(host->address) : PORT_SILENT;
     bool is_booting = port == PORT_CLOSED && is_ready;
     if (failed || is_booting)
         check_again(c, is_ready ? WATCH_S : RECHECK_S);
