@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "peer/executor/apps/drain/plan.h"
-#include "peer/executor/apps/failover/failover.h"
+#include "peer/executor/base/system/dial.h"
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/objects.h"
@@ -11,6 +11,7 @@
 #include "protocol/base/mem.h"
 
 #define FINDINGS_BYTES 1480
+#define SILENCE_MS     1000
 #define SETTLE_S       5 /* the controllers mark a dead Node's pods, and then count them again */
 #define LEASES         "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
@@ -71,9 +72,10 @@ static bool counts_as_alive(const json_t *node)
 
 static bool is_silent(const json_t *node)
 {
-    const json_t *internal = jpath_find(jpath_at(node, "status.addresses"), "type", "InternalIP");
+    const char *address =
+        jpath_text(jpath_find(jpath_at(node, "status.addresses"), "type", "InternalIP"), "address");
 
-    return failover_is_silent(jpath_text(internal, "address"));
+    return dial_kubelet(address, SILENCE_MS) == KUBELET_SILENT;
 }
 
 /* A kubelet that renews its Lease is only behind a firewall. */

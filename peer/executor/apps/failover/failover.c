@@ -1,7 +1,6 @@
 /* Which hosts are dead and which are back, and the taint on their Nodes. */
 #include "peer/executor/apps/failover/failover.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -14,8 +13,7 @@
 #include "peer/executor/kube/parse.h"
 #include "protocol/wire/apps.h"
 
-#define KUBELET_PORT 10250
-#define SILENCE_S    1 /* the time that it takes to find that port silent */
+#define SILENCE_S 1 /* the time that it takes to find the kubelet's port silent */
 /* Seconds until the next check. */
 #define REPLACING_S 1 /* a replacement is starting, and the old pod still gets its share of the traffic */
 #define WATCH_S     2 /* Kubernetes has not noticed yet */
@@ -42,27 +40,12 @@ static void check_again(struct check *c, time_t after_s)
 
 /* ---- is the host dead? ---- */
 
-enum port { PORT_SILENT, PORT_CLOSED, PORT_OPEN };
-
-/* A kernel answers however busy the host is, with a refusal if the kubelet is stopped. */
-static enum port dial_kubelet(const char *address)
-{
-    cleanup_fd int fd = dial_tcp(&(struct dial){DIAL_HOST, address, SILENCE_S * 1000, 0}, KUBELET_PORT);
-
-    return fd >= 0 ? PORT_OPEN : fd == -ECONNREFUSED ? PORT_CLOSED : PORT_SILENT;
-}
-
-bool failover_is_silent(const char *address)
-{
-    return dial_kubelet(address) == PORT_SILENT;
-}
-
 static bool reaches_majority(const struct check *c)
 {
     size_t needed = (c->failed.count + c->alive.count) / 2 + 1;
 
     for (size_t i = 0; needed && needed <= c->alive.count - i; i++)
-        needed -= !failover_is_silent(c->alive.host[i].address);
+        needed -= dial_kubelet(c->alive.host[i].address, SILENCE_S * 1000) != KUBELET_SILENT;
     return needed == 0;
 }
 
@@ -165,11 +148,12 @@ static int check_node(struct check *c, const json_t *node, struct err *err)
     if (!host || !is_on)
         return fail_back(c, node, err);
     bool had_majority = failed && reaches_majority(c);
-    enum port port = had_majority || find_taint(node) ? dial_kubelet(host->address) : PORT_SILENT;
-    bool is_booting = port == PORT_CLOSED && is_ready;
+    enum kubelet_port port =
+        had_majority || find_taint(node) ? dial_kubelet(host->address, SILENCE_S * 1000) : KUBELET_SILENT;
+    bool is_booting = port == KUBELET_CLOSED && is_ready;
     if (failed || is_booting)
         check_again(c, is_ready ? WATCH_S : RECHECK_S);
-    if (failed && port == PORT_SILENT)
+    if (failed && port == KUBELET_SILENT)
         return had_majority && reaches_majority(c) ? fail_over(c, node, err) : 0;
     return find_taint(node) && !is_booting ? fail_back(c, node, err) : 0;
 }

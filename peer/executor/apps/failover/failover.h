@@ -21,9 +21,6 @@
 /* STEP_FAILOVER. result->repeat.again_s: when to run it again; 0: only when a member fails or returns. */
 step_function failover_check;
 
-/* Whether the kubelet's port neither accepts nor refuses a connection. A drain asks this too. */
-bool failover_is_silent(const char *address);
-
 /* What Kubernetes has about a dead host. */
 struct failover_view {
     const json_t *node;

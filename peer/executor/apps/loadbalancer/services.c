@@ -9,7 +9,6 @@
  */
 #include "peer/executor/apps/loadbalancer/services.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +20,6 @@
 
 #define ADDRESSES_MAX 16 /* more serve nobody, and each costs a rule on every host */
 #define REASON_BYTES  256
-#define KUBELET_PORT  10250
 #define KERNEL_MS     300
 
 /* ---- the current state ---- */
@@ -320,9 +318,7 @@ static void forget_dead_hosts(struct apps_look *l, const struct service *all, si
         bool is_listed = false;
         for (const struct service *s = all; s < all + count; s++)
             is_listed |= s->ours && has_word(s->has, l->missed[i]);
-        cleanup_fd int fd =
-            is_listed ? dial_tcp(&(struct dial){DIAL_HOST, l->missed[i], KERNEL_MS, 0}, KUBELET_PORT) : -1;
-        if (is_listed && (fd >= 0 || fd == -ECONNREFUSED))
+        if (is_listed && dial_kubelet(l->missed[i], KERNEL_MS) != KUBELET_SILENT)
             l->again = true; /* no agent will report its end */
         else
             l->missed[i][0] = '\0';

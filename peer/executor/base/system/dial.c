@@ -20,6 +20,7 @@
 #define DISCARD_PORT 9
 #define DNS_PORT     53
 #define API_PORT     6443
+#define KUBELET_PORT 10250
 #define ECHO_HEADER  8
 
 /* A socket stays in the namespace in which it was opened. */
@@ -120,6 +121,13 @@ static int repeat_request(const struct dial *d, const struct dial_request *r)
         if (fds[i].fd >= 0)
             close(fds[i].fd);
     return fd < 0 ? failure : fd;
+}
+
+enum kubelet_port dial_kubelet(const char *address, uint32_t wait_ms)
+{
+    cleanup_fd int fd = dial_tcp(&(struct dial){DIAL_HOST, address, wait_ms, 0}, KUBELET_PORT);
+
+    return fd >= 0 ? KUBELET_OPEN : fd == -ECONNREFUSED ? KUBELET_CLOSED : KUBELET_SILENT;
 }
 
 int dial_exchange(const struct dial *d, const struct dial_request *r)

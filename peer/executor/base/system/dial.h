@@ -33,7 +33,13 @@ struct dial_request {
     bool wants_refusal;
 };
 
-/* All functions return a negative errno on failure: that of the last attempt that failed, or -ETIMEDOUT. */
+enum kubelet_port { KUBELET_SILENT, KUBELET_CLOSED, KUBELET_OPEN };
+
+/* Tells a dead host from a live one: a kernel answers however busy the host is, with a refusal if the kubelet
+ * is stopped. */
+enum kubelet_port dial_kubelet(const char *address, uint32_t wait_ms);
+
+/* The following functions return a negative errno on failure: the last attempt's, or -ETIMEDOUT. */
 
 /* A connected, blocking TCP socket, which the caller closes. */
 int dial_tcp(const struct dial *d, uint16_t port);

@@ -59,6 +59,18 @@ static void test_tcp(void **state)
     close(server);
 }
 
+static void test_kubelet(void **state)
+{
+    if (!isolated)
+        skip();
+    assert_int_equal(dial_kubelet("192.0.2.1", 100), KUBELET_SILENT);
+    assert_int_equal(dial_kubelet("127.0.0.1", 500), KUBELET_CLOSED);
+    int server = bind_port(SOCK_STREAM, 10250);
+    assert_int_equal(listen(server, 8), 0);
+    assert_int_equal(dial_kubelet("127.0.0.1", 20000), KUBELET_OPEN);
+    close(server);
+}
+
 static void test_echo(void **state)
 {
     if (!isolated)
@@ -151,8 +163,9 @@ static void test_resolver(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_tcp), cmocka_unit_test(test_echo),
-                                       cmocka_unit_test(test_names), cmocka_unit_test(test_resolver)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_tcp), cmocka_unit_test(test_kubelet),
+                                       cmocka_unit_test(test_echo), cmocka_unit_test(test_names),
+                                       cmocka_unit_test(test_resolver)};
 
     return cmocka_run_group_tests(tests, isolate, NULL);
 }
