@@ -77,7 +77,7 @@ void masters_serve_promote(struct node *n, struct member *m, const struct rpc *r
     if (t->order.number != rpc->number) {
         if (t->step || t->demote_step)
             return; /* what another master began ends first */
-        *t = (struct masters_task){.order = *rpc, .asker = m->id};
+        *t = (struct masters_task){.order = *rpc, .asker = m->id, .rejoin_ms = t->rejoin_ms};
     }
     t->ordered_ms = n->now_ms;
     if (masters_has(n, &n->me->id) && !t->step)

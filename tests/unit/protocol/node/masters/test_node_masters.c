@@ -11,6 +11,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
+#include "protocol/check/check.h"
 #include "protocol/node/acting/acting_state.h"
 #include "protocol/node/backup/backup_state.h"
 #include "protocol/node/base/state.h"
@@ -927,6 +928,55 @@ static void test_a_promotion_waits_for_a_demoted_host(void **state)
     world_free(w);
 }
 
+/* After a failed promotion, the host's cleanup and the master's next order are due at the same time. */
+static void test_a_new_order_waits_for_a_demoted_host(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 0);
+    size_t master = acting(w), who = HOSTS;
+    const struct plan *plan = w->peer[master].node->plan;
+
+    for (size_t i = 0, candidates = 0; i < HOSTS; i++)
+        if (i != master && check_fit_for_master(&w->peer[i].node->self->profile) && ++candidates > 2)
+            world_stop(w, i);
+    want(w, master, 3, 0);
+    world_run(w, 30000);
+    want(w, master, 1, 0);
+    world_run(w, 300000);
+    assert_agreed(w, 1);
+
+    w->slow = STEP_PROMOTE;
+    memset(s.runs, 0, sizeof s.runs);
+    want(w, master, 3, 0);
+    world_run(w, 10000);
+    for (size_t i = 0; i < HOSTS; i++)
+        who = s.runs[STEP_PROMOTE][i] ? i : who;
+    struct step_result done = {.id = w->slow_step, .kind = STEP_PROMOTE};
+    w->slow = STEP_NONE;
+    world_feed(w, who, &(struct node_event){.kind = EV_STEP_DONE, .result = &done});
+    s.promote_code = KPEER_EIO; /* the second promotion fails once */
+    for (int i = 0; i < 600 && !plan->error[0]; i++)
+        world_run(w, 100);
+    for (size_t i = 0; i < HOSTS; i++)
+        who = w->peer[i].node && peer_id_equal(&w->peer[i].me->id, &plan->who) ? i : who;
+    assert_int_equal(plan->failures, 1);
+
+    s.promote_code = 0;
+    w->slow = STEP_DEMOTE;
+    w->slow_step = 0;
+    for (int i = 0; i < 2000 && !w->slow_step; i++)
+        world_run(w, 100);
+    world_run(w, 10000);
+    done = (struct step_result){.id = w->slow_step, .kind = STEP_DEMOTE};
+    w->slow = STEP_PROVE;
+    world_feed(w, who, &(struct node_event){.kind = EV_STEP_DONE, .result = &done});
+    world_run(w, 5000);
+    assert_int_equal(w->peer[who].node->masters_task->order.number, plan->order.number);
+    assert_int_equal(plan->failures, 1);
+    free(w->holders);
+    world_free(w);
+}
+
 /* The new master goes on saying that it is at it: that, too, has an end. */
 static void test_a_promotion_that_never_ends_is_given_up(void **state)
 {
@@ -1132,6 +1182,7 @@ int main(void)
         cmocka_unit_test(test_all_addresses_change_at_once),
         cmocka_unit_test(test_a_promotion_that_fails_is_tried_elsewhere),
         cmocka_unit_test(test_a_promotion_waits_for_a_demoted_host),
+        cmocka_unit_test(test_a_new_order_waits_for_a_demoted_host),
         cmocka_unit_test(test_a_promotion_that_never_ends_is_given_up),
         cmocka_unit_test(test_a_promotion_that_nobody_wants_any_more_ends),
         cmocka_unit_test(test_a_promotion_begins_when_the_copy_is_there),
