@@ -55,8 +55,8 @@ They only list:
   if it fits nowhere else.
 . kpeer evicts the pods that can move, then the tied pods that a budget protects, and the other tied pods last.
   Static pods, finished pods and those of DaemonSets stay.
-. When the host is back, kpeer waits until those workloads are as ready as before. It does not wait if you had
-  cordoned the Node yourself.
+. When the host is back, kpeer waits until those workloads are as ready as before (a DaemonSet: on this host).
+  It does not wait if you had cordoned the Node yourself.
 
 Each wait lasts at most 10 minutes. Then the command stops and names the pod, budget or workload. Fix that first: a
 repeated command does not wait for a workload again. _evict_, *kpeer leave --abandon-pods* and a _leave_ that affects no

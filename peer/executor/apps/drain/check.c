@@ -1,5 +1,6 @@
 #include "peer/executor/apps/drain/check.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/executor/apps/drain/plan.h"
@@ -67,7 +68,7 @@ static bool counts_as_alive(const json_t *node)
 
     return jpath_is(ready, "status", "True") ||
            (jpath_is(ready, "status", "Unknown") &&
-            parse_age(jpath_text(ready, "lastTransitionTime"), time(NULL)) < SETTLE_S);
+            llabs(parse_age(jpath_text(ready, "lastTransitionTime"), time(NULL))) < SETTLE_S);
 }
 
 static bool is_silent(const json_t *node)

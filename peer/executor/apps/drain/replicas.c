@@ -165,14 +165,18 @@ int replicas_record(struct exec_ctx *ctx, const struct drain_view *view, struct 
 
 /* ---- afterwards ---- */
 
-/* An API server that does not respond is waited for too. */
-static bool is_as_ready(struct exec_ctx *ctx, const char *workload, json_int_t before)
+/* An API server that does not respond is waited for too. A DaemonSet only needs its pod on this Node: its
+ * pod on a host that has died since cannot be replaced. */
+static bool is_as_ready(struct exec_ctx *ctx, const char *workload, const char *node, json_int_t before)
 {
     const char *path = TEXTF("/apis/apps/v1/namespaces/%s", workload);
-    json_auto_t *object = NULL;
+    json_auto_t *object = NULL, *pods = json_array();
 
-    return api_get(ctx, API_ONCE | API_OPTIONAL, path, &object, NULL) == 0 &&
-           !replicas_missing(object, before);
+    if (api_get(ctx, API_ONCE | API_OPTIONAL, path, &object, NULL) != 0)
+        return false;
+    return !replicas_missing(object, before) ||
+           (jpath_is(object, "kind", "DaemonSet") && drain_list_pods(ctx, node, pods, NULL) == 0 &&
+            count_ready(pods, workload, node, true) > 0);
 }
 
 int replicas_await(struct exec_ctx *ctx, const char *node, bool waits, struct err *err)
@@ -182,7 +186,7 @@ int replicas_await(struct exec_ctx *ctx, const char *node, bool waits, struct er
     struct waiting wait = waiting_begin(DRAIN_WAIT_S);
 
     json_each_member (workload, count, counts)
-        while (waits && rc == 0 && !is_as_ready(ctx, workload, json_integer_value(count)))
+        while (waits && rc == 0 && !is_as_ready(ctx, workload, node, json_integer_value(count)))
             rc = pause_for(ctx, workload, &wait, err);
     if (counts && rc != KPEER_ECANCELED)
         (void)api_delete(ctx, API_BRIEF, RECORD, NULL);

@@ -187,6 +187,29 @@ static void test_a_host_that_is_alive_delays_no_drain(void **state)
     assert_non_null(find_call("/leases/node3"));
 }
 
+static void test_a_clock_that_was_set_back_delays_no_drain(void **state)
+{
+    put_other_node("status: Unknown, lastTransitionTime: '2200-01-01T00:00:00Z'", "");
+    assert_int_equal(drain_await_dead_nodes(begin_step(STUCK_MS), "node2", &err), 0);
+}
+
+/* Another host has died since the drain. */
+static void test_a_daemon_set_needs_only_its_pod_on_this_host(void **state)
+{
+    json_t *record = object_of("data: {node: node2, ready: '{\"shop/daemonsets/logs\": 3}'}");
+
+    json_object_set(objects, "kpeer-displaced", record);
+    json_object_set(objects, "logs",
+                    object_of("{kind: DaemonSet, status: {desiredNumberScheduled: 3, numberReady: 2}}"));
+    json_array_clear(items_of("pods"));
+    add_pod("ownerReferences: [{apiVersion: apps/v1, kind: DaemonSet, name: logs, controller: true}]");
+    assert_int_not_equal(run_step(upgrade_close, false, STUCK_MS), 0);
+    assert_non_null(strstr(err.text, "shop/daemonsets/logs"));
+    json_object_set(json_array_get(items_of("pods"), 0), "status",
+                    object_of("conditions: [{type: Ready, status: 'True'}]"));
+    assert_int_equal(run_step(upgrade_close, false, ENDS_MS), 0);
+}
+
 static void test_force_bypasses_only_an_impossible_budget(void **state)
 {
     put_budget(2);
@@ -255,6 +278,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_pods_stay_while_no_controller_manager_works, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pods_stay_while_a_dead_host_counts_as_ready, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_host_that_is_alive_delays_no_drain, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_clock_that_was_set_back_delays_no_drain, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_daemon_set_needs_only_its_pod_on_this_host, setup, teardown),
         cmocka_unit_test_setup_teardown(test_force_bypasses_only_an_impossible_budget, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_check_names_blockers_first_and_is_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_undo_removes_only_kpeers_cordon_and_does_not_wait, setup,
