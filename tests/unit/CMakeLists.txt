@@ -104,7 +104,8 @@ target_sources(test_placement PRIVATE objects.c)
 target_sources(test_migrate PRIVATE objects.c)
 target_link_libraries(test_migrate PRIVATE fake_api)
 target_sources(test_repository PRIVATE objects.c)
-target_link_options(test_migrate PRIVATE -Wl,--wrap=node_name_read,--wrap=exec_has_program,--wrap=transfer_fetch)
+target_link_options(test_migrate PRIVATE -Wl,--wrap=node_name_read,--wrap=exec_has_program,--wrap=transfer_fetch
+                    -Wl,--wrap=dial_kubelet)
 
 target_sources(test_backup_history PRIVATE objects.c)
 target_link_libraries(test_backup_history PRIVATE fake_api)

@@ -10,10 +10,6 @@ int drain_view_read(struct exec_ctx *ctx, struct drain_view *view, struct err *e
 void drain_view_fini(struct drain_view *view);
 #define cleanup_view __attribute__((cleanup(drain_view_fini)))
 
-/* Kubernetes reports the pods of a dead host as ready for another 50 seconds, and a budget would then let the
- * last live replica go. */
-int drain_await_dead_nodes(struct exec_ctx *ctx, const char *except, struct err *err);
-
 /* A budget of an evicted pod with a verdict in this range; NULL if there is none. */
 const json_t *drain_find_budget(const struct drain_view *view, enum budget_verdict first,
                                 enum budget_verdict last);

@@ -31,6 +31,10 @@ int drain_check(struct exec_ctx *ctx, const char *node, bool force, struct step_
                 struct err *err);
 step_function drain_check_step;
 
+/* Kubernetes reports the pods of a dead host as ready for another 50 seconds, and a budget would then let the
+ * last live replica go. */
+int drain_await_dead_nodes(struct exec_ctx *ctx, const char *except, struct err *err);
+
 /* Cordon and drain a Node, unless it is the only one. Without `force`, they wait for a blocker to go. */
 int power_drain(struct exec_ctx *ctx, const char *name, bool force, struct err *err);
 step_function upgrade_open;

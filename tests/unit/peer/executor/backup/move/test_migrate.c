@@ -14,6 +14,7 @@
 #include "peer/executor/backup/move/migrate.h"
 #include "peer/executor/backup/move/transfer.h"
 #include "peer/executor/base/patience.h"
+#include "peer/executor/base/system/dial.h"
 #include "peer/executor/host/node/node_name.h"
 #include "peer/executor/kube/api/api.h"
 #include "tests/unit/fake_api.h"
@@ -25,9 +26,10 @@
 #define DATA(host) TEXTF("/%s" VOLUMES_DIR "/" ID "/data", host)
 #define WRAP(name) __typeof__(name) fake_##name __asm__("__wrap_" #name)
 
-static json_t *api;      /* objects by path */
-static int writes_left;  /* until all further ones fail; negative: no limit */
-static unsigned written; /* what the application has written last */
+static json_t *api;       /* objects by path */
+static uint32_t limit_ms; /* of a step; 0: none */
+static int writes_left;   /* until all further ones fail; negative: no limit */
+static unsigned written;  /* what the application has written last */
 static struct migration request, checked;
 static struct err err;
 
@@ -39,7 +41,7 @@ static const struct action {
                {TASK_MOVE_COMMIT, "m"}, {TASK_MOVE_CLEAN, "b"},   {TASK_MOVE_CLEAN, "a"},
                {TASK_MOVE_END, "m"}},
   backward[] = {{TASK_MOVE_ABORT, "m"}, {TASK_MOVE_CLEAN, "a"}, {TASK_MOVE_CLEAN, "b"}, {TASK_MOVE_END, "m"}};
-enum { BEFORE_COMMIT = 6 };
+enum { BEFORE_STOP = 4, BEFORE_COMMIT = 6 };
 
 WRAP(node_name_read);
 void fake_node_name_read(const struct exec_ctx *ctx, char out[static STEP_NAME_BYTES])
@@ -51,6 +53,12 @@ WRAP(exec_has_program);
 bool fake_exec_has_program(const char *program)
 {
     return true;
+}
+
+WRAP(dial_kubelet);
+enum kubelet_port fake_dial_kubelet(const char *address, uint32_t wait_ms)
+{
+    return strcmp(address, "dead") == 0 ? KUBELET_SILENT : KUBELET_OPEN;
 }
 
 WRAP(transfer_fetch);
@@ -107,7 +115,7 @@ static int run_action(struct action action)
                         .blob_bytes = schema_encode_into(&migration_schema, &request, blob, sizeof blob)};
 
     snprintf(cfg.root, sizeof cfg.root, "%s/%s", root, action.host);
-    patience_begin(&ctx, 0);
+    patience_begin(&ctx, limit_ms);
     int code = migrate_step(&ctx, &step, &result, &err);
     if (!code && action.task == TASK_MOVE_CHECK_HOST)
         assert_int_equal(schema_decode(&migration_schema, result.blob, result.blob_bytes, &checked, &err), 0);
@@ -152,6 +160,7 @@ static void create_cluster(void)
     open_root();
     fake_api_handler = serve_api;
     writes_left = -1;
+    limit_ms = 0;
     request = (struct migration){
         .id = 1, .claim = "shop/db", .target = "b", .source = "a", .volume = {ID}, .volume_count = 1};
     api = object_of("{/api/v1/nodes: {items: [{metadata: {name: a}, status: &s {conditions: [{type: Ready, "
@@ -260,6 +269,20 @@ static void test_a_move_to_its_own_host_releases_a_volume(void **state)
     assert_only_on("a", "m");
 }
 
+static void test_pods_stay_while_a_dead_host_counts_as_ready(void **state)
+{
+    create_cluster();
+    assert_int_equal(run_actions(forward, BEFORE_STOP), BEFORE_STOP);
+    json_t *dead = object_of("{metadata: {name: c}, status: {conditions: [{type: Ready, status: 'True'}], "
+                             "addresses: [{type: InternalIP, address: dead}]}}");
+    json_array_append(json_object_get(json_object_get(api, API_NODES), "items"), dead);
+    json_object_set(api, API_NODE("c"), dead);
+    limit_ms = 2000;
+    assert_int_equal(run_action(forward[BEFORE_STOP]), KPEER_ETIMEOUT);
+    assert_non_null(strstr(err.text, "c does not respond"));
+    assert_string_equal(use_volume(), "a");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +291,7 @@ int main(void)
         cmocka_unit_test(test_a_mounted_source_is_not_deleted),
         cmocka_unit_test(test_data_on_the_target_is_left_alone),
         cmocka_unit_test(test_space_is_checked),
+        cmocka_unit_test(test_pods_stay_while_a_dead_host_counts_as_ready),
         cmocka_unit_test(test_a_move_to_its_own_host_releases_a_volume),
     };
 
