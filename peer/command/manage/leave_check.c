@@ -4,12 +4,12 @@
 
 #include "peer/base/text.h"
 #include "peer/command/base/kubeconfig.h"
-#include "peer/command/base/local.h"
 #include "peer/command/base/operate.h"
+#include "peer/command/base/sources.h"
 #include "protocol/base/mem.h"
 
 #define FETCH_MS   5000
-#define CHECK_MS   20000
+#define CHECK_MS   90000 /* Kubernetes takes a minute to notice a dead host */
 #define MASTER_MS  120000
 #define OR_ABANDON "or stop such pods anyway: `sudo kpeer leave --abandon-pods`"
 #define ANYWAY     "to leave anyway: `sudo kpeer leave --force`"
@@ -56,8 +56,8 @@ static int fetch_kubeconfig(const struct call *call, const json_t *status, bool 
 }
 
 /* An older master cannot make the check, so this host makes it with the admin kubeconfig. */
-static int run_check(const struct call *call, const char *node, const char *kubeconfig,
-                     struct step_result *res, struct err *err)
+static int run_check(struct call *call, const char *node, const char *kubeconfig, struct step_result *res,
+                     struct err *err)
 {
     struct step step = {.kind = STEP_DRAIN_CHECK,
                         .timeout_ms = CHECK_MS,
@@ -67,7 +67,7 @@ static int run_check(const struct call *call, const char *node, const char *kube
                                              .moves_volumes = command_flag(call, "move-volumes")};
 
     mem_clip_text(step.node_name, sizeof step.node_name, node);
-    return kubeconfig_check(kubeconfig, err) ? err->code : local_step(&call->cfg, &step, &staging, res, err);
+    return kubeconfig_check(kubeconfig, err) ? err->code : sources_run_step(call, &step, &staging, res, err);
 }
 
 /* An older master overrides a budget after a few seconds. Any other failure shows in the drain. */

@@ -142,9 +142,17 @@ def test_the_last_live_replica_stays_after_a_death(trial: Trial) -> None:
     cluster = form(trial)
     master, (servers, dying) = cluster.master, cluster.others
 
-    def kill_and_reboot() -> Done:
+    def kill() -> None:
         cluster.firmware.switch_off(dying)
         wait_until("kpeer notices", lambda: "failed" in {each["state"] for each in master.members()["members"]}, 40)
+
+    def revive() -> None:
+        cluster.firmware.switch_on(dying)
+        all_ready(cluster.hosts, SECONDS)
+        workload.wait_until_recovered()
+
+    def kill_and_reboot() -> Done:
+        kill()
         return master.kpeer("reboot", "--needed", "--skip-unreachable", "--yes", seconds=SECONDS)
 
     with Workload(master, servers, servers) as workload:
@@ -156,9 +164,13 @@ def test_the_last_live_replica_stays_after_a_death(trial: Trial) -> None:
         kill_and_reboot().expect(6, "PodDisruptionBudget pair, which .* on a host that is down")
         assert not cluster.firmware.halts
 
-        cluster.firmware.switch_on(dying)
-        all_ready(cluster.hosts, SECONDS)
-        workload.wait_until_recovered()
+        revive()
+        kill()
+        done = servers.kpeer("leave", "--dry-run", "--move-volumes", seconds=SECONDS)
+        done.expect(6, "PodDisruptionBudget pair, which .* on a host that is down")
+        done.expect(6, f"{dying.name} does not respond")
+
+        revive()
         workload.kubectl("delete", "pdb", "pair")
         kill_and_reboot().expect(0)
         assert cluster.firmware.halts == [(servers.name, "reboot")]
