@@ -150,8 +150,9 @@ def check_backups(life: Life) -> None:
 
 def restore(life: Life, host: Host, *words: str) -> None:
     assert not life.is_refused(host, "kpeer", *words, "--yes"), life.remarks
+    has_fault = life.fault is not None
     life.run(host, "kpeer", *words, "--yes")
-    for master in life.masters():  # the other two may have finished while it was cut off
+    for master in life.masters() if has_fault else []:  # the other two may have finished while it was cut off
         wait_until(f"the API answers on {master.name}", lambda: not master.kubectl(
             "get", "namespaces", f"--server=https://{master.address}:6443", "--request-timeout=10s").status, SECONDS)
 
