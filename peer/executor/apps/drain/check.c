@@ -79,36 +79,42 @@ static bool is_silent(const json_t *node)
     return dial_kubelet(address, SILENCE_MS) == KUBELET_SILENT;
 }
 
-/* A kubelet that renews its Lease is only behind a firewall. */
-static int await_node_timeout(struct exec_ctx *ctx, const char *name, struct err *err)
+static const char *last_renewal(const json_t *leases, const json_t *node)
+{
+    return jpath_text(jpath_find(leases, "metadata.name", apps_name(node)), "spec.renewTime");
+}
+
+/* A kubelet that has renewed its Lease since `first` is only behind a firewall. */
+static const json_t *find_dead_node(const json_t *nodes, const char *except, const json_t *first,
+                                    const json_t *leases)
+{
+    json_each (node, nodes)
+        if (strcmp(apps_name(node), except) != 0 && counts_as_alive(node) &&
+            strcmp(last_renewal(first, node), last_renewal(leases, node)) == 0 && is_silent(node))
+            return node;
+    return NULL;
+}
+
+int drain_await_dead_nodes(struct exec_ctx *ctx, const char *except, struct err *err)
 {
     struct waiting wait = waiting_begin(DRAIN_WAIT_S);
     json_auto_t *first = NULL;
     int rc = 0;
 
     while (rc == 0) {
-        json_auto_t *node = NULL, *lease = NULL;
+        json_auto_t *nodes = json_array(), *leases = json_array();
 
-        if (api_get(ctx, API_RETRY | API_OPTIONAL, API_NODE(name), &node, err) ||
-            api_get(ctx, API_RETRY | API_OPTIONAL, TEXTF(LEASES "/%s", name), &lease, err))
+        if (api_list(ctx, API_RETRY, API_NODES, nodes, err) ||
+            api_list(ctx, API_RETRY | API_OPTIONAL, LEASES, leases, err))
             return err->code;
-        if (!counts_as_alive(node) || (first && !json_equal(first, lease)))
+        first = first ? first : json_incref(leases);
+        const json_t *dead = find_dead_node(nodes, except, first, leases);
+        if (!dead)
             return 0;
-        first = first ? first : json_incref(lease);
-        rc = waiting_pause(ctx, &wait, err, "%s does not respond, but its pods still count as ready", name);
+        rc = waiting_pause(ctx, &wait, err, "%s does not respond, but its pods still count as ready",
+                           apps_name(dead));
     }
     return rc == KPEER_ETIMEOUT ? err_hint(err, "try again when `kubectl get nodes` shows it NotReady") : rc;
-}
-
-int drain_await_dead_nodes(struct exec_ctx *ctx, const char *except, struct err *err)
-{
-    json_auto_t *nodes = json_array();
-    int rc = api_list(ctx, API_RETRY, API_NODES, nodes, err);
-
-    json_each_while (node, nodes, rc == 0)
-        if (strcmp(apps_name(node), except) != 0 && counts_as_alive(node) && is_silent(node))
-            rc = await_node_timeout(ctx, apps_name(node), err);
-    return rc;
 }
 
 int drain_is_only_node(struct exec_ctx *ctx, bool *is_only, struct err *err)
@@ -156,7 +162,7 @@ int drain_check(struct exec_ctx *ctx, const char *node, bool force, struct step_
     bool is_only = false;
     int rc = drain_is_only_node(ctx, &is_only, err);
 
-    if (rc == 0)
+    if (rc == 0 && !force)
         rc = drain_await_dead_nodes(ctx, node, err);
     if (rc == 0 && !is_only)
         rc = drain_view_read(ctx, &view, err);

@@ -140,7 +140,7 @@ int migrate_stop(struct migrate_task *t, struct err *err)
 
     if (!order_is(&t->order, ORDER_COPYING))
         return order_is(&t->order, ORDER_STOPPED) ? 0 : order_refuse(&t->order, err);
-    int code = drain_await_dead_nodes(t->ctx, t->order.source, err);
+    int code = t->force ? 0 : drain_await_dead_nodes(t->ctx, t->order.source, err);
     if (!code)
         code = select_again(t, &s, err);
     if (!code)
