@@ -9,7 +9,8 @@
 #include "protocol/base/mem.h"
 
 #define FETCH_MS   5000
-#define CHECK_MS   90000 /* Kubernetes takes a minute to notice a dead host */
+#define CHECK_MS   20000
+#define NOTICE_MS  90000 /* in all, if Kubernetes has yet to notice a dead host */
 #define MASTER_MS  120000
 #define OR_ABANDON "or stop such pods anyway: `sudo kpeer leave --abandon-pods`"
 #define ANYWAY     "to leave anyway: `sudo kpeer leave --force`"
@@ -29,15 +30,21 @@ static bool has_node(const json_t *status)
            !jpath_is(facts, "error", "evicted") && !jpath_is(facts, "error", "former");
 }
 
+static uint32_t cap_by_timeout(const struct call *call, uint32_t limit_ms)
+{
+    uint32_t timeout_ms = limit_ms;
+
+    (void)command_duration(call, "timeout", &timeout_ms, NULL);
+    return MIN(timeout_ms, limit_ms);
+}
+
 /* With `waits`, until the master is back: its drain for an unchecked host would override budgets. */
 static int fetch_kubeconfig(const struct call *call, const json_t *status, bool waits,
                             struct progress *progress, json_t **answer, struct err *err)
 {
-    uint32_t limit_ms = MASTER_MS;
+    uint32_t limit_ms = cap_by_timeout(call, MASTER_MS);
     long long until_ms = 0;
 
-    (void)command_duration(call, "timeout", &limit_ms, NULL);
-    limit_ms = MIN(limit_ms, MASTER_MS);
     for (;; command_pause(FETCH_MS / 5)) {
         int code = command_ask(call, "kubeconfig", NULL, FETCH_MS, answer, err);
         if (!waits || (code != KPEER_EIO && code != KPEER_ETIMEOUT))
@@ -67,7 +74,14 @@ static int run_check(struct call *call, const char *node, const char *kubeconfig
                                              .moves_volumes = command_flag(call, "move-volumes")};
 
     mem_clip_text(step.node_name, sizeof step.node_name, node);
-    return kubeconfig_check(kubeconfig, err) ? err->code : sources_run_step(call, &step, &staging, res, err);
+    int code =
+        kubeconfig_check(kubeconfig, err) ? err->code : sources_run_step(call, &step, &staging, res, err);
+    uint32_t limit_ms = cap_by_timeout(call, NOTICE_MS);
+    if (code != KPEER_ETIMEOUT || step.force || limit_ms <= CHECK_MS)
+        return code;
+    step_result_fini(res);
+    step.timeout_ms = limit_ms - CHECK_MS;
+    return sources_run_step(call, &step, &staging, res, err);
 }
 
 /* An older master overrides a budget after a few seconds. Any other failure shows in the drain. */
