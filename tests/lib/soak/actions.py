@@ -78,7 +78,9 @@ def replace_user(life: Life) -> None:
         life.kubeconfig = life.pick().kpeer("users", "add", "alice", "--role", "view", seconds=SECONDS).expect(0).out
 
     def is_listed() -> bool:
-        return "alice" in life.pick().kpeer("users", seconds=SECONDS).expect(0).out
+        host = life.pick()
+        return "alice" in wait_until("the master answers, even after a fault", lambda: (
+            done if (done := host.kpeer("users", seconds=SECONDS)).status == 0 else None), 60).out
 
     fault, life.fault = life.fault, None
     if not is_listed():
