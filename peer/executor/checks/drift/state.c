@@ -41,14 +41,16 @@ bool state_database_is_lost(const struct exec_ctx *ctx)
     return maps && (strstr(maps, "/meta.db (deleted)") || strstr(maps, "/metadata.db (deleted)"));
 }
 
-/* runc's record outlives the bundle, which containerd deletes if it cannot reconnect to the shim. */
+/* runc's record outlives the bundle, which containerd deletes if it cannot reconnect to the shim. A kubelet
+ * that stops while a container is created can leave one too. That has exec.fifo, and never starts. */
 bool state_has_lost_task(const struct exec_ctx *ctx)
 {
     cleanup_list struct file_list tasks = file_list(exec_at(ctx, "/run/containerd/runc/k8s.io"), "*");
 
     for (size_t i = 0; i < tasks.count; i++) {
         const char *id = tasks.of[i].name;
-        if (files_exists(ctx, TEXTF("/run/containerd/io.containerd.runtime.v2.task/k8s.io/%s", id)))
+        if (files_exists(ctx, TEXTF("/run/containerd/io.containerd.runtime.v2.task/k8s.io/%s", id)) ||
+            files_exists(ctx, TEXTF("/run/containerd/runc/k8s.io/%s/exec.fifo", id)))
             continue;
         json_auto_t *task =
             json_load_file(TEXTF("%s/state.json", tasks.of[i].path), JSON_DECODE_INT_AS_REAL, NULL);

@@ -263,6 +263,9 @@ static void test_orphans_are_unknown_containers(void **state)
     assert_false(state_has_lost_task(&ctx)); /* its PID was reused */
     put_file("/proc/7/cgroup", "0::/kubepods.slice/cri-containerd-abc.scope\n", 0600);
     assert_true(state_has_lost_task(&ctx));
+    put_file("/run/containerd/runc/k8s.io/abc/exec.fifo", "", 0600);
+    assert_false(state_has_lost_task(&ctx)); /* it was never started */
+    assert_int_equal(unlink(exec_at(&ctx, "/run/containerd/runc/k8s.io/abc/exec.fifo")), 0);
     put_file("/run/other/abc/rootfs/pause", "", 0600);
     assert_false(state_has_lost_task(&ctx));
 }
