@@ -89,7 +89,8 @@ def assert_nothing_changes(master: Host, host: Host) -> None:
     before = pods(master), served_by(master, host), taints(master, host)
     until = time.monotonic() + QUIET_SECONDS
     while time.monotonic() < until:
-        assert (pods(master), served_by(master, host), taints(master, host)) == before
+        now = pods(master), served_by(master, host), taints(master, host)
+        assert now == before, f"{before} became {now}"
         time.sleep(1)
 
 
@@ -136,8 +137,18 @@ def test_a_link_returns(trial: Any) -> None:
     def is_undone() -> bool:
         return (pods(master), served_by(master, victim), taints(master, victim)) == (before, served, ["mine"])
 
-    def cut_until_replacing() -> None:
+    def last_renewal() -> str:
+        return master.kubectl("get", "lease", victim.name, "-n", "kube-node-lease",
+                              "-o", "jsonpath={.spec.renewTime}").expect(0).out
+
+    def cut() -> None:
+        """Kubernetes counts its 50 seconds from the last renewal, which may precede the previous cut."""
+        old = last_renewal()
+        wait_until("the kubelet renews its Lease", lambda: last_renewal() != old, 60)
         lab.tool("cut", victim.name)
+
+    def cut_until_replacing() -> None:
+        cut()
         wait_until("replacements are starting", lambda: released(master) == {"slow", "pair"}, 40)
         assert served_by(master, victim) == served - {"pair"}
         assert nodes_of(master)[victim.name][0], "the pods' tolerations count from Kubernetes' own verdict"
@@ -159,7 +170,7 @@ def test_a_link_returns(trial: Any) -> None:
     master.configure("failover: auto\nfailover_delay: 2s\n")
     master.kpeer("up", seconds=180).expect(0)
     master.kubectl("delete", "configmap", "kpeer-failover", "-n", "kube-system").expect(0)  # as in an older cluster
-    lab.tool("cut", victim.name)
+    cut()
     wait_until("the pair's Service uses the other pod", lambda: "pair" not in served_by(master, victim), 40)
     assert TAINT in taints(master, victim)
     assert_nothing_changes(master, victim)
