@@ -91,7 +91,9 @@ static uint64_t tolerance_ms(const struct node *n)
     if (probe_is(h->check, PROBE_POD_TRAFFIC))
         return usual_ms * 2; /* until Kubernetes has listed the new pods of a host that has rebooted */
     bool is_pod = probe_is(h->check, PROBE_SYSTEM_POD);
-    return is_pod || (!h->passed && h->of_proven) ? usual_ms / 2 : 0;
+    /* A host that was a Node before its agent started may just have booted, and its services restart. */
+    bool may_be_starting = !h->passed && (h->of_proven || work_is_adopted(n));
+    return is_pod || may_be_starting ? usual_ms / 2 : 0;
 }
 
 /* Hosts restart their pods in the order of their IDs. Each first waits for the others' reports, and does not
