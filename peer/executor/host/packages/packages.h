@@ -102,7 +102,8 @@ int packages_install_certificates(struct apt_folder *apt, struct err *err);
 int packages_check_program(const struct exec_ctx *ctx, const char *name, struct err *err);
 int packages_install_program(struct exec_ctx *ctx, const char *name, struct err *err);
 
-/* Completes an installation of kpeer's that was interrupted, so that the host's package manager works. */
+/* Completes an installation of kpeer's that was interrupted, so that the host's package manager works. If
+ * that fails, the downloads are kept. */
 int packages_finish_interrupted(struct exec_ctx *ctx, struct err *err);
 
 /* Installs curl and the public CAs if they are missing. The step must not be exclusive. */

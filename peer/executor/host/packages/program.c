@@ -11,6 +11,7 @@
 #include "peer/executor/host/packages/distribution.h"
 #include "peer/executor/host/packages/installed.h"
 #include "peer/executor/host/packages/packages.h"
+#include "peer/executor/host/packages/query.h"
 #include "peer/executor/host/packages/repair.h"
 #include "peer/executor/host/packages/sources.h"
 #include "peer/executor/host/packages/transaction.h"
@@ -56,11 +57,19 @@ int packages_install_program(struct exec_ctx *ctx, const char *name, struct err 
 
 int packages_finish_interrupted(struct exec_ctx *ctx, struct err *err)
 {
+    struct err left = {0};
+
     if (!apt_folder_is_there(ctx))
         return 0;
     /* The second repair configures what was unpacked again. */
-    if (repair_dpkg(ctx, NULL, err) || repair_cut(ctx, err) || repair_dpkg(ctx, NULL, err))
+    if (repair_dpkg(ctx, NULL, err) || repair_cut(ctx, err) || repair_dpkg(ctx, &left, err))
         return err->code;
+    if (left.code) {
+        *err = left;
+        return left.code;
+    }
+    if (!distribution_has_dnf(ctx) && query_any_cut(ctx))
+        return err_set(err, KPEER_EIO, "a package is half installed: `sudo dpkg --audit` names it");
     return apt_folder_remove(ctx, err);
 }
 

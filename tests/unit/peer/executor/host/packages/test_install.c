@@ -1022,6 +1022,28 @@ static void test_an_adoption_finds_crictl_without_the_owners_source(void **state
     assert_false(files_exists(&w.ctx, "/holds"));
 }
 
+static void test_downloads_stay_until_an_interrupted_installation_is_finished(void **state)
+{
+    static const char archive[] = "/var/cache/kpeer-packages/archives/cri-tools_1_amd64.deb";
+    struct err err = {0};
+
+    world_write(&w, archive, "", 0644);
+    world_write(&w, "/packages", "cri-tools\t1\tinstall reinstreq half-installed\n", 0644);
+    world_tool(&w, TOOL_DPKG, "case \"$*\" in *--unpack*) exit 1;; esac");
+    assert_int_equal(packages_finish_interrupted(&w.ctx, &err), KPEER_EIO);
+    assert_true(files_exists(&w.ctx, archive));
+
+    world_write(&w, "/packages", "cri-tools\t1\tinstall ok unpacked\n", 0644);
+    world_tool(&w, TOOL_DPKG, "case \"$*\" in *--audit*) echo cri-tools;; *) exit 1;; esac");
+    assert_int_not_equal(packages_finish_interrupted(&w.ctx, &err), 0);
+    assert_true(files_exists(&w.ctx, archive));
+
+    world_write(&w, "/packages", "cri-tools\t1\tinstall ok installed\n", 0644);
+    world_tool(&w, TOOL_DPKG, "exit 0");
+    assert_int_equal(packages_finish_interrupted(&w.ctx, &err), 0);
+    assert_false(files_exists(&w.ctx, archive));
+}
+
 static void test_what_dpkg_left_half_done(void **state)
 {
     static const char query[] =
@@ -1237,6 +1259,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_what_somebody_holds, begin, end),
         cmocka_unit_test_setup_teardown(test_after_what_apt_told_is_mended, begin, end),
         cmocka_unit_test_setup_teardown(test_what_dpkg_left_half_done, begin, end),
+        cmocka_unit_test_setup_teardown(test_downloads_stay_until_an_interrupted_installation_is_finished,
+                                        begin, end),
         cmocka_unit_test_setup_teardown(test_an_adopted_host_is_told_how_to_install_what_it_never_had, begin,
                                         end),
         cmocka_unit_test_setup_teardown(test_an_adopted_host_holds_what_the_documentation_says, begin, end),
