@@ -162,6 +162,8 @@ def test_a_running_cluster_gets_them(trial):
     assert await_holder(lab.hosts, POOL[1]) is holder
     lab.cut(holder)
     wait_until("both sides announce it", lambda: len(holders_of(lab.hosts, POOL[1])) == 2, 30)
+    wait_until("the successor serves a client", lambda: outside.get(POOL[1]), 60)
+    time.sleep(2)  # Traffic counts only after 0.5 s, and a host notices only after 1.4 s that it is cut off.
     lab.heal()
     wait_until("one is left", lambda: len(outside.who_answers(POOL[1])) == 1, 20)
     assert await_holder(lab.hosts, POOL[1]) is not holder
