@@ -1,5 +1,6 @@
 #include "peer/executor/backup/restic/restic.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -171,6 +172,22 @@ static int check_process(void *arg, pid_t pid, uint64_t *end_ms, struct err *err
         if (space_check(&w->disks[i], 0, err))
             return KPEER_ENOSPC;
     return w->call->watch ? w->call->watch(w->call->watch_arg, written, err) : 0;
+}
+
+/* With --json, restic 0.14 prints an error's number, or only {} if the file is gone after it was opened. */
+static bool reports_missing_file(const char *errors)
+{
+    if (strstr(errors, "no such file") || strstr(errors, "\"Err\":2}"))
+        return true;
+    for (const char *at = strchr(errors, '{'); at; at = strchr(at + strcspn(at, "\n"), '{')) {
+        json_auto_t *message = json_loadb(at, strcspn(at, "\n"), 0, NULL);
+        const char *item = jpath_text(message, "item");
+        struct stat st;
+
+        if (item[0] && lstat(item, &st) != 0 && errno == ENOENT)
+            return true;
+    }
+    return false;
 }
 
 /* Before 0.17, restic has the same exit status for all of these. */
@@ -347,8 +364,7 @@ int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_c
     if (code && text_after(err->text, "nice ")) /* which has become restic */
         err_set(err, code, "%s", TEXTF("restic %s", text_after(err->text, "nice ")));
     patience_begin(ctx, 0); /* its time does not count against the step's limit */
-    if (!code && call->lacks_files && res->exit_status == INCOMPLETE &&
-        (strstr(res->errout, "no such file") || strstr(res->errout, "\"Err\":2}"))) /* 0.14 with --json */
+    if (!code && call->lacks_files && res->exit_status == INCOMPLETE && reports_missing_file(res->errout))
         return 0;
     return (code ? w.full : res->exit_status != 0) ? explain_failure(&w, res, err) : code;
 }

@@ -338,10 +338,32 @@ static void test_a_missing_bucket_is_not_awaited(void **state)
     assert_int_equal(code, KPEER_ENOTFOUND);
 }
 
+/* The stand-in prints what restic 0.14.0 did for a file whose volume was unmounted while it was read. */
+static void test_an_error_without_a_cause_is_accepted_only_for_a_missing_file(void **state)
+{
+    const struct restic_call call = {RESTIC_ARGS("backup", "--json"), .lacks_files = true};
+
+    create_volume("touch /run/photo; mount -t tmpfs standin /usr/local/sbin");
+    assert_int_equal(file_put_text("/usr/local/sbin/restic",
+                                   "#!/bin/sh\necho '{\"message_type\":\"error\",\"error\":{},"
+                                   "\"during\":\"archival\",\"item\":\"/run/photo\"}' >&2; exit 3\n",
+                                   0755, &err),
+                     0);
+    int while_present = restic_run(&ctx, scene.order, &call, NULL, &err);
+    run_shell("rm /run/photo");
+    int when_missing = restic_run(&ctx, scene.order, &call, NULL, &err);
+
+    assert_int_equal(umount2("/usr/local/sbin", MNT_DETACH), 0);
+    assert_int_equal(while_present, KPEER_ELIMIT);
+    assert_int_equal(when_missing, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_a_missing_bucket_is_not_awaited, remove_volume),
+        cmocka_unit_test_teardown(test_an_error_without_a_cause_is_accepted_only_for_a_missing_file,
+                                  remove_volume),
         cmocka_unit_test_teardown(test_photos_beside_a_busy_database_are_not_copied, remove_volume),
         cmocka_unit_test_teardown(test_the_previous_snapshot_may_be_gone, remove_volume),
         cmocka_unit_test_teardown(test_a_pause_that_is_too_short_is_not_repeated, remove_volume),
