@@ -120,7 +120,7 @@ class Tenants:
         for host in lab.hosts:
             self.furnish(host)
         for namespace in NAMESPACES:
-            assert self.request("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})[0] == 201
+            assert self.create_namespace(namespace)
         self.has_policies = self.request("GET", POLICIES)[0] == 200
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.thread.start()
@@ -153,12 +153,17 @@ class Tenants:
         except (OSError, ValueError, http.client.HTTPException):
             return 0, None
 
+    def create_namespace(self, name):
+        return self.request("POST", "/api/v1/namespaces", {"metadata": {"name": name}})[0] == 201
+
     def apply(self, each):
         path = f"{PATHS[each['kind']].format(each['metadata']['namespace'])}/{each['metadata']['name']}"
         status, response = self.request("PATCH", path + "?fieldManager=tenant&force=true", each)
         if status in (403, 422) and POLICY in response["message"]:  # as `kubectl apply --force`, at the next attempt
             self.changes["edits refused"] += 1
             self.request("DELETE", path)
+        elif status == 404 and response["details"]["kind"] == "namespaces":  # a restored backup was older than it
+            self.changes["namespaces created again"] += self.create_namespace(each["metadata"]["namespace"])
         return status in (200, 201)
 
     def delete(self, kind, namespace, name):
