@@ -49,6 +49,9 @@ file's code (see *kpeer-backup*(1)), or reads the code from standard input. It t
 networks, Kubernetes version and all objects. The Nodes of the lost hosts are deleted. Afterwards, add the other hosts
 with *kpeer up --invite*.
 
+If a lost host has not rejoined within about a minute, Kubernetes deletes its pods. To get back a pod that has no
+controller, restore its namespace from the same backup.
+
 With *--backup-repository* in place of _file_, it prompts for the repository's password and uses the newest backup, or
 that of *--to*. It then invites the other hosts, and restores the volumes as they join.
 

@@ -9,7 +9,7 @@ import shutil
 import signal
 import subprocess
 import time
-from typing import Any
+from typing import Any, Callable
 
 from harness import debian, storage
 from harness.agree import all_ready, master_of
@@ -146,7 +146,8 @@ def test_ten_backups_under_pgbench(trial: Any) -> None:
                              "(SELECT sum(delta) FROM pgbench_history)") == "t"
 
 
-def restore_everything(hosts: list[Host], location: str, credentials: str, password: str) -> Done:
+def restore_everything(hosts: list[Host], location: str, credentials: str, password: str,
+                       before_others_join: Callable[[], object] = lambda: None) -> Done:
     master, *others = hosts
     master.put(CREDENTIALS, credentials, 0o600)
     command = ("kpeer", "restore", "--backup-repository", location, "--backup-credentials", CREDENTIALS)
@@ -155,6 +156,7 @@ def restore_everything(hosts: list[Host], location: str, credentials: str, passw
     job = master.start("sh", "-c", 'echo "$0" | "$@" --yes', password, *command)
     wait_until("a code is shown", lambda: "--code" in job.text() or not job.running(), SECONDS)
     assert job.running(), job.text()
+    before_others_join()
     master.lab.form("--code", re.findall(r"--code (\S+)", job.text())[0], hosts=others, seconds=SECONDS)
     return job.wait(SECONDS).expect(0)
 
@@ -169,6 +171,8 @@ def test_a_wiped_host_and_then_all(trial: Any) -> None:
             assert not (report := workload.check(began)).harm(), report
 
             wipe(servers)
+            # The pod without a controller survives only if its Node is back before Kubernetes collects it.
+            workload.services = tuple(name for name in workload.services if name != "solo")
             master.kpeer("backup", seconds=SECONDS).expect(1, f"{CLAIM}: failed: {servers.name}: it is down")
             assert {each["made"] for each in clients.status()["repository"]["claims"]
                     if "trio" not in each["claim"]} == {first["made"]}
@@ -185,6 +189,30 @@ def test_a_wiped_host_and_then_all(trial: Any) -> None:
             assert_holds(workload, commits)
             workload.wait_until_recovered(BACK_SECONDS)
             assert len(back_up(master)["claims"]) == 5
+
+
+def test_hosts_that_join_after_their_pods_were_deleted(trial: Any) -> None:
+    """Kubernetes deletes the pods of a Node that has been missing for 40 to 60 seconds (pkg/controller/podgc)."""
+    lab = trial.full(3)
+    with storage.s3(lab) as (location, credentials):
+        master, servers, clients = form(lab, location, credentials)
+        with Workload(master, servers, clients) as workload:
+            def has_solo() -> bool:
+                return any(pod["metadata"]["name"] == "solo" for pod in workload.get("pods"))
+
+            commits, backup = acknowledged(workload), back_up(master)
+            assert has_solo()
+            wipe(*lab.hosts, key=False)
+            restore_everything([master, servers, clients], location, credentials, backup["password"],
+                               lambda: wait_until("the pods are deleted", lambda: not has_solo(), SECONDS))
+            assert_holds(workload, commits)
+            workload.wait_for("the other Services work", lambda: [
+                each for each in workload.silent_services() if not each.startswith("solo:")], BACK_SECONDS)
+
+            assert not has_solo()
+            master.kpeer("restore", "--to", backup["made"], "--namespace", NAMESPACE, "--yes",
+                         seconds=SECONDS).expect(0)
+            workload.wait_until_recovered(BACK_SECONDS)
 
 
 def install_newest_restic(*hosts: Host) -> None:
