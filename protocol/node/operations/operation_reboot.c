@@ -33,7 +33,9 @@ static int skip_unnamed(const struct step_context *c, struct err *err)
             return err_hint(err, "use a full ID from `sudo kpeer members -o wide`");
         }
         if (!node_lives(m)) {
-            err_set(err, KPEER_EREFUSED, "kpeer on %s does not respond", m->profile.name);
+            /* The command would take PHRASE_SILENT for the refusal of a master that cannot skip hosts. */
+            err_set(err, KPEER_EREFUSED, "kpeer on %s is unreachable, and a named host is never skipped",
+                    m->profile.name);
             return err_hint(err, "switch it on, or on %s: `sudo kpeer up`", m->profile.name);
         }
         if (peer_id_equal(&m->id, &c->host->id))

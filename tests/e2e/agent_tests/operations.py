@@ -101,6 +101,12 @@ def test_named_hosts_reboot(trial: Trial) -> None:
     cluster.settle()
     assert [name for name, _ in cluster.firmware.halts] == [second.name]
 
+    second.lab.tool("stop", second.name)
+    wait_until("it is missed", lambda: any(each["name"] == second.name and each["state"] != "alive"
+                                           for each in master.members()["members"]), SECONDS)
+    refused = first.kpeer("reboot", second.name, "--skip-unreachable", "--dry-run").expect(6, "switch it on")
+    assert "too old" not in refused.text, refused
+
 
 @seldom
 def test_named_hosts_are_refused_under_an_older_master(trial: Trial) -> None:
