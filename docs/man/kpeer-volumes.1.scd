@@ -37,7 +37,8 @@ A volume has one of these states:
 	get the data back.
 
 *released*
-	The claim was deleted, and the data was kept.
+	The data was kept after its claim was deleted or got other data. A host that was down while the claim was restored
+	elsewhere lists its old copy under the name of the claim's current volume.
 
 *orphaned*
 	The data was written in another cluster or under another host name, or its claim is unknown. No claim gets it

@@ -99,7 +99,7 @@ static int give_volume(struct call *call, struct err *err)
     fprintf(call->out.to,
             "The data is now in " PREFIX
             "%s, reserved for %s.\nApply that claim when `kubectl get pv` shows the "
-            "volume. If the claim already has another volume, delete the claim first.\n",
+            "volume.\n" VOLUMES_CLAIM_EXISTS,
             record.id, claim);
     return 0;
 }

@@ -125,13 +125,13 @@ static void print_advice(FILE *to, const json_t *volume)
                 claim, jpath_text(volume, "path"), host);
     else if (jpath_is(volume, "state", "reserved"))
         fprintf(to,
-                "\n%s is reserved for %s: apply that claim again to get its data back.\nIf the claim exists "
-                "with other data, delete it first.\nTo delete the data "
-                "instead, on %s:\n  %s\n",
+                "\n%s is reserved for %s: apply that claim again to get its data back.\n" VOLUMES_CLAIM_EXISTS
+                "To delete the reserved data instead, on %s:\n  %s\n",
                 name, claim, host, jpath_text(commands, "remove"));
     else if (json_is_object(commands))
         fprintf(to,
-                "\nNo claim uses the data in %s. To give it to a claim or delete it, on %s:\n  %s\n  %s\n",
+                "\nNo claim uses the data in %s on %s. To give it to a claim or delete it, run there:\n  "
+                "%s\n  %s\n",
                 name, host, jpath_text(commands, "give"), jpath_text(commands, "remove"));
 }
 

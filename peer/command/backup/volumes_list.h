@@ -4,6 +4,11 @@
 
 #include "peer/command/base/command.h"
 
+/* The advice for a claim that is to get a reserved volume. */
+#define VOLUMES_CLAIM_EXISTS                                                                                 \
+    "If the claim already has another volume, delete the claim first. That also deletes the data\n"          \
+    "in the other volume, unless you have set that volume's reclaim policy to Retain.\n"
+
 /* *out is as of report_volumes. `recheck`: the master compares this host's volumes with the API again. */
 int volumes_ask(const struct call *call, bool recheck, json_t **out, struct err *err);
 

@@ -273,6 +273,38 @@ def test_another_master_takes_over(trial: Any) -> None:
         assert [each.read_text() for each in third.path(VOLUMES).glob("*/file")] == ["kept"]
 
 
+def test_a_host_returns_after_its_claim_was_restored_elsewhere(trial: Any) -> None:
+    lab = trial.full(3)
+    master, old, new = form(lab)
+    volume = create_volume(master, old)
+    (volume / "file").write_text("backed up")
+    master.kubectl("delete", "pod", "--all", "--now").expect(0)
+    claim = back_up(master)["claims"][0]["claim"]
+    (volume / "file").write_text("only on the old host")
+
+    def states() -> dict[str, str]:
+        return {each["host"]: each["state"] for each in master.kpeer("volumes", "-o", "json").json()["volumes"]}
+
+    lab.tool("stop", old.name)
+    master.kubectl("wait", "--for=condition=Ready=Unknown", f"node/{old.name}", "--timeout=5m",
+                   seconds=SECONDS).expect(0)
+    restore(master, claim, new.name).expect(0)
+    lab.tool("start", old.name)
+    lab.refresh()
+    wait_until("the old copy is released", lambda: states() == {old.name: "released", new.name: "bound"}, BACK_SECONDS)
+    name = f"local-{volume.name}"
+    master.kpeer("volumes").expect(0, f"No claim uses the data in {name} on {old.name}")
+
+    # The steps of docs/storage.md give the old copy back to the claim, and keep the restored data too.
+    given = old.kpeer("volumes", "give", name, claim).expect(0, "also deletes the data")
+    await_field(master, "pv/" + re.findall(r"local-\w+", given.text)[0], "status.phase", "Available")
+    master.kubectl("patch", "pv", name, "-p", '{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}').expect(0)
+    master.kubectl("delete", "pvc", "--all").expect(0)
+    assert (create_volume(master, old) / "file").read_text() == "only on the old host"
+    wait_until("the hosts agree", lambda: states() == {old.name: "bound", new.name: "released"}, BACK_SECONDS)
+    assert [each.read_text() for each in new.path(VOLUMES).glob("*/file")] == ["backed up"]
+
+
 def frozen_pods(host: Host) -> list[Any]:
     cgroups = host.path("/sys/fs/cgroup")
     files = [*cgroups.glob("freezer/kubepods*/*/*pod*/freezer.state"), *cgroups.glob("kubepods*/*/*pod*/cgroup.freeze")]

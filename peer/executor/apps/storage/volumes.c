@@ -207,6 +207,27 @@ static void finish_order(const struct plan *p, struct apps_node *node)
 
 /* ---- new volumes ---- */
 
+/* A host that was down while a claim was restored elsewhere still has a directory with the volume's name.
+ * That copy cannot get a PersistentVolume, and must not go to a later claim of the same name. */
+static void release_copies(struct apps_look *l, struct apps_node *node)
+{
+    for (size_t i = 0; i < node->volume_report.list.count; i++) {
+        struct volume copy = node->volume_report.list.item[i];
+        if (!(copy.flags & VOLUME_OWED))
+            continue;
+        const char *name = TEXTF(VOLUME_PREFIX "%s", copy.id);
+        const char *host = volume_host_of(apps_find_item(l, "PersistentVolume", name));
+        if (!host[0] || strcmp(host, node->host.name) == 0)
+            continue;
+        exec_say(l->ctx, "volumes", -1, "%s is on %s now: the copy on %s is kept as a released volume", name,
+                 host, node->host.name);
+        volume_stamp(&copy, copy.stamp);
+        copy.flags = VOLUME_RELEASED | VOLUME_RETAIN;
+        volume_add_to_order(node, &copy);
+        node->ordered = true;
+    }
+}
+
 /* A report has room for only so many, so more may follow. Even if the request fails, the volume goes into
  * l->items, so that its claim gets no empty one. */
 static void create_reserved(struct apps_look *l, struct apps_node *node)
@@ -272,8 +293,10 @@ int volumes_keep(struct apps_look *l, struct err *err)
         memcpy(l->node[i].volume_order.node, l->node[i].host.name, sizeof l->node[i].host.name);
     json_each (item, l->items)
         plan_volume(&p, item);
-    for (size_t i = 0; i < l->nodes; i++)
+    for (size_t i = 0; i < l->nodes; i++) {
+        release_copies(l, &l->node[i]);
         create_reserved(l, &l->node[i]);
+    }
     if (l->ctx->cfg->volumes)
         serve_claims(l);
     for (size_t i = 0; i < l->nodes; i++) {

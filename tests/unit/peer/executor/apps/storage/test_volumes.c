@@ -393,6 +393,24 @@ static void test_each_state_is_listed(void **state)
     assert_listed(pv, "missing");
 }
 
+/* As after `kpeer volumes restore` onto another host while this one was down. */
+static void test_a_copy_of_another_hosts_volume_is_released(void **state)
+{
+    restart_master();
+    struct pv pv = use_volume("a", "uid-1");
+    merge(pv.name, "{\"metadata\": {\"labels\": {\"kpeer/host\": \"node2\"}}}");
+    json_auto_t *before = json_deep_copy(find(pv.name));
+    restart_master();
+    assert_listed(pv, "released");
+    assert_true(json_equal(find(pv.name), before));
+
+    erase(pv.name); /* the claim was deleted: a new one of that name must not get the old copy */
+    restart_master();
+    assert_int_equal(count_offered("a", NULL), 0);
+    assert_listed(pv, "released");
+    assert_true(exists(pv.file));
+}
+
 /* ---- the class ---- */
 
 static void test_the_policy_of_the_class_counts(void **state)
@@ -553,6 +571,7 @@ int main(void)
         TEST(test_a_restarted_master_learns_the_claims),
         TEST(test_many_volumes_keep_no_host_from_being_asked_for_ports),
         TEST(test_each_state_is_listed),
+        TEST(test_a_copy_of_another_hosts_volume_is_released),
         TEST(test_the_policy_of_the_class_counts),
         TEST(test_a_users_own_class_is_left_alone),
         TEST(test_a_disk_in_fstab_is_waited_for),
