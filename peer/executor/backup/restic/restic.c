@@ -24,6 +24,7 @@
 #define PRUNE_BYTES    ((uint64_t)32 << 20) /* deleting old backups needs space too */
 #define PROC_BYTES     4096
 #define SSH_KEY        "KPEER_SSH_KEY"
+#define SSH_ATTEMPTS   5
 #define INCOMPLETE     3 /* exit status: some files could not be read */
 #define SSH                                                                                                  \
     "ssh -o BatchMode=yes -o ConnectTimeout=20 -o ServerAliveInterval=20 -o LogLevel=ERROR "                 \
@@ -334,6 +335,24 @@ static int spawn_restic(struct watch *w, const json_t *access, json_t *paths, st
                      res, err);
 }
 
+/* If ssh cannot connect, restic may exit before it has passed on ssh's message, which has the cause. It has
+ * not opened the repository then, so it can run again. */
+static int spawn_until_explained(struct watch *w, const json_t *access, json_t *paths,
+                                 struct spawn_result *res, struct err *err)
+{
+    int code = spawn_restic(w, access, paths, res, err);
+
+    for (int attempt = 1; attempt < SSH_ATTEMPTS; attempt++) {
+        if (code || !res->exit_status || !strstr(w->cause, "unable to start the sftp session"))
+            break;
+        (void)unlink(RESTIC_PID(w->ctx, w->pid));
+        spawn_result_fini(res);
+        w->cause[0] = '\0';
+        code = spawn_restic(w, access, paths, res, err);
+    }
+    return code;
+}
+
 int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_call *call,
                struct spawn_result *res, struct err *err)
 {
@@ -358,7 +377,7 @@ int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_c
     if (!code)
         code = write_files(ctx, access, &files, err);
     if (!code)
-        code = spawn_restic(&w, access, files.paths, res, err);
+        code = spawn_until_explained(&w, access, files.paths, res, err);
     if (!code && !res->exit_status)
         (void)unlink(RESTIC_PID(ctx, w.pid));
     if (code && text_after(err->text, "nice ")) /* which has become restic */

@@ -358,9 +358,31 @@ static void test_an_error_without_a_cause_is_accepted_only_for_a_missing_file(vo
     assert_int_equal(when_missing, 0);
 }
 
+/* The stand-in prints what restic 0.14.0 did for a closed port. It loses ssh's line in its first run. */
+static void test_the_error_of_ssh_is_not_lost(void **state)
+{
+    const struct restic_call call = {.args = RESTIC_ARGS("list", "locks")};
+
+    create_volume("rm -f /run/has-run; mount -t tmpfs standin /usr/local/sbin");
+    assert_int_equal(
+        file_put_text("/usr/local/sbin/restic",
+                      "#!/bin/sh\nexec >&2\n[ -e /run/has-run ] && echo 'subprocess ssh: ssh: connect to "
+                      "host 127.0.0.1 port 1: Connection refused'\ntouch /run/has-run\n"
+                      "echo 'Fatal: unable to open repository at sftp:x:/r: unable to start the sftp "
+                      "session, error: EOF'; exit 1\n",
+                      0755, &err),
+        0);
+    int code = restic_run(&ctx, scene.order, &call, NULL, &err);
+
+    assert_int_equal(umount2("/usr/local/sbin", MNT_DETACH), 0);
+    assert_int_equal(code, KPEER_EIO);
+    assert_non_null(strstr(err.text, "Connection refused"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_the_error_of_ssh_is_not_lost, remove_volume),
         cmocka_unit_test_teardown(test_a_missing_bucket_is_not_awaited, remove_volume),
         cmocka_unit_test_teardown(test_an_error_without_a_cause_is_accepted_only_for_a_missing_file,
                                   remove_volume),
