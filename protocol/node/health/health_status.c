@@ -73,7 +73,10 @@ void health_update_phase(struct node *n)
     const struct manifests *m = n->manifests;
 
     /* A rejected object does not fail a host whose Node works. */
-    work_update_phase(n, health_is_lost(n->health) || (m->code && !n->health->passed),
+    bool is_unhealthy =
+        health_is_lost(n->health) || succeed_is_replaced(n) || (m->code && !n->health->passed);
+
+    work_update_phase(n, is_unhealthy,
                       n->health->asked || health_is_pending(n) || (m->is_pending && !m->code));
 }
 

@@ -79,6 +79,8 @@ const struct member *succeed_rival(const struct node *n);
 void succeed_begin(struct node *n, uint64_t request, const struct step_backup *which,
                    const uint8_t key[static SHARES_KEY_BYTES]);
 void succeed_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
+/* This host still has the control plane that it founded, and the cluster was restored on another one. */
+bool succeed_is_replaced(const struct node *n);
 void succeed_show_error(const struct node *n, struct node_status *out);
 /* The record was taken in: its founder may be replaced already. */
 void succeed_apply(struct node *n);

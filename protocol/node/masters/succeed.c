@@ -301,9 +301,15 @@ static uint64_t succeed_wake(struct node *n)
 }
 
 /* The founder comes back: what it has is the cluster as it was when it was lost. */
+bool succeed_is_replaced(const struct node *n)
+{
+    return n->master->number && work_is_founder(n) && n->control->plane == PLANE_FOUNDED &&
+           !node_is_master(n);
+}
+
 void succeed_show_error(const struct node *n, struct node_status *out)
 {
-    if (n->master->number && work_is_founder(n) && n->control->plane != PLANE_GONE && !node_is_acting(n))
+    if (succeed_is_replaced(n))
         status_error(
             out, MATTER_REPLACED, "`sudo kpeer leave --force`; then, to be a worker: `sudo kpeer up`",
             "the cluster was restored on %s: the control plane on this host is out of date", n->acting.name);

@@ -222,6 +222,7 @@ def test_certificates_and_a_lost_master(trial):
     lab.refresh()
     wait_until("the rebooted worker is Ready", lambda: nodes(heir).get(other.name), 120)
     wait_until("the old master learns of it", lambda: "out of date" in master.kpeer("status").text, 120)
+    assert master.phase() == "failed"
     assert not master.pods("etcd") and not master.pods("kube-apiserver"), "it serves its old data"
     master.sh("test -s /var/lib/etcd/given-up-*/snap/db").expect(0)
     master.kpeer("leave", "--force", seconds=200).expect(0)

@@ -624,6 +624,7 @@ static void test_a_worker_takes_over(void **state)
     assert_true(node_is_acting(w->peer[heir].node));
     node_status_view(w->peer[lost].node, w->now_ms, &status);
     assert_int_equal(status.wrong, MATTER_REPLACED);
+    assert_int_equal(status.phase, PHASE_FAILED);
     assert_non_null(strstr(status.hint, "kpeer leave --force"));
     free(w->holders);
     world_free(w);

@@ -489,6 +489,21 @@ static void test_restored_where_a_majority_is_lost(void **state)
     assert_int_equal(w->peer[left].node->masters.base.succession, 1);
     assert_int_equal(s.runs[STEP_DEMOTE][left], 1);
     assert_true(masters_equal(list_of(w, left), list_of(w, heir)));
+
+    /* A founder that becomes a master again has no outdated control plane. */
+    struct node_status status;
+    assert_true(work_is_founder(w->peer[left].node));
+    for (size_t i = 0; i < HOSTS; i++)
+        if (!w->peer[i].node)
+            world_start(w, i);
+    world_run(w, 200000);
+    want(w, heir, 5, 0);
+    world_run(w, 200000);
+    assert_true(is_master(w, left));
+    assert_int_not_equal(acting(w), left);
+    node_status_view(w->peer[left].node, w->now_ms, &status);
+    assert_string_equal(status.error, "");
+    assert_true(status.healthy);
     free(w->holders);
     world_free(w);
 }
