@@ -86,7 +86,7 @@ func (c *Client) do(ctx context.Context, method, path, kind string, body []byte)
 	return answer.Body, nil
 }
 
-func (c *Client) decode(method, path, kind string, body []byte, into interface{}) error {
+func (c *Client) decode(method, path, kind string, body []byte, into any) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	answer, err := c.do(ctx, method, path, kind, body)
@@ -98,12 +98,12 @@ func (c *Client) decode(method, path, kind string, body []byte, into interface{}
 }
 
 // Get reads one object or list.
-func (c *Client) Get(path string, into interface{}) error {
+func (c *Client) Get(path string, into any) error {
 	return c.decode(http.MethodGet, path, "", nil, into)
 }
 
 // Patch changes one object by a strategic merge patch.
-func (c *Client) Patch(path string, patch interface{}) error {
+func (c *Client) Patch(path string, patch any) error {
 	body, err := json.Marshal(patch)
 	if err != nil {
 		return err

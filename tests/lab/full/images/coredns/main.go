@@ -74,7 +74,7 @@ func after(words []string, usual string) string {
 
 func parse(corefile string) (found settings, err error) {
 	depth := 0
-	for _, line := range strings.Split(corefile, "\n") {
+	for line := range strings.SplitSeq(corefile, "\n") {
 		words := strings.Fields(line)
 		switch {
 		case len(words) == 0:
@@ -102,7 +102,7 @@ func parse(corefile string) (found settings, err error) {
 }
 
 // list reads the one object of a kind with that name; CoreDNS may list but not get.
-func list(client *api.Client, kind, namespace, name string, item interface{}) (bool, error) {
+func list(client *api.Client, kind, namespace, name string, item any) (bool, error) {
 	var answer struct {
 		Items []json.RawMessage `json:"items"`
 	}
@@ -189,8 +189,8 @@ func (s *server) answer(query []byte) []byte {
 	}
 	question := message.Questions[0]
 	reply := dnsmessage.Message{
-		Header: dnsmessage.Header{ID: message.ID, Response: true, Authoritative: true,
-			RecursionDesired: message.RecursionDesired, RCode: dnsmessage.RCodeNameError},
+		ID: message.ID, Response: true, Authoritative: true,
+		RecursionDesired: message.RecursionDesired, RCode: dnsmessage.RCodeNameError,
 		Questions: message.Questions,
 	}
 	namespace, name, inZone := s.serviceOf(question.Name.String())

@@ -2,7 +2,7 @@ package main
 
 import (
 	"bytes"
-	"crypto/tls"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,8 +12,6 @@ import (
 	"net/url"
 	"strings"
 	"time"
-
-	"golang.org/x/net/http2"
 )
 
 // message is an encoded protocol buffer. Callers take the field numbers from k8s.io/cri-api,
@@ -87,9 +85,11 @@ func (m message) number(number int) (found uint64) {
 
 // call makes one unary gRPC call, such as RuntimeService/Version.
 func call(endpoint string, timeout time.Duration, method string, request message) (message, error) {
-	client := http.Client{Timeout: timeout, Transport: &http2.Transport{
-		AllowHTTP: true,
-		DialTLS: func(_, _ string, _ *tls.Config) (net.Conn, error) {
+	var protocols http.Protocols
+	protocols.SetUnencryptedHTTP2(true)
+	client := http.Client{Timeout: timeout, Transport: &http.Transport{
+		Protocols: &protocols,
+		DialContext: func(context.Context, string, string) (net.Conn, error) {
 			return net.Dial("unix", strings.TrimPrefix(endpoint, "unix://"))
 		},
 	}}

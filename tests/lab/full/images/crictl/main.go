@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-type object = map[string]interface{}
+type object = map[string]any
 
 var (
 	endpoint = "unix:///run/containerd/containerd.sock"
@@ -31,7 +31,7 @@ var (
 	podStates = []string{"SANDBOX_READY", "SANDBOX_NOTREADY"}
 )
 
-func fail(format string, values ...interface{}) {
+func fail(format string, values ...any) {
 	fmt.Fprintf(os.Stderr, "time=%q level=fatal msg=%q\n", time.Now().Format(time.RFC3339), fmt.Sprintf(format, values...))
 	os.Exit(1)
 }
@@ -59,7 +59,7 @@ func info() {
 	}
 	printed := object{"status": object{"conditions": conditions}}
 	for _, entry := range answer.all(2) {
-		var value interface{}
+		var value any
 		if json.Unmarshal(entry.at(2), &value) != nil {
 			value = entry.text(2)
 		}
@@ -228,7 +228,7 @@ var commands = map[string]func(){
 // readConfig takes the endpoint and the timeout from /etc/crictl.yaml; flags override them.
 func readConfig() {
 	text, _ := os.ReadFile("/etc/crictl.yaml")
-	for _, line := range strings.Split(string(text), "\n") {
+	for line := range strings.SplitSeq(string(text), "\n") {
 		switch key, value, _ := strings.Cut(line, ": "); key {
 		case "runtime-endpoint":
 			endpoint = strings.Trim(value, `"`)

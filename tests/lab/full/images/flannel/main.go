@@ -23,11 +23,11 @@ const (
 )
 
 type configuration struct {
-	CNIVersion string                 `json:"cniVersion"`
-	Name       string                 `json:"name"`
-	SubnetFile string                 `json:"subnetFile"`
-	DataDir    string                 `json:"dataDir"`
-	Delegate   map[string]interface{} `json:"delegate"`
+	CNIVersion string         `json:"cniVersion"`
+	Name       string         `json:"name"`
+	SubnetFile string         `json:"subnetFile"`
+	DataDir    string         `json:"dataDir"`
+	Delegate   map[string]any `json:"delegate"`
 }
 
 type subnet struct {
@@ -43,7 +43,7 @@ func readConfiguration(input io.Reader) (*configuration, error) {
 		return nil, fmt.Errorf("failed to load netconf: %v", err)
 	}
 	if config.Delegate == nil {
-		config.Delegate = map[string]interface{}{}
+		config.Delegate = map[string]any{}
 	}
 	if kind, there := config.Delegate["type"]; there {
 		if _, ok := kind.(string); !ok {
@@ -90,7 +90,7 @@ func readSubnet(path string) (*subnet, error) {
 	return found, nil
 }
 
-func setDefault(delegate map[string]interface{}, key string, value interface{}) {
+func setDefault(delegate map[string]any, key string, value any) {
 	if _, there := delegate[key]; !there {
 		delegate[key] = value
 	}
@@ -109,7 +109,7 @@ func delegateConfiguration(config *configuration, found *subnet) ([]byte, error)
 	if delegate["type"] == "bridge" {
 		setDefault(delegate, "isGateway", true)
 	}
-	delegate["ipam"] = map[string]interface{}{
+	delegate["ipam"] = map[string]any{
 		"type":   "host-local",
 		"ranges": [][]map[string]string{{{"subnet": found.subnet}}},
 		"routes": []map[string]string{{"dst": found.network}},
@@ -145,8 +145,7 @@ func delegateTo(delegate []byte) error {
 	plugin := exec.Command(path)
 	plugin.Stdin, plugin.Stdout, plugin.Stderr = bytes.NewReader(delegate), os.Stdout, os.Stderr
 	err = plugin.Run()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if _, ok := errors.AsType[*exec.ExitError](err); ok {
 		os.Exit(1) // the plugin itself has printed the error
 	}
 	return err
@@ -214,7 +213,7 @@ func run() error {
 
 func main() {
 	if err := run(); err != nil {
-		json.NewEncoder(os.Stdout).Encode(map[string]interface{}{"cniVersion": "0.3.1", "code": 100, "msg": err.Error()})
+		json.NewEncoder(os.Stdout).Encode(map[string]any{"cniVersion": "0.3.1", "code": 100, "msg": err.Error()})
 		os.Exit(1)
 	}
 }

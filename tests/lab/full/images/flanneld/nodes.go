@@ -92,8 +92,8 @@ func newNodes(client *api.Client, network *net.IPNet) (*nodes, error) {
 
 // announce writes the annotations by which the other nodes' Flannel reaches this one.
 func (n *nodes) announce(public net.IP, backendType, data string) error {
-	return n.client.Patch("/api/v1/nodes/"+n.name+"/status", map[string]interface{}{
-		"metadata": map[string]interface{}{"annotations": map[string]string{
+	return n.client.Patch("/api/v1/nodes/"+n.name+"/status", map[string]any{
+		"metadata": map[string]any{"annotations": map[string]string{
 			annotation + "public-ip":           public.String(),
 			annotation + "backend-type":        backendType,
 			annotation + "backend-data":        data,
@@ -105,8 +105,8 @@ func (n *nodes) announce(public net.IP, backendType, data string) error {
 // complete sets the condition that Flannel sets once it runs.
 func (n *nodes) complete() error {
 	now := time.Now().UTC().Format(time.RFC3339)
-	return n.client.Patch("/api/v1/nodes/"+n.name+"/status", map[string]interface{}{
-		"status": map[string]interface{}{"conditions": []map[string]string{{
+	return n.client.Patch("/api/v1/nodes/"+n.name+"/status", map[string]any{
+		"status": map[string]any{"conditions": []map[string]string{{
 			"type": "NetworkUnavailable", "status": "False", "reason": "FlannelIsUp",
 			"message": "Flannel is running on this node", "lastTransitionTime": now, "lastHeartbeatTime": now,
 		}}},
