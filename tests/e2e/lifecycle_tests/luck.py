@@ -218,7 +218,7 @@ def lost_master(world):
 def retire(old):
     """Whoever founded the cluster is told what to type; a control plane that kpeer made is taken away by itself."""
     def is_outdated():
-        return "out of date" in old.kpeer("status").text
+        return re.search(r"^error +the cluster was restored on", old.kpeer("status").text, re.M)  # not another host's
 
     wait_until("the old master learns of it", lambda: is_outdated() or not old.has("/etc/kubernetes/admin.conf"), 180)
     if is_outdated():
@@ -240,6 +240,8 @@ def lost_majority(world, masters):
     text += restore(world, heir, STICK, text=made.json()["code"] + "\n")
     world.wish = 1
     world.power_on(lost)
+    for old in masters:
+        retire(old)
     return text  # numbers are still written from the heir: what the others take until they know is lost
 
 
