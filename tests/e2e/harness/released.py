@@ -20,7 +20,7 @@ BEFORE_REPAIR = "26fcb256"
 WITH_REPAIR = "0fc24080"
 BEFORE_MEMBERS_ONLY = "68618ded"
 BEFORE_ADOPTION = "1b93bf03"
-LATEST = BEFORE_ADOPTION
+LATEST = "d95c2a7b"  # 0.8.0
 # What it takes Flannel from, and today's images are not called.
 IMAGES = {"flannel": "docker.io/flannel/flannel:v0.22.3",
           "flannel-cni-plugin": "docker.io/flannel/flannel-cni-plugin:v1.2.0"}
