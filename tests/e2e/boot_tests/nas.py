@@ -142,7 +142,7 @@ def let_multipathd_take_the_disk(site: Site) -> None:
     node = f"iscsiadm -m node -T {LONGHORN_TARGET} -p {site.server.address}"
     site.worker.sh(f"systemctl restart multipathd && {node} -o new && {node} --login").expect(0)
     await_condition(site, "mount-helper", "multipathd has taken Longhorn's disk sd.*pod default/replicated")
-    page = (TESTS.parent / "docs/storage.md").read_text()
+    page = (TESTS.parent / "docs/network-storage.md").read_text()
     commands, = [block for block in re.findall("(?s)```sh\n(.*?)```", page) if "multipath.conf" in block]
     site.worker.run("sh", "-ec", commands.replace("sudo ", "")).expect(0)
     await_no_condition(site, "mount-helper")

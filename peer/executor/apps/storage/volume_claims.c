@@ -207,7 +207,7 @@ static void explain_sharing(const struct claim *c)
         return;
     volume_post_event(c->look, &c->volume, "Normal", "SingleHost",
                       "the volume is a directory on one host, so all pods that use it run on that host; to "
-                      "share a volume between hosts, see \"NFS\" in kpeer's docs/storage.md");
+                      "share a volume between hosts, see \"NFS\" in kpeer's docs/network-storage.md");
 }
 
 static void serve_unbound(struct claim *c)

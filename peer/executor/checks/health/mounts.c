@@ -156,5 +156,5 @@ void mounts_check(struct health *h)
         return;
     if (waiting.for_longhorn && iscsi_find_multipath(h->ctx->cfg->root, LONGHORN_TARGET, disk))
         report_pod(h, waiting.for_longhorn, TEXTF("multipathd has taken Longhorn's disk %s", disk),
-                   "exclude Longhorn's disks from multipath: see \"Longhorn\" in docs/storage.md");
+                   "exclude Longhorn's disks from multipath: see \"Longhorn\" in docs/network-storage.md");
 }

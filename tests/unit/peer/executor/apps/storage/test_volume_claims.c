@@ -103,7 +103,7 @@ static void test_a_shared_claim_gets_a_volume_and_one_event(void **state)
         assert_string_equal(jpath_text(volume_of(name), "spec.accessModes.0"), modes[i]);
         assert_int_equal(count_events("SingleHost"), i);
     }
-    assert_non_null(strstr(world.told, "docs/storage.md"));
+    assert_non_null(strstr(world.told, "docs/network-storage.md"));
 }
 
 static void test_each_refusal_has_one_event(void **state)
