@@ -34,8 +34,8 @@ _roles.console_ allows. Write the values as you would in the file. They are chec
 directory that they name must exist on this host. If one value is refused, nothing changes.
 
 The command prints when each change takes effect. It also lists the hosts that do not apply the change now, because
-they have a value or a mirror of their own, are absent, or run an older kpeer. With *-o json* it prints _applied_,
-_absent_, _older_ and _changes_. Each change has _key_, _before_, _value_, _effect_ and _overridden_on_.
+they have a value or a mirror of their own, or are absent. With *-o json* it prints _applied_, _absent_, _older_
+(always empty) and _changes_. Each change has _key_, _before_, _value_, _effect_ and _overridden_on_.
 
 *validate* checks the file given by *--config*, or else the default file. For an error, it prints the file, line and column.
 A missing default file is not an error. If the configuration refers to a file that is missing, a warning goes to standard

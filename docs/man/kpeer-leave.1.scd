@@ -32,9 +32,6 @@ refuses if a pod has no controller, a Job would fail permanently, or a PodDisrup
 any pod has such a budget, the host leaves only after the drain is complete, and ^C cancels the drain. If the master
 is unreachable, the command waits two minutes for it.
 
-A master with kpeer 0.3 would ignore disruption budgets. With such a master, the command refuses if a pod has a
-budget, and warns if it cannot check the pods.
-
 If claims have data on this host, the command refuses and lists those claims. Either use *--move-volumes*, delete the
 claims, or use *--abandon-volumes*. kpeer always keeps the directories in _/var/lib/kpeer-volumes_ and their
 PersistentVolumes, so a host that rejoins under the same name gets its volumes back. *kpeer-volumes*(1) lists and

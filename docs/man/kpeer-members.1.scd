@@ -33,7 +33,7 @@ member has:
 - _id_, _name_, _address_, _role_, _state_, _phase_, _version_, _kubernetes_, _self_, _last_heard_ms_, _phase_ms_,
   _note_
 - _heard_: false if there has been no contact since this agent started
-- _loads_images_: false if its kpeer is too old for *kpeer images load*
+- _loads_images_: always true
 - _expect_: the number of hosts that it waits for, or 0
 - _cluster_: the id of its cluster
 - _failed_step_ and _code_, if a step failed there

@@ -30,8 +30,6 @@ The reboots continue if the terminal closes. Repeat the same command to follow t
 *kpeer-cancel*(1) stops them. A Node that you had cordoned stays cordoned. Nodes that have no kpeer are not rebooted,
 and a warning lists them.
 
-If you name hosts and the master's kpeer is too old to support that, the command refuses before it changes anything.
-
 With *-o json* it prints _dry_run_, _message_ (what the checks found) and _hosts_. The hosts are in the order of their
 reboots, and each has _name_, _id_, _role_ and _needed_.
 

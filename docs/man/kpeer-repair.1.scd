@@ -29,8 +29,8 @@ With *-o json* it prints _host_, _needed_, _dry\_run_, _backup_ (null unless a b
 _actions_. Each action has _host_ (null if it is about the cluster), _kind_, _subject_, _evidence_ and _remedy_. It
 also has _loss_, _undo_ and _diff_, which may be null. _message_ says which of the reverted edits stayed reverted.
 
-_actions_ has at most 22 entries. Further actions, and the actions of a host with an older kpeer, may appear only in
-_message_. At most 12 damaged files are listed for each host.
+_actions_ has at most 22 entries. Further actions may appear only in _message_. At most 12 damaged files are listed
+for each host.
 
 # FLAGS
 

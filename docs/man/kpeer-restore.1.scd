@@ -159,7 +159,6 @@ see *kpeer*(1).
 
 # LIMITS
 
-- All members need a kpeer that has this command. Older ones do not switch to the new master.
 - The runtime must be containerd or Docker; CRI-O cannot run the program that restores etcd's data.
 - With etcd before 3.4.27 and 3.5.10, your own programs that watch the API may miss changes until they are restarted.
   kpeer restarts the components that it installed itself.

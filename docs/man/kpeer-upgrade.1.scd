@@ -77,8 +77,7 @@ A new pod must run for 10 seconds, and Flannel must report on its Node that it i
 more than two minutes, kpeer gives the DaemonSet its previous images again, and the upgrade fails. *kpeer cancel* does not
 stop a rollout that has begun.
 
-If a host is skipped, or its kpeer is too old to upgrade add-ons, both add-ons keep their versions and a warning names
-that host. If it is the master whose kpeer is too old, there is no warning.
+If a host is skipped, both add-ons keep their versions, and a warning names that host.
 
 An add-on also keeps its version in these cases:
 
@@ -114,6 +113,9 @@ install the new version on one host, either by installing the package, or by rep
 restarting the agent. Then run the command on that host as root. The host must be allowed to get the admin kubeconfig
 (_roles.console_), and _share.disk_ must not be 0 on any host.
 
+The other hosts must have the previous release, 0.8.0. If they have an older one, upgrade them to 0.8.0 first, or
+install the new version on every host by hand.
+
 The hosts are upgraded one at a time, workers first. Each host downloads the program from other members and verifies
 its SHA-256. It installs the program in the same form as before, as a package or a single file, and restarts its
 agent. The next host starts when that agent responds and the Node is ready. Pods are not affected. After ^C, the
@@ -132,87 +134,36 @@ replaced, so rpm still lists the old version.
 With *-o json* it prints one object: _version_ (of this host's kpeer) and _hosts_, with _name_, _id_, _role_, _kpeer_
 (_has it_, _waits_ or _left out_), _before_ (the previous version), and for a skipped host _why_ and _next_.
 
-# OLDER VERSIONS OF KPEER
+# CLUSTERS OF EARLIER RELEASES
 
-This section lists what works differently if a host, a master or the cluster has an older kpeer. Each entry applies to
-that version and to earlier ones. Upgrading kpeer resolves the entries about hosts and masters. The entries about a
-cluster depend on the version of kpeer that created the cluster, so they remain.
+kpeer opens the data of every release. A cluster keeps the defaults with which it was created, so these features stay
+off until you turn them on:
 
-*0.4.0*, a host
-	The host cannot be repaired, and it ignores the cluster's _ignore_preflight_. While the cluster has such a host,
-	_users add_ and setting _notify_ are refused.
+- Created by 0.6.0 or earlier: the members-only firewall rules (_members_only_).
+- By 0.3.0 or earlier: weekly and monthly backups (_backup.keep_weekly_, _backup.keep_monthly_).
+- By 0.2.0 or earlier: daily backups on the hosts (_backup.keep_daily_), and CoreDNS on each host.
+- By 0.1.0: early replacement of pods (_failover_), NetworkPolicy (_network_policy_) and graceful node shutdown. If the
+  kubelets have self-signed certificates, metrics-server needs its flag _kubelet-insecure-tls_.
 
-*0.3.0*, a host
-	The host does not follow the cluster's settings, but it still gets the registries and the floating addresses.
+After an upgrade from one of the first releases, you may have to take these steps:
 
-	It cannot use a _rest:_ repository, or a credentials file that refers to other files. *kpeer volumes restore --all*
-	may restore an application in several parts, and warns if it does.
+*Settings* (0.3.0 or earlier)
+	The cluster takes its settings from the masters' _kpeer.yaml_ files, except those in which the files differ. The
+	files override *kpeer config set*. To move a setting out of them, set it with that command, delete it from each
+	file, and run *sudo kpeer up* on each master. To remove the floating addresses that were set in a lost master's
+	file, run *kubectl -n kpeer-system delete service kpeer-addresses*.
 
-	Purging its package deletes files that the kubelet needs.
+*The StorageClass* (0.2.0 or earlier)
+	kpeer converts the class _local_ to the provisioner _kpeer_, and deletes the spare volumes. It does not if you manage
+	the class with *kubectl apply*, or if the class has parameters or immediate binding. In that case, set
+	_provisioner: kpeer_ in your manifest, and run *kubectl replace --force*.
 
-*0.3.0*, the master
-	_config set_ and *--skip-unreachable* are refused. A _leave_ is also refused if a pod on the leaving host has a
-	disruption budget.
+*Backups* (0.2.0 or earlier)
+	*kpeer restore --to* needs a backup file and its code. An automatic backup can only replace a lost master.
 
-*0.3.0*, a lost master
-	To remove the floating addresses that were set in that master's _kpeer.yaml_, run *kubectl -n kpeer-system delete service
-	kpeer-addresses*.
-
-*0.3.0*, the cluster
-	Once all masters are upgraded, the cluster takes its settings from the masters' _kpeer.yaml_ files. It skips any
-	setting in which these files differ. The files override _config set_ until you move a setting out of them. To do so,
-	set it with _config set_, delete it from each file, and run *sudo kpeer up* on each master.
-
-	The cluster keeps no weekly or monthly backups until you set how many to keep.
-
-*0.2.0*, a host
-	The host takes part in operations, but does not show them. A command that you start on that host stops if its
-	terminal closes. The host gets no loaded images, and its volumes can be neither moved nor backed up.
-	*kpeer restore --to* is refused.
-
-	If two hosts claim a floating address, this host keeps it if it has the lower MAC address. It does not wait for a
-	restarting holder before it takes over an address, and it exceeds the limit on ARP packets. Other hosts answer each
-	of its packets, so they can exceed the limit too.
-
-*0.2.0*, the master
-	An operation is run by the member on which you start it, and pods are not checked before a drain. The exception is an
-	upgrade of Kubernetes, which the master runs itself. _cancel_ cannot stop that upgrade.
-
-*0.2.0*, a master or a running worker
-	The StorageClass _local_ keeps the provisioner _kubernetes.io/no-provisioner_, and each host keeps three spare
-	volumes. A pod can therefore have at most three new claims. After you have upgraded kpeer, it recreates the class
-	with the provisioner _kpeer_ and deletes the spare volumes. Your own settings in the class stay, and so do volumes
-	that have a claim. The class changes back if a host with the old kpeer becomes one of several masters.
-
-*0.2.0*, the cluster
-	kpeer does not convert the class _local_ if you manage it with *kubectl apply*, or if it has parameters or immediate
-	binding. To convert it yourself, set _provisioner: kpeer_ in your manifest and run *kubectl replace --force*. If you
-	downgrade the only master, restore the old provisioner in the same way.
-
-	The cluster does not run CoreDNS on each host until you turn that on. Its hosts keep no daily backups until you set
-	_backup.keep_daily_.
-
-*0.2.0*, a backup
-	*kpeer restore --to* needs a backup file and its code. An automatic backup can be used only to replace a lost master.
-
-*0.1.0*, a host
-	While the cluster has such a host, *kpeer up* on other members refuses the settings _labels_, _taints_,
-	_pods_on_masters_ and _registries_, and _network_policy=true_ does not take effect. The host gets no registries,
-	announces no floating address, and cannot join a cluster that does not use Flannel.
-
-	The host cannot read a backup that contains patches or mounted files (format 3), so it cannot restore such a cluster
-	or become its master. After a restore, it keeps the data of a claim that is newer than the backup, but does not
-	reserve a volume for it. *kpeer volumes* lists that data after you have upgraded kpeer.
-
-	Its unit file has _RestrictNamespaces=yes_, so the health probes miss failures that affect only pods. If *kpeer up* wrote
-	that file, upgrade kpeer and run *sudo systemctl stop kpeer && sudo kpeer up* with your original flags.
-
-*0.1.0*, all masters
-	The probes _service_ and _mtu_ are skipped, and a joining worker keeps the taint _kpeer/settings-pending_.
-
-*0.1.0*, the cluster
-	Early replacement of pods, NetworkPolicy and graceful node shutdown are off until you turn them on. If the cluster's
-	kubelets have self-signed certificates, metrics-server needs its flag _kubelet-insecure-tls_.
+*The systemd unit* (0.1.0)
+	If *kpeer up* wrote the unit, it has _RestrictNamespaces=yes_, so the health probes miss failures that affect only
+	pods. Run *sudo systemctl stop kpeer && sudo kpeer up* with your original flags.
 
 # FLAGS
 

@@ -65,8 +65,6 @@ exceptions:
 - After the loss of all hosts, the cluster has the users that are in the backup. *kpeer restore* lists them.
 - A host that was off when you removed a user learns of the removal from another member. If you make that host the
   master before then, check the list of users that *kpeer restore* prints.
-- A master whose kpeer is too old to have this command does not delete the accounts. *add* therefore refuses while any
-  member has such a kpeer. Do not add such a host later.
 - If you delete an account with *kubectl*(1), it stays on kpeer's list, and a restore brings it back.
 
 # LIMITS

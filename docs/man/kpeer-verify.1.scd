@@ -25,7 +25,7 @@ the same result share a line. The next steps are printed below the table. A chec
 	The test pod's address is in its Node's pod range, and in the cluster's pod range.
 *reached*
 	A pod on each other host reaches the test pod. The output has one line for each host. The result is _warn_ if there
-	is no other host, or if a host's agent is stopped or too old to run the probes.
+	is no other host, or if a host's agent is stopped.
 *mtu*
 	Full-size packets reach pods on other hosts.
 *api-service*

@@ -171,8 +171,8 @@ With *-o json* the list is an object with two arrays.
 *volumes* has _host_, _name_, _claim_, _state_, _used_bytes_, _used_is_complete_, _reclaim_policy_, _path_, _backup_
 (as a claim in *kpeer-backup*(1)) and _commands_ (_give_ and _remove_). A field that does not apply is null.
 
-*hosts* has _name_, _state_ and _problem_. The state is _listed_, _down_, _older_ (up, but without an answer, as with
-an older kpeer), _timeout_ or _problem_ (such as a disk that is not mounted).
+*hosts* has _name_, _state_ and _problem_. The state is _listed_, _down_, _older_ (up, but without an answer),
+_timeout_ or _problem_ (such as a disk that is not mounted).
 
 *give* prints _name_ and _claim_, and *remove* prints _removed_. *move* prints _claim_, _source_, _target_, _volumes_
 (empty if the claim was there already), _used_bytes_ and _dry_run_. *restore* prints _restored_ and _dry_run_.

@@ -346,8 +346,8 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 
 *network_policy*
 	Whether NetworkPolicy is enforced in a cluster with Flannel. _auto_ installs the controller
-	kube-network-policies in a new cluster, and leaves an existing cluster as it is. _true_ also installs it in an existing cluster, as soon as no host has
-	kpeer 0.1.0. _false_ removes it. In a worker's file, _false_ turns enforcement off only for that host. A host whose kernel lacks
+	kube-network-policies in a new cluster, and leaves an existing cluster as it is. _true_ also installs it in an existing cluster.
+	_false_ removes it. In a worker's file, _false_ turns enforcement off only for that host. A host whose kernel lacks
 	nft\_queue can join but does not enforce policies, and *kpeer status* warns about that once a policy exists. Default: _auto_.
 	Scope: _cluster_. Example: _network_policy: true_.
 
@@ -503,7 +503,6 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 	An http or https URL to which errors and warnings are posted. *kpeer config set* sends a test message, and changes
 	nothing if that fails. Requests use curl, the host's CAs and the proxy in _/etc/environment_. Hosts install curl if
 	it is missing; for a bundle, add it to *packages.extra*. Every member knows the URL, so replace it after you evict a host.
-	An older kpeer would not keep the URL secret, so *kpeer config set* refuses it while any member has an older kpeer.
 	Scope: _cluster_. Example: _notify: {url: "https://ntfy.sh/TOPIC"}_.
 
 	kpeer reports a problem once it has lasted three minutes, and reports its end once it has been gone for two minutes. Both times are ten times as long during a
