@@ -17,9 +17,10 @@ kpeer promotes workers to masters one at a time. They keep their Nodes, and thei
 the progress, and exits when the cluster has the requested number of masters, or when it cannot reach that number.
 After ^C, the promotions continue.
 
-A worker is eligible if it has 2 CPUs and 1700 MB of memory, is allowed to get the admin kubeconfig (_roles.console_),
-and its _role_ is not _worker_. kpeer adds a second master only if a third can follow, because two masters cannot
-survive the failure of either one. *kpeer status* and *kpeer why* on any host show what prevents a promotion.
+A worker is eligible if it has a master's CPUs and memory (see *kpeer-preflight*(1)), is allowed to get the admin
+kubeconfig (_roles.console_), and its _role_ is not _worker_. kpeer adds a second master only if a third can follow,
+because two masters cannot survive the failure of either one. *kpeer status* and *kpeer why* on any host show what
+prevents a promotion.
 
 If a master is down for _masters\_away_ (by default 10 minutes) and another host is eligible, kpeer replaces that
 master. If the old master returns after that, it becomes a worker. If it returns earlier, it stays a master. kpeer

@@ -91,11 +91,11 @@ The disk that holds this host's volumes:
 	Its size and free space. Absent until the first health check.
 
 *kpeer_disk_filling*
-	1 if less than 20% of it is free. By default the kubelet evicts pods below 15%.
+	1 if less than 20% of it is free.
 
 *kpeer_volume_used_bytes*
-	The sizes of the three largest volumes, by _volume_ and _claim_. Present only while less than 20% of the disk is
-	free. For a volume with very many files, the value may be too low.
+	The sizes of the three largest volumes, by _volume_ and _claim_. Present only while *kpeer_disk_filling* is 1.
+	For a volume with very many files, the value may be too low.
 
 Links and input:
 

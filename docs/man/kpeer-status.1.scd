@@ -67,7 +67,7 @@ With *-o json* it prints one object with these fields:
 - _masters_: _count_, _alive_, _wanted_, _missing_, _hint_
 - _floating_: _virtual_ip_, _held_ (the addresses that this host announces), _problem_
 - _repository_: null, or as in *kpeer-backup*(1)
-- _filling_disks_: _host_ and _text_ for each member whose disk has less than 20% free
+- _filling_disks_: _host_ and _text_ for each member whose disk is filling (see *kpeer-metrics*(1))
 - _operation_, the latest upgrade, reboot or the like, or null: _name_, _state_ (_checking_, _waiting_, _running_,
   _undoing_, _finished_ or _failed_), _step_, _host_, _changed_, _code_, _error_, _hint_, _cleanup_error_
 - _hand_edits_: this host's edited static pod manifests

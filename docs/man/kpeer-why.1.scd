@@ -17,7 +17,8 @@ unhealthy member, starting with the master.
 Before it reports "ready", the command tests whether new pods work. It starts and deletes a test pod on each host, or
 only on _host_ if you name one. It also starts one in the namespace _default_. A host's test pod must reach Services,
 DNS and a pod on another host. The test makes two lasting changes: it leaves the PriorityClass _kpeer-new-pod_ in the
-cluster, and it records a failure in an annotation of the Node.
+cluster, and it records a failure in an annotation of the Node. A pod without an error may only be slow, so the command
+waits while pods make progress, for up to 100 seconds.
 
 Each line of the output starts with a label:
 

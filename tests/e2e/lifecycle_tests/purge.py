@@ -20,6 +20,14 @@ SECONDS = 600
 STABLE_SECONDS = 15
 RESOLV_CONF = "/etc/kpeer/resolv.conf"
 MOUNTED = "/etc/kpeer/scheduler.txt"
+# The steps for which the manual refers to Kubernetes' upgrade guide.
+UPGRADE_FIRST_MASTER = 'sudo kubeadm upgrade apply --yes "v$version"'
+UPGRADE_OTHER_HOST = "sudo kubeadm upgrade node"
+INSTALL_KUBELET = """\
+sudo apt-get install -y --allow-change-held-packages "kubelet=$version-*" "kubectl=$version-*" kubernetes-cni
+sudo apt-mark hold kubeadm kubelet kubectl cri-tools kubernetes-cni
+sudo systemctl daemon-reload && sudo systemctl restart kubelet
+"""
 CUSTOM = f"""apiVersion: kubeadm.k8s.io/v1beta3
 kind: ClusterConfiguration
 scheduler:
@@ -29,7 +37,7 @@ scheduler:
 
 
 def manual(name: str) -> str:
-    return document.block(name, ["docs/installation.md"])
+    return document.block(name, ["docs/without-kpeer.md"])
 
 
 def run(host: Host, commands: str) -> None:
@@ -90,14 +98,13 @@ def restart(lab: Lab, hosts: list[Host]) -> None:
 
 def upgrade(hosts: list[Host], master: Host) -> None:
     """The workload has a pod without a controller, and replicas that cannot move."""
-    first, others = manual("upgrade").splitlines()
     for host in hosts:
         run(host, f"for archive in {IMAGES}/*-{NEXT}.tar; do ctr -n k8s.io images import $archive; done")
     for host in hosts:
         run(host, manual("install kubeadm"))
-        run(host, first if host is master else others)
+        run(host, UPGRADE_FIRST_MASTER if host is master else UPGRADE_OTHER_HOST)
         run(master, f"kubectl drain {host.name} --ignore-daemonsets --force --delete-emptydir-data --disable-eviction")
-        run(host, manual("install kubelet"))
+        run(host, INSTALL_KUBELET)
         if host.has("/etc/kubernetes/admin.conf"):
             await_control_plane(host)
         run(master, f"kubectl uncordon {host.name}")
