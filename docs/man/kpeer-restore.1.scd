@@ -83,8 +83,12 @@ retained, the claim is bound to it again. Otherwise the claim gets its data from
 possible, the claim is empty.
 
 Each object is listed as _created_, _kept_, _skipped_ or _failed_. With *-o json*, each of these is a list of objects
-with _name_ and _note_. The output also has _namespace_, _made_ and _dry_run_. A dry run cannot predict which objects
-admission control will reject.
+with _name_ and _note_. The output also has _namespace_, _made_, _dry_run_, and _empty_: the claims that lost their
+data. A dry run cannot predict which objects admission control will reject.
+
+If nothing failed, the command waits up to two minutes for the namespace's pods, Deployments, StatefulSets and
+DaemonSets, and lists those that are not ready. They do not change the exit status. With *-o json*, see _pods_ready_ and
+_unready_, as in *kpeer-volumes*(1). The command does not wait for pods that an operator has yet to create.
 
 kpeer restores a custom resource together with its status, so that its operator never mistakes it for a new resource.
 To do so, kpeer has the API server validate the object in a dry run, and then writes the object directly to etcd with
@@ -104,8 +108,8 @@ The dry run lists the affected objects. Stop their operator during the restore. 
 under _k8s.io_, such as VolumeSnapshots, are restored without a status.
 
 The command waits up to two minutes for a namespace that is terminating, and for a webhook that does not respond. It
-exits with 1 if an object or a volume could not be restored. After a failure or an interruption, repeat the command to
-complete the restore.
+exits with 1 if an object or a volume could not be restored. That includes a claim that comes back empty, unless it has
+the annotation _kpeer/backup=false_. After a failure or an interruption, repeat the command to complete the restore.
 
 # OBJECTS IN A RESTORED NAMESPACE
 

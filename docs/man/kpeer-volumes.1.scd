@@ -118,8 +118,14 @@ for one of these reasons:
 - It is not signed by a master, but an earlier backup is.
 - It is from another cluster.
 
+*--missing* and *--all* skip a doubtful claim, restore the others, and exit with *6*. *--all* also skips the other
+claims of its application, so that they stay consistent with it. Restore each skipped claim with *--only*.
+
 *--from latest* uses the newest backup anyway. A claim that kpeer itself has restored does not count as recreated,
 because its annotation _kpeer/restored-from_ records the earlier UID.
+
+At the end, the command waits up to two minutes for the pods that use the claims, and lists those that are not ready.
+They do not change the exit status, because the data is back and a second restore would discard newer writes.
 
 The host needs enough disk space for the restored data in addition to the data that it replaces. *--force* skips that
 check. Before version 0.15, restic restores sparse files at their full size.
@@ -175,12 +181,13 @@ With *-o json* the list is an object with two arrays.
 _timeout_ or _problem_ (such as a disk that is not mounted).
 
 *give* prints _name_ and _claim_, and *remove* prints _removed_. *move* prints _claim_, _source_, _target_, _volumes_
-(empty if the claim was there already), _used_bytes_ and _dry_run_. *restore* prints _restored_ and _dry_run_.
+(empty if the claim was there already), _used_bytes_ and _dry_run_. *restore* prints _restored_ and _dry_run_. If it
+has restored a claim, it also prints _pods_ready_, and _unready_: a list with _namespace_, _name_ and _reason_.
 
 # EXIT STATUS
 
 See *kpeer*(1). The list exits with *0* even if some hosts do not answer. *6*: the volume is bound, mounted or unused,
-a check refuses the move, or the command cannot ask for confirmation.
+a check refuses the move, a backup is doubtful, or the command cannot ask for confirmation.
 
 # EXAMPLES
 

@@ -91,6 +91,7 @@ int backup_repository_ask(const struct call *call, json_t *request, json_t **out
     if (code ? code != KPEER_ENOAGENT : kubeconfig_check(staging.kubeconfig, err) != 0)
         return err->code;
     if (!jpath_is(owned, "query", "password") && !jpath_is(owned, "query", "hold") &&
+        !jpath_is(owned, "query", "readiness") &&
         run_step(call, &(struct step){.kind = STEP_REPOSITORY_INSTALL}, &staging, &installed, err))
         return err->code;
     code = run_query(call, staging, owned, out, err);

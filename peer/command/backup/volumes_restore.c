@@ -4,10 +4,12 @@
 
 #include "peer/base/text.h"
 #include "peer/command/backup/backup_repository.h"
+#include "peer/command/backup/restore_pods.h"
 #include "peer/command/backup/volumes_list.h"
 #include "peer/command/backup/volumes_move.h"
 #include "peer/command/base/operate.h"
 #include "peer/command/base/progress.h"
+#include "protocol/base/hint.h"
 #include "protocol/wire/field.h"
 
 #define ANSWER_MS 10000
@@ -22,9 +24,11 @@ struct restoring {
     bool by_application;  /* else by host */
     bool confirmed;       /* after a dry run of all batches */
     bool follows_cluster; /* whose objects are restored from the same backup */
-    const json_t *wanted; /* {CLAIM: true}; NULL: all */
+    json_t *wanted;       /* {CLAIM: true}; NULL: all */
     struct err failure;   /* of a claim; the others are restored all the same */
-    json_t *done;         /* for -o json; may be NULL */
+    struct err doubt;     /* about the backup of a claim; likewise */
+    json_t *done;         /* for -o json, one entry for each operation; may be NULL */
+    json_t *restored;     /* {CLAIM: true}, also in a dry run; may be NULL */
 };
 
 static void say_line(const struct restoring *r, const char *text)
@@ -71,8 +75,8 @@ static void report_restore(const struct restoring *r, const struct migration *m)
                                              "hosts", hosts, "bytes", (json_int_t)bytes));
     if (r->options & OPTION_DRY_RUN)
         return;
-    say_line(r, TEXTF("restored %zu claim%s on %s%s", m->volume_count, m->volume_count == 1 ? "" : "s",
-                      targets, m->pods_unready ? ", but the pods are not ready yet" : ""));
+    say_line(r, TEXTF("the data of %zu claim%s is on %s", m->volume_count, m->volume_count == 1 ? "" : "s",
+                      targets));
     if (sources[0])
         say_line(
             r, TEXTF("any replaced data is kept on %s until you delete it: see sudo kpeer volumes", sources));
@@ -130,12 +134,13 @@ static bool select_claim(struct restoring *r, const json_t *claim, const json_t 
     if (checks_data && find_row(volumes, "volumes", TEXTF("local-%s", jpath_text(claim, "id")), "missing")) {
         if (jpath_flag(claim, "recreated"))
             say_line(r, TEXTF("claim %s was recreated, and keeps its data; to replace that: sudo kpeer "
-                              "volumes restore %s --from %s",
+                              "volumes restore %s --only --from %s",
                               name, name, r->request.from));
         return false;
     }
     if (checks_data && !r->awaits_hosts && find_row(volumes, "hosts", host, "listed")) {
-        say_line(r, TEXTF("%s may still have the data of %s; if it is lost: sudo kpeer volumes restore %s",
+        say_line(r, TEXTF("%s may still have the data of %s; if it is lost: sudo kpeer volumes restore %s "
+                          "--only",
                           host, name, name));
         return false;
     }
@@ -149,18 +154,65 @@ static bool select_claim(struct restoring *r, const json_t *claim, const json_t 
     return false;
 }
 
-static int select_claims(struct restoring *r, json_t *claims, const json_t *volumes, struct err *err)
+static int select_claims(struct restoring *r, json_t *claims, struct err *err)
 {
-    for (size_t i = json_array_size(claims); i-- > 0;) {
-        const json_t *claim = json_array_get(claims, i);
-        if (!select_claim(r, claim, volumes)) {
+    json_auto_t *volumes = NULL;
+
+    if (volumes_ask(r->call, false, &volumes, err))
+        return err->code;
+    for (size_t i = json_array_size(claims); i-- > 0;)
+        if (!select_claim(r, json_array_get(claims, i), volumes))
             json_array_remove(claims, i);
-        } else if (*jpath_text(claim, "doubt")) {
-            err_set(err, KPEER_EREFUSED, "%s", jpath_text(claim, "doubt"));
-            return err_hint(err, "%s", jpath_text(claim, "hint"));
-        }
-    }
     return 0;
+}
+
+/* The doubtful claim of that claim's application, or NULL. */
+static const json_t *find_doubtful_relative(const json_t *doubtful, const json_t *claim)
+{
+    json_each (other, doubtful)
+        if (jpath_number(other, "application") == jpath_number(claim, "application"))
+            return other;
+    return NULL;
+}
+
+/* Removes the claims whose newest backup may be the wrong one. With --all, the rest of such a claim's
+ * application keeps its data too: half of a database must not go back in time. */
+static void skip_doubtful(struct restoring *r, json_t *claims)
+{
+    json_auto_t *doubtful = json_array();
+    char names[ERR_TEXT_BYTES] = "";
+
+    for (size_t i = json_array_size(claims); i-- > 0;) {
+        json_t *claim = json_array_get(claims, i);
+        if (!*jpath_text(claim, "doubt"))
+            continue;
+        json_array_insert(doubtful, 0, claim);
+        json_array_remove(claims, i);
+    }
+    json_each (claim, doubtful) {
+        char hint[ERR_HINT_BYTES];
+        hint_plain(hint, sizeof hint, jpath_text(claim, "hint"));
+        say_line(r, TEXTF("skipping %s", jpath_text(claim, "doubt")));
+        say_line(r, hint);
+        text_append(names, sizeof names, ", ", "%s", jpath_text(claim, "claim"));
+    }
+    for (size_t i = json_array_size(claims); !r->request.missing && i-- > 0;) {
+        const char *name = jpath_text(json_array_get(claims, i), "claim");
+        const json_t *relative = find_doubtful_relative(doubtful, json_array_get(claims, i));
+        if (!relative)
+            continue;
+        say_line(
+            r,
+            TEXTF("skipping %s, which belongs with %s; to restore it: sudo kpeer volumes restore %s --only",
+                  name, jpath_text(relative, "claim"), name));
+        text_append(names, sizeof names, ", ", "%s", name);
+        json_array_remove(claims, i);
+    }
+    const json_t *first = json_array_get(doubtful, 0);
+    if (!first)
+        return;
+    err_set(&r->doubt, KPEER_EREFUSED, "skipped %s. %s", names, jpath_text(first, "doubt"));
+    err_hint(&r->doubt, "%s", jpath_text(first, "hint"));
 }
 
 static bool can_place(const json_t *members, const char *host, long long hosts_before)
@@ -179,11 +231,10 @@ static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, 
                       struct err *err)
 {
     json_t *claims = json_object_get(answer, "claims");
-    json_auto_t *members = NULL, *volumes = NULL;
+    json_auto_t *members = NULL;
     const char *key = r->by_application ? "application" : "host";
 
-    if (command_ask(r->call, "members", NULL, ANSWER_MS, &members, err) ||
-        volumes_ask(r->call, false, &volumes, err) || select_claims(r, claims, volumes, err))
+    if (command_ask(r->call, "members", NULL, ANSWER_MS, &members, err) || select_claims(r, claims, err))
         return err->code;
     for (size_t i = json_array_size(claims); i-- > 0;) {
         const json_t *claim = json_array_get(claims, i);
@@ -215,6 +266,8 @@ static int run_batch(struct restoring *r, const struct migration *m, json_t *bat
 {
     int code = run_restore(r, *m, err);
 
+    json_each_while (claim, batch, !code)
+        json_object_set_new(r->restored, jpath_text(claim, "claim"), json_true());
     for (size_t i = 0; code && err->reason.kind == REASON_UNREADABLE && i < json_array_size(batch); i++)
         if (strncmp(err->reason.subject, jpath_text(json_array_get(batch, i), "claim"),
                     sizeof err->reason.subject - 1) == 0) {
@@ -261,6 +314,7 @@ static int check_batches(struct restoring r, const json_t *answer, struct err *e
     json_auto_t *copy = json_deep_copy(answer);
 
     json_array_clear(r.done);
+    r.restored = NULL;
     r.options = (r.options | OPTION_DRY_RUN) & ~(uint32_t)OPTION_ASK;
     return run_batches(&r, copy, err);
 }
@@ -309,33 +363,87 @@ static int restore_many(struct restoring *r, const char *made, struct err *err)
         return err->code;
     json_each (older, json_object_get(answer, "older"))
         say_line(r, TEXTF("the newest backup lacks a deleted claim; to restore it: sudo kpeer volumes "
-                          "restore %s --from %s",
+                          "restore %s --only --from %s",
                           jpath_text(older, "claim"), jpath_text(older, "backup")));
     r->request.only = true;
     mem_clip_text(r->request.from, sizeof r->request.from, jpath_text(answer, "made"));
+    json_t *claims = json_object_get(answer, "claims");
+    if (select_claims(r, claims, err))
+        return err->code;
+    skip_doubtful(r, claims);
     backup_repository_hold(r->call, r->request.from, true);
     if (r->request.missing ? run_batches(r, answer, err) : run_applications(r, answer, err))
         return err->code;
     backup_repository_hold(r->call, r->request.from, false);
-    return 0;
+    if (r->doubt.code)
+        *err = r->doubt;
+    return r->doubt.code;
 }
 
-int volumes_restore_namespace(struct call *call, const char *made, const json_t *claims, struct err *err)
+/* ---- the result ---- */
+
+static void join_texts(const json_t *texts, char out[static ERR_TEXT_BYTES])
 {
+    out[0] = '\0';
+    json_each (text, texts)
+        text_append(out, ERR_TEXT_BYTES, ", ", "%s", json_string_value(text));
+}
+
+/* Waits once for the pods of all operations: a replica may need another one that is restored later. `output`
+ * may be NULL. */
+static void await_pods(const struct restoring *r, json_t *output)
+{
+    json_auto_t *pods = restore_pods_await(r->call, r->restored);
+    char names[ERR_TEXT_BYTES];
+
+    restore_pods_report(pods, output);
+    if (!jpath_flag(pods, "ready")) {
+        say_line(r, "the data is back, but not all pods are known to be ready");
+        return;
+    }
+    json_each (entry, r->done) {
+        json_int_t count = jpath_number(entry, "volumes");
+        join_texts(json_object_get(entry, "hosts"), names);
+        say_line(r, TEXTF("restored %lld claim%s on %s", count, count == 1 ? "" : "s", names));
+    }
+    join_texts(json_object_get(pods, "unused"), names);
+    if (names[0])
+        say_line(r, TEXTF("no pod uses %s: if the application was deleted, apply its manifests", names));
+}
+
+/* Whether the run has reached its end, even if some claims were left out. */
+static bool is_finished(const struct restoring *r, int code)
+{
+    return !code || code == r->failure.code || code == r->doubt.code;
+}
+
+int volumes_restore_namespace(struct call *call, const char *made, json_t *claims, struct err *err)
+{
+    json_auto_t *restored = json_object();
     struct restoring r = {call,
                           {.missing = true},
                           call->cfg.dry_run ? OPTION_DRY_RUN : 0,
                           .follows_cluster = true,
-                          .wanted = claims};
+                          .wanted = claims,
+                          .restored = restored};
+    int code = restore_many(&r, made, err);
 
-    return restore_many(&r, made, err);
+    json_each_key (name, restored)
+        json_object_del(claims, name);
+    return code;
 }
 
 int volumes_restore_missing(struct call *call, const char *made, bool awaits_hosts, struct err *err)
 {
-    struct restoring r = {call, {.missing = true}, .awaits_hosts = awaits_hosts, .follows_cluster = true};
+    json_auto_t *done = json_array(), *restored = json_object();
+    struct restoring r = {
+        call,         {.missing = true},   .awaits_hosts = awaits_hosts, .follows_cluster = true,
+        .done = done, .restored = restored};
+    int code = restore_many(&r, made, err);
 
-    if (restore_many(&r, made, err) == 0)
+    if (is_finished(&r, code) && json_object_size(restored))
+        await_pods(&r, NULL);
+    if (!code)
         return 0;
     err_wrap(err, "the cluster is restored, but not all of its volumes");
     if (err->code == r.failure.code)
@@ -345,15 +453,24 @@ int volumes_restore_missing(struct call *call, const char *made, bool awaits_hos
         made);
 }
 
+static int restore_one(struct restoring *r, struct err *err)
+{
+    if (run_restore(r, r->request, err))
+        return err->code;
+    json_object_set_new(r->restored, jpath_text(r->done, "0.claim"), json_true());
+    return 0;
+}
+
 int volumes_restore(struct call *call, const char *claim, const char *target, struct err *err)
 {
     const char *from = command_flag(call, "from");
     bool dry_run = command_flag(call, "dry-run");
-    json_auto_t *done = json_array();
+    json_auto_t *done = json_array(), *restored = json_object();
     struct restoring r = {call,
                           {.only = command_flag(call, "only"), .missing = command_flag(call, "missing")},
                           operate_options(call) | (dry_run || command_flag(call, "yes") ? 0U : OPTION_ASK),
-                          .done = done};
+                          .done = done,
+                          .restored = restored};
 
     if (mem_copy_text(r.request.target, sizeof r.request.target, target) ||
         (target[0] && !field_name(target)))
@@ -363,14 +480,20 @@ int volumes_restore(struct call *call, const char *claim, const char *target, st
         return err_hint(err, "to list the backups: `sudo kpeer backup --list`");
     }
     mem_clip_text(r.request.claim, sizeof r.request.claim, claim ? claim : "");
-    if (operate_need_root(call, err) ||
-        (claim ? run_restore(&r, r.request, err) : restore_many(&r, r.request.from, err)))
+    if (operate_need_root(call, err))
         return err->code;
-    if (dry_run || !json_array_size(done))
-        say_line(&r, json_array_size(done) ? "nothing was changed; repeat it without --dry-run"
-                                           : "there is nothing to restore");
-    return writer_is_data(&call->out)
-               ? writer_value_new(&call->out, json_pack("{s:O,s:b}", "restored", done, "dry_run", dry_run),
-                                  err)
-               : 0;
+    int code = claim ? restore_one(&r, err) : restore_many(&r, r.request.from, err);
+    bool has_result = dry_run ? json_array_size(done) : json_object_size(restored);
+    if (code && !(has_result && is_finished(&r, code)))
+        return code;
+    json_auto_t *output = json_pack("{s:O,s:b}", "restored", done, "dry_run", dry_run);
+    if (!has_result)
+        say_line(&r, "there is nothing to restore");
+    else if (dry_run)
+        say_line(&r, "nothing was changed; repeat it without --dry-run");
+    else
+        await_pods(&r, output);
+    if (writer_is_data(&call->out) && writer_value(&call->out, output, err))
+        return err->code;
+    return code;
 }

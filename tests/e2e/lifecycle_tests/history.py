@@ -56,7 +56,7 @@ def assert_the_right_data_returns(master: Host, worker: Host, claim: str, oldest
     restore(master, "--all", "--dry-run").expect(0, newest)
     delete_claim(master, worker)
     back_up(master)
-    restore(master, "--all").expect(0, f"volumes restore {claim} --from")
+    restore(master, "--all").expect(0, f"volumes restore {claim} --only --from")
 
     create_volume(master, worker)
     master.kubectl("delete", "pod", "--all", "--now").expect(0)
@@ -64,7 +64,7 @@ def assert_the_right_data_returns(master: Host, worker: Host, claim: str, oldest
     assert [each["bytes"] for each in listed(master, made)["claims"]] == [0]
     assert len({each["uid"] for each in listed(master, claim)["claims"]}) > 1
     for host, which in ((worker, claim), (master, "--all")):
-        restore(host, which).expect(6, r"recreated.*\(0 KiB\).*\(300", "--from")
+        restore(host, which).expect(6, r"recreated.*\(0 KiB\).*\(300", f"{claim} --only --from")
     restore(worker, claim, "--from", oldest).expect(0)
     assert (bound_volume(master, worker) / "version").read_text() == "1"
 

@@ -119,6 +119,9 @@ int history_check_choice(const json_t *versions, const json_t *catalog, const ch
         return 0;
     err_set(err, KPEER_EREFUSED, "%s: the newest backup may be the wrong one: %s. Candidates: %s%s%s", claim,
             reason, CANDIDATE(newest), other ? ", " : "", other ? CANDIDATE(other) : "");
-    return err_hint(err, "choose one, such as --from %s; to list all: `sudo kpeer backup --list %s`",
-                    jpath_text(other ? other : newest, "backup"), claim);
+    /* Without --only, --from would also take the other claims of the pod back to that backup. */
+    return err_hint(err,
+                    "restore each claim separately, and choose this one's backup: "
+                    "`sudo kpeer volumes restore %s --only --from %s`",
+                    claim, jpath_text(other ? other : newest, "backup"));
 }

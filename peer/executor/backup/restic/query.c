@@ -11,6 +11,7 @@
 #include "peer/executor/backup/restic/inventory.h"
 #include "peer/executor/backup/restic/keys.h"
 #include "peer/executor/backup/restic/ledger.h"
+#include "peer/executor/backup/restic/readiness.h"
 #include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/backup/restic/settings.h"
 #include "peer/executor/base/formats/yamljson.h"
@@ -218,6 +219,8 @@ static int answer_query(struct query *q, struct err *err)
         return json_object_set_new(q->answer, "backups", keep_list(q->ctx))
                    ? err_set(err, KPEER_ENOMEM, "out of memory")
                    : 0;
+    if (jpath_is(q->request, "query", "readiness"))
+        return readiness_check(q->ctx, json_object_get(q->request, "scope"), q->answer, err);
     if (load_settings(q->ctx, &q->settings, err))
         return err->code;
     json_object_set_new(q->settings, "offered", json_pack("[O]", json_object_get(q->request, "password")));
