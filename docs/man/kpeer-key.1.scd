@@ -20,8 +20,8 @@ that has another owner, or that is a symbolic link.
 *generate* writes a new key. Replacing an existing key needs *--force*.
 
 *import* reads a key from *KPEER_KEY*. Without that variable, it prompts for the key without echo, or reads a line
-from standard input. It ignores spaces, quotes and line breaks that were added by copying, and accepts UTF-16 and byte
-order marks. A newer key of the same group replaces an older one. To replace the key of another group, add *--force*.
+from standard input. It ignores spaces, quotes and line breaks that were added by copying, and accepts UTF-16 with a byte
+order mark. A newer key of the same group replaces an older one. To replace the key of another group, add *--force*.
 
 *show* prints the key. It needs root.
 

@@ -13,7 +13,7 @@ between settings.
 The file is one YAML map of at most 64 KiB, without anchors, aliases, tags or further documents. kpeer reports unknown or duplicate
 keys, wrong types and invalid values with their file, line and column.
 
-The file can be in UTF-8, or in UTF-16 as Windows saves it. Comments may have any encoding. In values, kpeer reads no-break spaces, typographic quotes and dashes,
+The file can be in UTF-8, or in UTF-16 with a byte order mark, as Windows saves it. In values, kpeer reads no-break spaces, typographic quotes and dashes,
 and full-width characters as their plain ASCII forms.
 
 Each key has one of three scopes:

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "peer/base/text.h"
+#include "peer/base/timestamp.h"
 #include "protocol/base/mem.h"
 
 #define PATTERN "0000-00-00T00:00:00"
@@ -21,10 +22,9 @@ char *backup_name_format(char out[static BACKUP_NAME_BYTES], int64_t made_s)
 
 int64_t backup_name_time(const char *name)
 {
-    struct tm tm = {0};
-    const char *rest = strptime(name, "%Y-%m-%dT%H:%M:%SZ", &tm);
+    bool is_name = strlen(name) == strlen(PATTERN "Z") && name[strlen(PATTERN)] == 'Z';
 
-    return rest && !rest[0] ? timegm(&tm) : 0;
+    return is_name ? timestamp_parse(name) : 0;
 }
 
 /* Applies an offset such as +01:00 to a complete time. */

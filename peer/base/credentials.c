@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/decode.h"
 #include "peer/base/file.h"
 #include "peer/base/jpath.h"
 #include "peer/base/location.h"
@@ -15,7 +16,6 @@
 #define OWN_BYTES   16384
 #define NAMED_BYTES 262144 /* a bundle of all public CAs fits */
 #define NAME_BYTES  100
-#define BOM         "\xEF\xBB\xBF"
 
 /* Shell patterns for the names of variables. */
 #define CARRIED                                                                                              \
@@ -60,7 +60,7 @@ static int read_text(const char *path, size_t max, json_t **out, struct err *err
 
     if (file_read(path, max, &text, &size, err))
         return err->code;
-    const char *start = text_after(text, BOM) ? text + strlen(BOM) : text;
+    const char *start = text + decode_mark_length(text);
     size_t length = strlen(start);
     while (length && strchr(TEXT_BLANKS, start[length - 1]))
         length--;

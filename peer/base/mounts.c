@@ -66,29 +66,38 @@ static void unescape_field(char *field)
 static json_t *parse_mount(const char *line)
 {
     char device[NAME_MAX + 1];
+    char root[PATH_MAX];
     char point[PATH_MAX];
     char type[NAME_MAX + 1];
     char source[PATH_MAX];
     const char *second_part = strstr(line, " - ");
 
-    if (!second_part || sscanf(line, "%*s %*s %255s %*s %4095s", device, point) != 2 ||
+    if (!second_part || sscanf(line, "%*s %*s %255s %4095s %4095s", device, root, point) != 3 ||
         sscanf(second_part, " - %255s %4095s", type, source) != 2)
         return NULL;
+    bool is_shared = strstr(line, " shared:") != NULL;
+    unescape_field(root);
     unescape_field(point);
     unescape_field(source);
     /* A path need not be UTF-8. */
-    return json_pack("{s:o,s:s,s:s,s:o}", "point", json_string_nocheck(point), "device", device, "type", type,
-                     "source", json_string_nocheck(source));
+    return json_pack("{s:o,s:o,s:s,s:s,s:o,s:b}", "point", json_string_nocheck(point), "root",
+                     json_string_nocheck(root), "device", device, "type", type, "source",
+                     json_string_nocheck(source), "is_shared", is_shared);
 }
 
-json_t *mounts_list(const char *root)
+json_t *mounts_read(const char *mountinfo)
 {
-    cleanup_free char *table = file_text(TEXTF("%s/proc/self/mountinfo", root), TABLE_BYTES);
+    cleanup_free char *table = file_text(mountinfo, TABLE_BYTES);
     json_t *mounts = json_array();
 
     for (struct text_lines lines = {.rest = table}; text_next_line(&lines);)
         json_array_append_new(mounts, parse_mount(lines.line));
     return mounts;
+}
+
+json_t *mounts_list(const char *root)
+{
+    return mounts_read(TEXTF("%s/proc/self/mountinfo", root));
 }
 
 /* A later mount hides an earlier one. This compares only the names. */

@@ -4,8 +4,10 @@
  * A system call on a network file system blocks for as long as its server is down. Only child processes of
  * this module make such calls, and they are killed if they take too long.
  *
- * A mount is a JSON object with the strings `point`, `device` ("MAJOR:MINOR"), `type` and `source`. `root` is
- * the directory that has /proc and /sys: empty, except in tests.
+ * A mount is a JSON object with the strings `point`, `root` (the mounted path within its file system),
+ * `device`
+ * ("MAJOR:MINOR"), `type` and `source`, and the flag `is_shared`. The parameter `root` is the directory that
+ * has /proc and /sys: empty, except in tests.
  */
 #ifndef KPEER_MOUNTS_H
 #define KPEER_MOUNTS_H
@@ -21,6 +23,9 @@
 
 /* All mounts, in the kernel's order. The caller releases the array. */
 json_t *mounts_list(const char *root);
+
+/* The same for any process, by the path of its mountinfo file. Empty if that cannot be read. */
+json_t *mounts_read(const char *mountinfo);
 
 /* The mount of a network file system that holds `path`, also behind symbolic links; NULL: it is local. */
 json_t *mounts_find_remote(const char *root, const json_t *mounts, const char *path);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "peer/base/decode.h"
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "protocol/base/mem.h"
@@ -15,14 +16,11 @@
 #define PEM_BEGIN             "-----BEGIN CERTIFICATE-----"
 #define PEM_END               "-----END CERTIFICATE-----"
 #define BASE64                "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
-#define BYTE_ORDER_MARK       "\xef\xbb\xbf"
 
 static int encode_credentials(const char *text, size_t n, char **out, struct err *err)
 {
-    if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0) {
-        text += strlen(BYTE_ORDER_MARK);
-        n -= strlen(BYTE_ORDER_MARK);
-    }
+    n -= decode_mark_length(text);
+    text += decode_mark_length(text);
     while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
         n--;
     size_t user_bytes = strcspn(text, ": \t\r\n\"{");

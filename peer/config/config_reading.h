@@ -6,7 +6,6 @@
 
 #include "peer/config/config.h"
 
-#define NOT_UTF8         "this is not UTF-8 (GBK or Latin-1, perhaps): save the file as UTF-8"
 #define READING_MAPS_MAX 16
 
 struct reading {

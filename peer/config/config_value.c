@@ -447,8 +447,7 @@ static int make_plain(const struct config_key *key, char *text, struct err *err)
     if (strstr(text, "kpeer-group-key-")) /* which no error may show */
         return err_set(err, KPEER_EINVAL, "this is a group key, not a path: save it with kpeer key import");
     if (path && *text == '/')
-        return strstr(text, TYPED_NOT_UTF8) ? err_set(err, KPEER_EINVAL, "it is not UTF-8: save it as UTF-8")
-                                            : 0;
+        return 0;
     typed_value(text);
     if (typed_foreign(text, sign))
         return err_set(err, KPEER_EINVAL, "it contains %s, which is not allowed", sign);

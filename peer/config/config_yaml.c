@@ -7,6 +7,7 @@
 #include <string.h>
 #include <yaml.h>
 
+#include "peer/base/decode.h"
 #include "peer/config/config_near.h"
 #include "peer/config/config_reading.h"
 #include "peer/config/config_value.h"
@@ -68,8 +69,6 @@ static int unknown_key(struct reading *r, const char *prefix, const char *key, y
     const struct config_key *known = config_known_as(key);
     char near[96] = "", sign[TYPED_SIGN_BYTES];
 
-    if (strstr(key, TYPED_NOT_UTF8))
-        return refuse_at(r, mark, NOT_UTF8);
     if (strcmp(key, "apiVersion") == 0 || strcmp(key, "kind") == 0)
         return refuse_at(r, mark, "this is a Kubernetes or kubeadm document, not kpeer's configuration");
     if (is_switch(known, key))
@@ -110,8 +109,6 @@ static int set_value(struct reading *r, const struct config_key *key, const yaml
 
     if (strlen(text) != e->data.scalar.length)
         err_set(r->err, KPEER_EINVAL, "it has a NUL");
-    else if (strstr(text, TYPED_NOT_UTF8))
-        err_set(r->err, KPEER_EINVAL, NOT_UTF8);
     else if (is_null(e))
         err_set(r->err, KPEER_EINVAL, "it has no value");
     else if (append && strchr(text, ','))
@@ -299,7 +296,7 @@ static void plain_blanks(char *text)
             n++;
         memcpy(sign, from, n);
         typed_plain(sign);
-        if (n > 1 && strcmp(sign, " ") == 0 && (strchr("\n:-,[{ ", before) || from[n] == '#')) {
+        if (n > 1 && strcmp(sign, " ") == 0 && (strchr("\r\n:-,[{ ", before) || from[n] == '#')) {
             *to++ = ' ';
         } else {
             memmove(to, from, n);
@@ -326,20 +323,17 @@ static int parse_text(struct reading *r, size_t n)
 int config_parse_yaml(struct config *cfg, const char *file, const char *bytes, size_t n, struct err *err)
 {
     struct err own = {0};
-    cleanup_free char *text = malloc(TYPED_ROOM(n));
+    cleanup_free char *text = malloc(DECODE_ROOM(n));
     struct reading r = {.cfg = cfg, .file = file, .text = text, .err = err ? err : &own};
-    long length;
 
     if (n > CONFIG_FILE_BYTES)
         return err_set(r.err, KPEER_ELIMIT, "%s: larger than %d KiB", file, CONFIG_FILE_BYTES / 1024);
     if (!text)
         return err_set(r.err, KPEER_ENOMEM, "out of memory");
-    length = typed_decode(bytes, n, text, TYPED_ROOM(n));
-    if (strlen(text) == (size_t)length) { /* a NUL is libyaml's to complain of */
-        plain_blanks(text);
-        length = (long)strlen(text);
-    }
-    return parse_text(&r, (size_t)length);
+    if (decode_text(file, bytes, n, text, r.err))
+        return r.err->code;
+    plain_blanks(text);
+    return parse_text(&r, strlen(text));
 }
 
 static int parse_setting(struct config *cfg, const struct config_key *key, const char *text, struct err *err)

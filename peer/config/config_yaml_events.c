@@ -33,7 +33,7 @@ static bool lacks_colon(const char *line)
 
     snprintf(key, sizeof key, "%.*s", (int)n, line);
     n += strspn(line + n, " ");
-    return config_find_key(key) && line[n] && (line[n] != ':' || !strchr(" \t\n", line[n + 1]));
+    return config_find_key(key) && line[n] && (line[n] != ':' || !strchr(" \t\r\n", line[n + 1]));
 }
 
 int not_readable(struct reading *r, yaml_mark_t behind, const char *why)

@@ -18,8 +18,7 @@ static int next_text(struct reading *r, const char *setting, yaml_event_type_t e
         return refuse_at(r, e->start_mark, "%s: a single value is expected", setting);
     if (strlen((const char *)e->data.scalar.value) != e->data.scalar.length)
         return refuse_at(r, e->start_mark, "%s: it has a NUL", setting);
-    return strstr((const char *)e->data.scalar.value, TYPED_NOT_UTF8) ? refuse_at(r, e->start_mark, NOT_UTF8)
-                                                                      : 0;
+    return 0;
 }
 
 static int refuse_in(struct reading *r, const char *setting, const yaml_event_t *e)

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/decode.h"
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/config/config.h"
@@ -58,10 +59,8 @@ int keyfile_read(const char *path, struct secret **out, struct err *err)
     n = read(fd, bytes, sizeof bytes);
     if (n < 0)
         return err_errno(err, errno, "key file %s", path);
-    code = keytext_read(bytes, (size_t)n, out, err);
+    code = decode_key_file(path, bytes, (size_t)n, out, err);
     sodium_memzero(bytes, sizeof bytes);
-    if (code)
-        err_wrap(err, "key file %s", path);
     return code;
 }
 

@@ -10,10 +10,10 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "peer/base/decode.h"
 #include "peer/config/config.h"
 #include "peer/config/keyfile.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/typed.h"
 
 #define QUIET_MS 100 /* nothing for as long: a paste is over */
 
@@ -62,15 +62,12 @@ static void on_signal(int sig)
     interrupted = 1;
 }
 
-/* In UTF-16 a line end has two bytes: one of them is zero, as in each ASCII character. */
+/* After the byte order mark of UTF-16, a byte 0x0a may be half of any character, so all input is read. */
 static bool is_over(const uint8_t *bytes, size_t n)
 {
-    bool low_first = n >= 2 && (bytes[1] == 0 || (bytes[0] == 0xff && bytes[1] == 0xfe)),
-         high_first = n >= 2 && (bytes[0] == 0 || (bytes[0] == 0xfe && bytes[1] == 0xff));
+    bool is_utf16 = n >= 2 && (memcmp(bytes, "\xff\xfe", 2) == 0 || memcmp(bytes, "\xfe\xff", 2) == 0);
 
-    if (low_first || high_first)
-        return n % 2 == 0 && bytes[n - 1 - low_first] == '\n' && bytes[n - 1 - high_first] == 0;
-    return n && bytes[n - 1] == '\n';
+    return n && bytes[n - 1] == '\n' && !is_utf16;
 }
 
 /* Byte by byte: nothing beyond the line is taken, and no buffer of the C library keeps a copy. */
@@ -95,34 +92,41 @@ static int read_bytes(uint8_t *bytes, size_t *n, struct err *err)
     return 0;
 }
 
-/* Copies a line, or makes UTF-8 of it where it has zeros, as UTF-16 has. False: it does not fit. */
-static bool copy_line(const uint8_t *bytes, size_t n, char *out, size_t room)
+/* A key was made from the very bytes of a passphrase, whatever their encoding. So a line is decoded only if
+ * it has a zero byte, which no passphrase has. */
+static int copy_line(const uint8_t *bytes, size_t n, char *out, struct err *err)
 {
-    long length = (long)n;
-
     if (memchr(bytes, 0, n))
-        length = typed_decode(bytes, n, out, room);
-    else if (n < room)
-        memcpy(out, bytes, n);
-    else
-        length = -1;
-    while (length > 0 && (out[length - 1] == '\n' || out[length - 1] == '\r'))
-        length--;
-    if (length >= 0)
-        out[length] = '\0';
-    return length >= 0;
+        return decode_text("standard input", bytes, n, out, err);
+    memcpy(out, bytes, n);
+    out[n] = '\0';
+    return 0;
 }
 
-/* A line without its end into `room` bytes; *ended: there is none. */
+static char *drop_line_end(char *text)
+{
+    size_t length = strlen(text);
+
+    while (length > 0 && strchr("\r\n", text[length - 1]))
+        text[--length] = '\0';
+    return text;
+}
+
+/* A line without its end into `room` bytes, or all lines of UTF-16; *ended: there is none. */
 static int read_line(char *out, size_t room, bool *ended, struct err *err)
 {
     uint8_t *bytes = secret_alloc(KEYSOURCE_LINE_BYTES);
+    char *text = secret_alloc(DECODE_ROOM(KEYSOURCE_LINE_BYTES));
     size_t n = 0;
-    int code = bytes ? read_bytes(bytes, &n, err) : err_set(err, KPEER_ENOMEM, "out of guarded memory");
+    int code =
+        bytes && text ? read_bytes(bytes, &n, err) : err_set(err, KPEER_ENOMEM, "out of guarded memory");
 
     *ended = n == 0;
-    if (!code && !copy_line(bytes, n, out, room))
+    if (!code)
+        code = copy_line(bytes, n, text, err);
+    if (!code && mem_copy_text(out, room, drop_line_end(text)))
         code = err_set(err, KPEER_EINVAL, "the input is longer than %zu characters", room - 1);
+    secret_release(text);
     secret_release(bytes);
     return code;
 }
@@ -132,7 +136,11 @@ static int take_line(char *out, struct err *err)
     bool ended;
     int code = read_line(out, KEYSOURCE_LINE_BYTES, &ended, err);
 
-    return code || *out ? code : err_set(err, KPEER_EINVAL, "nothing was typed");
+    if (code)
+        return code;
+    char *second_line = out + strcspn(out, "\n");
+    sodium_memzero(second_line, strlen(second_line));
+    return *drop_line_end(out) ? 0 : err_set(err, KPEER_EINVAL, "nothing was typed");
 }
 
 /* A key that a mail or a terminal has wrapped goes on in the next line; in a file, other lines may stand

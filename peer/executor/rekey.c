@@ -3,6 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "peer/base/decode.h"
 #include "peer/base/file.h"
 #include "protocol/trust/keytext.h"
 #include "protocol/base/mem.h"
@@ -18,11 +19,10 @@ static int read_present(const char *path, struct secret **out, struct err *err)
 
     if (code)
         return code;
-    code = keytext_read(text, n, out, err);
+    code = decode_key_file(path, text, n, out, err);
     mem_free_secret(text, n);
     if (!code)
         return 0;
-    err_wrap(err, "key file %s", path);
     err_set(err, KPEER_EREFUSED, "key file %s contains no key: it is left as it is", path);
     return err_hint(
         err, "copy the key file from another member, or type its key into: `sudo kpeer key import --force`");

@@ -10,88 +10,20 @@
 #define NOT_UTF8 0xfffd
 #define MARK     0xfeff /* the byte order mark; it cannot be seen */
 
-/* ---- what files are saved as ---- */
-
-/* A character of what is left; how many bytes it takes. */
+/* The rest of a text. */
 struct input {
     const uint8_t *at;
     size_t left;
-    bool wide, big; /* UTF-16, the high byte first */
 };
-
-/* A mark names the order of the bytes. Without one, text that people write here begins with an ASCII
- * character, whose other byte is zero. */
-static struct input open_input(const void *bytes, size_t n)
-{
-    struct input in = {bytes, n, false, false};
-    if (n < 2)
-        return in;
-    unsigned first = (unsigned)in.at[0] << 8 | in.at[1];
-    in.big = first == 0xfeff || (first && first < 0x80);
-    in.wide = in.big || first == 0xfffe || (first && first % 0x100 == 0 && first < 0x8000);
-    return in;
-}
-
-static unsigned read_unit(const struct input *in, size_t at)
-{
-    return in->big ? (unsigned)in->at[at] << 8 | in->at[at + 1] : (unsigned)in->at[at + 1] << 8 | in->at[at];
-}
-
-static uint32_t next_wide(struct input *in)
-{
-    uint32_t c = in->left < 2 ? NOT_UTF8 : (uint32_t)read_unit(in, 0);
-    size_t n = in->left < 2 ? in->left : 2;
-    if (c >= 0xd800 && c < 0xdc00 && in->left >= 4 && read_unit(in, 2) >> 10 == 0xdc00 >> 10) {
-        c = 0x10000 + ((c & 0x3ff) << 10 | (uint32_t)(read_unit(in, 2) & 0x3ff));
-        n = 4;
-    }
-    in->at += n;
-    in->left -= n;
-    return c >= 0xd800 && c < 0xe000 ? NOT_UTF8 : c;
-}
 
 static uint32_t next_char(struct input *in)
 {
-    if (in->wide)
-        return next_wide(in);
     uint32_t c = NOT_UTF8;
     size_t n = utf8_get(in->at, in->left, &c);
     in->at += n ? n : 1;
     in->left -= n ? n : 1;
     return c;
 }
-
-long typed_decode(const void *bytes, size_t n, char *out, size_t room)
-{
-    struct input in = open_input(bytes, n);
-    size_t used = 0;
-    bool first = true;
-    uint32_t before = 0;
-    while (in.left) {
-        uint32_t c = next_char(&in);
-        bool skip = (first && c == MARK) || (before == '\r' && c == '\n');
-        if (c == 0x85)
-            c = NOT_UTF8; /* nobody types it, and YAML would begin a line at it: half of a character in GBK */
-        if (c == 0x2028 || c == 0x2029)
-            c = '\n'; /* as word processors separate lines */
-        first = false;
-        before = c;
-        if (skip)
-            continue;
-        char utf8[4];
-        size_t k = utf8_put(c == '\r' ? '\n' : c, utf8);
-        if (used + k >= room)
-            return -1;
-        memcpy(out + used, utf8, k);
-        used += k;
-    }
-    if (used >= room)
-        return -1;
-    out[used] = '\0';
-    return (long)used;
-}
-
-/* ---- signs ---- */
 
 /* Characters that people type or paste for an ASCII one, mostly without seeing it. */
 static const struct {
@@ -127,7 +59,7 @@ static uint32_t plain_character(uint32_t c)
 /* No sign becomes longer, so that it can be done in place. */
 void typed_plain(char *text)
 {
-    struct input in = {(const uint8_t *)text, strlen(text), false, false};
+    struct input in = {(const uint8_t *)text, strlen(text)};
     char *to = text;
     while (in.left) {
         const uint8_t *from = in.at;
@@ -153,7 +85,7 @@ static void keep_bytes(char *text, const char *from, size_t n)
  * character, and how long these are. */
 static void trim_text(char *text, uint32_t edge[static 2], size_t bytes[static 2])
 {
-    struct input in = {(const uint8_t *)text, strlen(text), false, false};
+    struct input in = {(const uint8_t *)text, strlen(text)};
     const char *start = NULL, *end = text;
     while (in.left) {
         const char *from = (const char *)in.at;
@@ -192,7 +124,7 @@ void typed_value(char *text)
 
 bool typed_foreign(const char *text, char out[static TYPED_SIGN_BYTES])
 {
-    struct input in = {(const uint8_t *)text, strlen(text), false, false};
+    struct input in = {(const uint8_t *)text, strlen(text)};
     while (in.left) {
         const char *from = (const char *)in.at;
         uint32_t c = next_char(&in);

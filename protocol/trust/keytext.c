@@ -190,16 +190,6 @@ int keytext_parse(const char *text, struct secret **out, struct err *err)
     return code;
 }
 
-int keytext_read(const void *bytes, size_t n, struct secret **out, struct err *err)
-{
-    char text[TYPED_ROOM(KEYTEXT_FILE_BYTES)];
-    int code = typed_decode(bytes, n, text, sizeof text) < 0
-                   ? err_set(err, KPEER_EINVAL, "this is not a group key: one begins with " HEAD)
-                   : keytext_parse(text, out, err);
-    sodium_memzero(text, sizeof text);
-    return code;
-}
-
 /* How many characters of a key there are; 0: none begins. */
 static size_t count_key(const char *text)
 {

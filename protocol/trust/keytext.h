@@ -32,9 +32,6 @@ int keytext_unpack(const uint8_t raw[static KEYTEXT_RAW_BYTES], struct secret **
 void keytext_format(const struct secret *key, char out[static KEYTEXT_BYTES]);
 int keytext_parse(const char *text, struct secret **out, struct err *err);
 
-/* The same for a file's bytes, however it was saved. */
-int keytext_read(const void *bytes, size_t n, struct secret **out, struct err *err);
-
 /* Whether this is the beginning of a key whose rest is still to come: one that was wrapped has several lines.
  */
 bool keytext_is_begun(const char *text);

@@ -10,6 +10,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/base/timestamp.h"
 #include "peer/command/base/awaited.h"
 #include "peer/base/backup_lock.h"
 #include "peer/command/backup/backup_repository.h"
@@ -274,9 +275,7 @@ static int take_over(struct call *call, struct source *s, bool lost, struct err 
 
     if (!code && !json_is_object(b))
         code = err_set(err, KPEER_EINVAL, "the agent's answer is malformed");
-    struct tm made = {0};
-    if (strptime(jpath_text(b, "made"), "%Y-%m-%dT%H:%M:%S", &made))
-        s->made_s = (uint64_t)timegm(&made);
+    s->made_s = (uint64_t)timestamp_parse(jpath_text(b, "made"));
     if (!code)
         unmanaged_warn(call, "they cannot follow the new master until they are adopted");
     if (!code)

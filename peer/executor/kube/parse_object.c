@@ -1,4 +1,5 @@
 #include "peer/base/jpath.h"
+#include "peer/base/timestamp.h"
 #include "peer/executor/kube/parse.h"
 
 #include <jansson.h>
@@ -53,9 +54,9 @@ bool parse_listens_on_host(const json_t *spec)
 
 time_t parse_age(const char *text, time_t now)
 {
-    struct tm tm = {0};
+    time_t then = timestamp_parse(text);
 
-    return strptime(text, "%Y-%m-%dT%H:%M:%SZ", &tm) ? now - timegm(&tm) : 0;
+    return then ? now - then : 0;
 }
 
 bool parse_has_condition(const json_t *object, const char *type, const char *status)

@@ -4,9 +4,11 @@
 #include <time.h>
 
 #include "peer/base/text.h"
+#include "peer/base/timestamp.h"
 #include "peer/executor/kube/last_words.h"
 #include "protocol/base/mem.h"
 
+#define TIME_FIELD "\"ts\":\""
 #define RECENT_S   600
 #define SLOW_SYNCS 5 /* a good disk stalls once in a while too, as during an image pull */
 
@@ -19,10 +21,10 @@ bool slow_disk_is_logged(struct exec_ctx *ctx)
     unsigned count = 0;
 
     for (struct text_lines l = {.rest = log}; text_next_line(&l);) {
-        const char *stamp = strstr(l.line, "\"msg\":\"slow fdatasync\"") ? strstr(l.line, "\"ts\":") : NULL;
-        struct tm utc = {0};
+        const char *field = strstr(l.line, TIME_FIELD);
+        bool is_slow = strstr(l.line, "\"msg\":\"slow fdatasync\"") != NULL;
 
-        count += stamp && strptime(stamp, "\"ts\":\"%Y-%m-%dT%H:%M:%S", &utc) && timegm(&utc) >= since;
+        count += is_slow && field && timestamp_parse(field + strlen(TIME_FIELD)) >= since;
     }
     return count >= SLOW_SYNCS;
 }

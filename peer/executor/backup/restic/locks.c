@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/timestamp.h"
 #include "protocol/base/mem.h"
 
 #define STALE_S    1800
@@ -44,11 +45,9 @@ static bool is_on_network(const char *location)
 
 static bool has_expired(const json_t *lock)
 {
-    struct tm made = {0}, zone = {0};
-    const char *rest = strptime(jpath_text(lock, "time"), "%FT%T", &made);
+    int64_t made_s = timestamp_parse(jpath_text(lock, "time"));
 
-    return rest && strptime(rest + strspn(rest, ".0123456789"), "%z", &zone) &&
-           time(NULL) - (timegm(&made) - zone.tm_gmtoff) > STALE_S;
+    return made_s && time(NULL) - made_s > STALE_S;
 }
 
 static bool is_other_program(pid_t pid)

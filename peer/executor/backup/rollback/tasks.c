@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "peer/base/file.h"
+#include "peer/base/timestamp.h"
 #include "peer/executor/backup/etcd/backup.h"
 #include "peer/executor/backup/rollback/rollback.h"
 #include "peer/executor/base/files.h"
@@ -119,11 +120,10 @@ static int report_backups(struct rollback *r, struct err *err)
 {
     json_auto_t *list = keep_list(r->ctx);
     const char *newest = jpath_text(json_array_get(list, 0), "made");
-    struct tm made = {0};
+    int64_t made_s = timestamp_parse(newest);
 
     /* Another master may have taken over before it had its copy. Clocks may differ a little. */
-    if (!strptime(newest, "%Y-%m-%dT%H:%M:%SZ", &made) ||
-        timegm(&made) + 60 < jpath_number(r->order, "ordered_s"))
+    if (!made_s || made_s + 60 < jpath_number(r->order, "ordered_s"))
         return err_set(err, KPEER_ESTATE, "this master lacks the backup of the current state");
     exec_say(r->ctx, "restore", -1, "the current state is in the backup %s", newest);
     (void)snprintf(r->answer, STEP_BLOB_MAX, "%s %s", jpath_text(r->order, "backup.made"), newest);

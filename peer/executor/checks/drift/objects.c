@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "peer/base/file.h"
+#include "peer/base/timestamp.h"
 #include "peer/executor/checks/drift/state.h"
 #include "peer/executor/host/etcd/etcd.h"
 #include "peer/executor/host/kubeadm/config/custom.h"
@@ -41,9 +42,7 @@ static bool has_match(const json_t *object, const char *path, const char *patter
 
 static time_t read_time(const json_t *object, const char *path)
 {
-    struct tm parts = {0};
-
-    return strptime(jpath_text(object, path), APPS_TIME_FORMAT, &parts) ? timegm(&parts) : 0;
+    return timestamp_parse(jpath_text(object, path));
 }
 
 /* ---- what the user has replaced ---- */

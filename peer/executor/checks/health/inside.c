@@ -3,11 +3,15 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/jpath.h"
+#include "peer/base/mounts.h"
+#include "peer/base/text.h"
 #include "peer/executor/base/system/dial.h"
 #include "protocol/base/mem.h"
 
@@ -22,19 +26,13 @@ static ino_t namespace_of(int process, const char *path)
  * sandbox. */
 static bool has_hosts_file(int process, const char *uid)
 {
-    cleanup_free char *line = NULL;
-    char source[128];
-    size_t room = 0;
-    bool found = false;
-    int fd = openat(process, "mountinfo", O_RDONLY | O_CLOEXEC);
-    FILE *mounts = fd < 0 ? NULL : fdopen(fd, "r");
+    json_auto_t *mounts = mounts_read(TEXTF("/proc/self/fd/%d/mountinfo", process));
+    const char *pattern = TEXTF("*/%s/etc-hosts", uid);
 
-    snprintf(source, sizeof source, "/%s/etc-hosts /etc/hosts ", uid);
-    while (mounts && !found && getline(&line, &room, mounts) > 0)
-        found = strstr(line, source) != NULL;
-    if (mounts)
-        fclose(mounts);
-    return found;
+    json_each (mount, mounts)
+        if (jpath_is(mount, "point", "/etc/hosts") && fnmatch(pattern, jpath_text(mount, "root"), 0) == 0)
+            return true;
+    return false;
 }
 
 bool inside_open(const struct exec_ctx *ctx, const char *uid, struct inside *in)

@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/jpath.h"
+#include "peer/base/mounts.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/formats/parse_boot.h"
@@ -168,13 +170,12 @@ static void probe_overlay(struct check_run *s, const char *root, struct probe_re
  */
 static bool is_root_private(const struct exec_ctx *ctx)
 {
-    cleanup_free char *table = files_text(ctx, "/proc/1/mountinfo");
-    char path[3];
+    json_auto_t *mounts = mounts_read(exec_at(ctx, "/proc/1/mountinfo"));
     bool is_private = false;
 
-    for (struct text_lines l = {.rest = table}; text_next_line(&l);)
-        if (sscanf(l.line, "%*s %*s %*s %*s %2s", path) == 1 && strcmp(path, "/") == 0)
-            is_private = !strstr(l.line, " shared:");
+    json_each (mount, mounts)
+        if (jpath_is(mount, "point", "/"))
+            is_private = !jpath_flag(mount, "is_shared");
     return is_private;
 }
 

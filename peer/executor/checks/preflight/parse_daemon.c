@@ -1,5 +1,6 @@
 #include "peer/executor/checks/preflight/parse_daemon.h"
 
+#include "peer/base/decode.h"
 #include "peer/base/jpath.h"
 #include "protocol/base/mem.h"
 #include <jansson.h>
@@ -88,11 +89,8 @@ static json_t *read_json(const char *text, size_t n, struct err *err)
     json_error_t fault;
     json_t *root;
 
-    if (n >= 3 &&
-        memcmp(text, "\xef\xbb\xbf", 3) == 0) { /* a byte order mark, which Docker passes over too */
-        text += 3;
-        n -= 3;
-    }
+    n -= decode_mark_length(text); /* Docker skips it too */
+    text += decode_mark_length(text);
     if (strspn(text, " \t\r\n") == n)
         return json_object();
     root = json_loadb(text, n, JSON_REJECT_DUPLICATES, &fault);

@@ -5,16 +5,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/decode.h"
 #include "peer/base/file.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/cluster/manifests/manifests.h"
 #include "peer/executor/kube/api/api.h"
-#include "protocol/base/typed.h"
-#include "protocol/base/utf8.h"
 
 #define FILE_MAX  ((size_t)64 << 20)
 #define DEPTH_MAX 16
-#define BOM       "\xef\xbb\xbf"
 #define KUSTOMIZE_FIELDS                                                                                     \
     "@(apiVersion|kind|?(build)metadata|openapi|name@(Prefix|Suffix|space)|?(common)labels|"                 \
     "commonAnnotations|patches?(StrategicMerge|Json6902)|image@(s|Tags)|replacements|replicas|vars|"         \
@@ -83,23 +81,21 @@ static int add_object(const char *where, json_t *object, const char *text, json_
     return json_array_append_new(objects, entry) ? err_set(err, KPEER_EINVAL, "%s: not UTF-8", where) : 0;
 }
 
-/* Like kubectl, reads UTF-16, and replaces bytes that are not UTF-8. */
-static int read_text(const char *path, char **text, size_t *size, struct err *err)
+/* `name` stands for the file in errors. The caller frees *text, also after an error. */
+static int read_text(const char *path, const char *name, char **text, size_t *size, struct err *err)
 {
-    uint32_t unused = 0;
-    size_t at = 0;
+    cleanup_free char *bytes = NULL;
+    size_t n = 0;
 
-    if (file_read(path, FILE_MAX, text, size, err))
+    if (file_read(path, FILE_MAX, &bytes, &n, err))
         return err->code == KPEER_ELIMIT ? (err->code = KPEER_EINVAL) : err->code;
-    for (size_t n = 1; n && (*text)[at]; at += n)
-        n = (*text)[at] & 0x80 ? utf8_get((const uint8_t *)*text + at, *size - at, &unused) : 1; /* NOLINT */
-    if (at == *size)
-        return 0;
-    cleanup_free char *raw = *text;
-    *text = malloc(FILE_MAX + 1);
-    long length = *text ? typed_decode(raw, *size, *text, FILE_MAX + 1) : -1;
-    *size = (size_t)length;
-    return length < 0 ? err_set(err, KPEER_EINVAL, "%s is too large: save it as UTF-8", path) : 0;
+    *text = malloc(DECODE_ROOM(n));
+    if (!*text)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    if (decode_text(name, bytes, n, *text, err))
+        return err->code;
+    *size = strlen(*text);
+    return 0;
 }
 
 /* The length of the JSON object at `text`, if it is within the limits, which jansson lacks. Otherwise 0: the
@@ -146,7 +142,7 @@ static int read_documents(const char *name, const char *bytes, size_t size, json
     int code = 0;
 
     for (size_t at = 0, n = 0; !code && at < size; line += count_lines(bytes + at, bytes + at + n), at += n) {
-        at += text_after(bytes + at, BOM) ? strlen(BOM) : 0;
+        at += decode_mark_length(bytes + at); /* of files that were concatenated */
         const char *start = bytes + at, *first = start + strspn(start, TEXT_BLANKS);
 
         if (end <= start)
@@ -174,7 +170,7 @@ static int read_file(const char *path, const char *name, json_t *objects, struct
     cleanup_free char *bytes = NULL;
     size_t size = 0;
 
-    if (read_text(path, &bytes, &size, err) || read_documents(name, bytes, size, NULL, err))
+    if (read_text(path, name, &bytes, &size, err) || read_documents(name, bytes, size, NULL, err))
         return err->code;
     return objects ? read_documents(name, bytes, size, objects, err) : 0;
 }
@@ -268,7 +264,7 @@ static int read_kustomization(const struct reading *r, const char *directory, co
     bool is_patched = false;
     size_t n = 0;
 
-    if (read_text(file, &text, &n, err) || yamljson_load_manifest(file, 0, text, n, &documents, err))
+    if (read_text(file, file, &text, &n, err) || yamljson_load_manifest(file, 0, text, n, &documents, err))
         return err->code;
     const struct kustomization k = {directory, file, text, depth, parts};
     json_t *fields = json_array_get(documents, 0);

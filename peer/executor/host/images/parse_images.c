@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/decode.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/formats/parse_toml.h"
 #include "peer/executor/base/formats/yamljson.h"
@@ -443,10 +444,16 @@ static int read_digests(const char *at, const char *end, struct image_rows *rows
 
 int parse_images_digests(const char *bytes, size_t n, struct image_rows *rows, struct err *err)
 {
-    cleanup_free char *text = malloc(TYPED_ROOM(n));
-    long length = text ? typed_decode(bytes, n, text, TYPED_ROOM(n)) : -1;
-    return length < 0 ? err_set(err, KPEER_ENOMEM, "out of memory")
-                      : read_digests(text, text + length, rows, err);
+    cleanup_free char *text = malloc(DECODE_ROOM(n));
+
+    if (!text)
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    int code = decode_text("line", bytes, n, text, err);
+    if (code)
+        return code;
+    for (char *at = strchr(text, '\r'); at; at = strchr(at, '\r'))
+        *at = at[1] == '\n' ? ' ' : '\n';
+    return read_digests(text, text + strlen(text), rows, err);
 }
 
 /* Behind `WORDS "…": ` where the text has it; else the text. */

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/decode.h"
 #include "peer/base/text.h"
 
 #define KEY             "excludepkgs"
 #define SEPARATORS      ", \t"
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 /* One line that is neither empty nor a comment. The numbers are offsets in the text. */
 struct entry {
@@ -20,8 +20,8 @@ struct entry {
 
 static bool read_line(const char *conf, struct entry *e)
 {
-    if (e->next == 0 && text_after(conf, BYTE_ORDER_MARK))
-        e->next = strlen(BYTE_ORDER_MARK);
+    if (e->next == 0)
+        e->next = decode_mark_length(conf);
     while (conf[e->next]) {
         const char *line = conf + e->next;
         size_t length = strcspn(line, "\n");

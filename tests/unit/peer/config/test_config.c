@@ -214,8 +214,8 @@ static const struct {
     {"role: 'worker\n", "f:", "not YAML"},
     {"role:\tworker\n\tname: x\n", "f:", "not YAML"},
     {"flannel:\n\tbackend: vxlan\n", "f:2", "a tab"},
-    {"role: \"\xff\"\n", "f:1:7", "not UTF-8"},
-    {"role: \xb9\xa4\n", "f:1:7", "save the file as UTF-8"},
+    {"role: \"\xff\"\n", "f:1:", "not UTF-8"},
+    {"role: worker\n# \xb9\xa4\n", "f:2:", "save the file as UTF-8"},
     /* A line without its colon, where it stands and not where YAML stumbles. */
     {"expect: 3\nkubernetes\uff1a1.31\nport: 7000\n", "f:2:1", "with a colon and a space"},
     {"flannel: {backend\uff1ahost-gw}\n", "f:1:11", "(U+FF1A)"},
@@ -269,10 +269,9 @@ static void test_typed(void **state)
              "expect: 3\r\nname: a-b\r\nfix: false\r\nrole: worker\r\n"),
         TEXT("expect: 3\rname: a-b\rfix: false\rrole: worker\r"),
         TEXT("expect: \"3\"\nname: \u201ca-b\u201d\nfix: No\nrole: Worker\n"),
-        TEXT("expect:\u00a03\u00a0# \xb9\xa4\xd7\xf7\nname: a\u2013b\nfix: off\nrole: WORKER\n"),
-        TEXT(
-            "\u200bexpect: 3 # \xc2\x85 expect: 4\n\uff4e\uff41\uff4d\uff45: a-b\n\u201cfix\u201d: no\nrole: "
-            "worker\n"),
+        TEXT("expect:\u00a03\u00a0# \u5de5\u4f5c\nname: a\u2013b\nfix: off\nrole: WORKER\n"),
+        TEXT("\u200bexpect: 3\n\uff4e\uff41\uff4d\uff45: a-b\n\u201cfix\u201d: no\nrole: "
+             "worker\n"),
         TEXT("expect: \uff13\nname: a\uff0db\u200b\nfix: \"false\"\n\u3000\nrole: ' worker '\n"),
         TEXT("\xff\xfe"
              "e\0x\0p\0e\0c\0t\0:\0 \0"

@@ -156,7 +156,8 @@ static void test_keys_as_people_give_them(void **state)
     feed_wide("\xff\xfe", all);
     asks_for_the_key();
     feed_wide("", all);
-    asks_for_the_key();
+    assert_int_equal(keysource_ask(&two, &err), KPEER_EINVAL);
+    assert_non_null(strstr(err.text, "save the file as UTF-8"));
 }
 
 /* Writes to a terminal as soon as what is typed there is not shown. */
@@ -205,6 +206,9 @@ static void test_words_stay_as_they_are(void **state)
     feed_wide("\xff\xfe", "some words\r\nand more\n");
     assert_int_equal(keysource_line("", line, NULL), 0);
     assert_string_equal(line, "some words");
+    feed_bytes("\xff\xfe\x0a\x4e\x77\x6d\r\0\n\0", 10); /* the first character has the byte of a line end */
+    assert_int_equal(keysource_line("", line, NULL), 0);
+    assert_string_equal(line, "\u4e0a\u6d77");
 }
 
 static void test_a_line_of_standard_input(void **state)

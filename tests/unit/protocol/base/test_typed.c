@@ -11,54 +11,6 @@
 #include "protocol/base/typed.h"
 #include "protocol/base/utf8.h"
 
-#define TEXT(text) text, sizeof(text) - 1
-
-static void test_files_as_editors_save_them(void **state)
-{
-    static const struct {
-        const char *bytes;
-        size_t n;
-        const char *text;
-    } all[] = {
-        {TEXT("a\nb\n"), "a\nb\n"},
-        {TEXT("a\r\nb\rc"), "a\nb\nc"},
-        {TEXT("\xef\xbb\xbf"
-              "a\u00e9"),
-         "a\u00e9"},
-        {TEXT("\xff\xfe"
-              "a\0\xe9\0\r\0\n\0"),
-         "a\u00e9\n"},
-        {TEXT("\xfe\xff\0a\0\xe9\0\n"), "a\u00e9\n"},
-        {TEXT("a\0b\0"), "ab"}, /* UTF-16 without a mark */
-        {TEXT("\0a\0b"), "ab"},
-        {TEXT("\xff\xfe\x3d\xd8\x00\xde"), "\U0001f600"}, /* two halves */
-        {TEXT("\xff\xfe\x3d\xd8"), TYPED_NOT_UTF8},
-        {TEXT("\xff\xfe"
-              "a\0b"),
-         "a" TYPED_NOT_UTF8},
-        {TEXT("a # \xb9\xa4\n"), "a # " TYPED_NOT_UTF8 TYPED_NOT_UTF8 "\n"}, /* GBK */
-        {TEXT("caf\xe9"), "caf" TYPED_NOT_UTF8},                             /* Latin-1 */
-        {TEXT("a\u2028b"), "a\nb"},
-        {TEXT("# \xc2\x85 b"), "# " TYPED_NOT_UTF8 " b"},
-        {TEXT(""), ""},
-    };
-    for (size_t i = 0; i < COUNT_OF(all); i++) {
-        char out[64];
-        long n = typed_decode(all[i].bytes, all[i].n, out, TYPED_ROOM(all[i].n));
-        if (n != (long)strlen(all[i].text) || strcmp(out, all[i].text) != 0)
-            fail_msg("case %zu: %ld \"%s\"", i, n, out);
-    }
-}
-
-static void test_no_room(void **state)
-{
-    char out[4];
-    assert_int_equal(typed_decode("abc", 3, out, sizeof out), 3);
-    assert_int_equal(typed_decode("abcd", 4, out, sizeof out), -1);
-    assert_int_equal(typed_decode("\xff\xff", 2, out, sizeof out), -1);
-    assert_int_equal(typed_decode("", 0, out, 0), -1);
-}
-
 static void test_values(void **state)
 {
     static const char *const all[][2] = {
@@ -125,8 +77,6 @@ static void test_characters(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_files_as_editors_save_them),
-        cmocka_unit_test(test_no_room),
         cmocka_unit_test(test_values),
         cmocka_unit_test(test_paths),
         cmocka_unit_test(test_characters),

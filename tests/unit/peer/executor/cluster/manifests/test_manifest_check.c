@@ -85,7 +85,7 @@ static void test_what_kubectl_reads(void **state)
     accept_text(JSON("a") "\n---\n" MAP "---#c\n" MAP, "read 3 objects");
     accept_text("apiVersion: v1\nkind: ConfigMapList\nitems:\n- metadata: {name: a}\n", "read 1 object ");
     accept_text("nullable: 1\n" MAP "metadata: {name: b}\n", "read 1 object ");
-    accept_text("# caf\xe9\n" MAP, "read 1 object ");
+    accept_text("# caf\u00e9\n" MAP, "read 1 object ");
     accept_text("<<: {kind: ConfigMap}\n<<: {apiVersion: v1}\nmetadata: {name: a}\nx: {'<<': a}",
                 "read 1 object ");
     accept_text(SECRET "data: {a: \"aGk=\\n\", b: '', c: null}", "read 1 object ");

@@ -87,6 +87,7 @@ static void test_mistakes_name_file_and_line(void **state)
         {"/site/a.yaml", "\n---\nname: {{ .Values.name }}\n", "/site/a.yaml:3: a key must be text"},
         {"/site/a.yaml", OBJECT("K", "a") OBJECT("K", "b"), "/site/a.yaml:6: a line with --- is missing"},
         {"/site/a.yaml", OBJECT("K", "2048"), "it has no string metadata.name"},
+        {"/site/a.yaml", OBJECT("K", "a") "data: {a: caf\xe9}\n", "/site/a.yaml:4: this is not UTF-8"},
         {"/site/a.yaml", "", "/site has no Kubernetes objects"},
         {"/site/kustomization.yaml", "resources: [b.yaml]", "/site/b.yaml"},
         {"/site/kustomization.yaml", "resources: [.]", "include each other"},

@@ -383,7 +383,7 @@ static void test_digests(void **state)
     } typed[] = {
 #define TEXT(t) {t, sizeof(t) - 1}
         TEXT("\xef\xbb\xbfpause:3.2 " A "\r\n"),
-        TEXT("pause:3.2\u00a0" A "\r# \xb9\xa4\r"),
+        TEXT("# \u5de5\rpause:3.2\u00a0" A "\r"),
         TEXT("pause:3.2@" A),
         TEXT(A "  pause:3.2"),
         TEXT("\"pause:3.2\",\"" A "\"\r\n"),
