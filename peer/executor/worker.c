@@ -68,6 +68,18 @@ static step_function *const functions[STEP_KIND_COUNT] = {
 #undef STEP
 };
 
+/* The step's own function, unless this host recovers a lost cluster or is an adopted master. */
+static step_function *choose_function(struct exec_ctx *ctx, enum step_kind kind)
+{
+    if (kind == STEP_CA && recovery_is_pending(ctx))
+        return recovery_ca;
+    if (kind == STEP_INIT && recovery_is_pending(ctx))
+        return recovery_init;
+    if (kind == STEP_PROVE && adoption_owns_objects(ctx))
+        return adoption_prove;
+    return functions[kind];
+}
+
 /* A command that starts an executor of its own may give it the admin kubeconfig. */
 static int call_function(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                          struct err *err)
@@ -79,7 +91,7 @@ static int call_function(struct exec_ctx *ctx, const struct step *step, struct s
     time_t began = time(NULL);
     ctx->kubeconfig = text ? admin.path : NULL;
     if (code == 0)
-        code = functions[step->kind](ctx, step, result, err);
+        code = choose_function(ctx, step->kind)(ctx, step, result, err);
     ctx->kubeconfig = NULL;
     if (code == 0 && step_has(step->kind, STEP_DISRUPTIVE) && step->kind != STEP_REPAIR_TASK)
         drift_save_since(ctx, began);
@@ -359,7 +371,7 @@ static int await_turn(struct exec_ctx *ctx, struct err *err)
     if (code == 0)
         restore_take_back_unfinished(ctx);
     if (code == 0 && (ctx->kind == STEP_JOIN || ctx->kind == STEP_UNDO))
-        adopt_forget(ctx); /* this host founds no cluster, or is done with it */
+        recovery_forget(ctx); /* this host founds no cluster, or is done with it */
     return code ? code : journal_refresh(ctx->journal, err);
 }
 

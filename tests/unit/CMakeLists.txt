@@ -175,7 +175,7 @@ target_link_options(test_control PRIVATE -Wl,--wrap=bind)
 target_link_options(test_node_network PRIVATE -Wl,--wrap=further_state)
 
 # Packages that are there, and a Node that is ready.
-foreach(function other_kubeadm other_install health_prove kubelet_watch_look api_check_ready exec_pause exec_sync)
+foreach(function other_kubeadm other_install prove_node kubelet_watch_look api_check_ready exec_pause exec_sync)
   target_link_options(test_upgrade_host PRIVATE -Wl,--wrap=${function})
 endforeach()
 

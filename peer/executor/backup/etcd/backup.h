@@ -29,14 +29,18 @@ step_function backup_step_restore;
 
 /* Opens a backup for this host to found its cluster anew. Answers backup, and "VERSION POD-NETWORK
  * SERVICE-NETWORK" in blob. */
-step_function adopt_step_open;
+step_function recovery_open;
 
-/* kube_ca and kube_init, with what lies in such a backup where one was opened. */
-step_function adopt_step_ca;
-step_function adopt_step_init;
+/* Whether such a backup is open, and this is no dry run. */
+bool recovery_is_pending(struct exec_ctx *ctx);
+
+/* These replace kube_ca and kube_init while a recovery is pending. They use the backup's CAs and etcd data.
+ */
+step_function recovery_ca;
+step_function recovery_init;
 
 /* Removes what was opened. */
-void adopt_forget(struct exec_ctx *ctx);
+void recovery_forget(struct exec_ctx *ctx);
 
 /* Takes back what a power cut left of a restore. For whoever has the turn to change this host. */
 void restore_take_back_unfinished(struct exec_ctx *ctx);

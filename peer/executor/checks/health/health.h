@@ -22,7 +22,7 @@ step_function health_look;
 
 /* Waits until the same probes pass for a Node that is this host's; answers pod_address and network.
  * KPEER_ETIMEOUT says what is missing. */
-step_function health_prove;
+step_function prove_node;
 
 /* Waits until a pod on another host responds to this one. */
 step_function health_reach;

@@ -283,7 +283,7 @@ static int begin_proof(struct proof *p, struct err *err)
     return check_name(p, err);
 }
 
-int health_prove(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+int prove_node(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     if (ctx->dry_run)
         return rehearse_proof(ctx, step, result);

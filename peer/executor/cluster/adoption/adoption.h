@@ -30,7 +30,10 @@ json_t *adoption_find_missing_tools(const struct exec_ctx *ctx);
 /* A package that cannot be installed is only a warning, since the Node works without it. */
 step_function adoption_install_tools;
 
-/* health_prove. An adopted master first creates kpeer's objects, if the cluster lacks them. */
+/* Whether this host creates kpeer's objects: it is an adopted master, and this is no dry run. */
+bool adoption_owns_objects(const struct exec_ctx *ctx);
+
+/* Replaces prove_node on such a host: it first creates the objects, if the cluster lacks them. */
 step_function adoption_prove;
 
 /* With the master's `role`, this is the last member, and the objects are removed too. With `force`, a failure

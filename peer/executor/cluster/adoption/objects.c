@@ -53,12 +53,16 @@ static int create_objects(struct exec_ctx *ctx, struct err *err)
     return code ? err_wrap(err, "cannot create kpeer's probe pods") : 0;
 }
 
+bool adoption_owns_objects(const struct exec_ctx *ctx)
+{
+    return ctx->cfg->is_adopted && !ctx->dry_run && files_exists(ctx, COMPONENT_MANIFEST("kube-apiserver"));
+}
+
 int adoption_prove(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
-    bool is_master = files_exists(ctx, COMPONENT_MANIFEST("kube-apiserver"));
-    int code = ctx->cfg->is_adopted && is_master && !ctx->dry_run ? create_objects(ctx, err) : 0;
+    int code = create_objects(ctx, err);
 
-    return code ? code : health_prove(ctx, step, result, err);
+    return code ? code : prove_node(ctx, step, result, err);
 }
 
 /* ---- removing them ---- */

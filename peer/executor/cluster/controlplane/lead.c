@@ -26,8 +26,8 @@ static int check_lead(const struct step *step, struct committed *c, char address
     return rc ? rc : lead_address(&l, c, l.succession ? &s : NULL, address, err);
 }
 
-int backup_step_lead_to_master(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                               struct err *err)
+int lead_host_to_master(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                        struct err *err)
 {
     cleanup_free struct committed *c = malloc(sizeof *c);
     char address[STEP_ADDRESS_BYTES];

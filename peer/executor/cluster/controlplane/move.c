@@ -243,8 +243,7 @@ static int move_plane(struct exec_ctx *ctx, const struct step *step, start_funct
     return rc;
 }
 
-int backup_step_move(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                     struct err *err)
+int move_master(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     int rc = move_plane(ctx, step, start_only_plane, err);
     return rc ? rc : kube_move(ctx, step, result, err); /* its Node */

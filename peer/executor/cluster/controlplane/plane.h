@@ -17,19 +17,19 @@
 
 /* Makes this worker one more control plane of its cluster, beside those in step->blob. What fails is taken
  * back. */
-step_function backup_step_promote;
+step_function promote_node;
 
 /* Takes that away again; the Node goes on. KPEER_EREFUSED: step->blob names this host. */
-step_function backup_step_demote;
+step_function demote_node;
 
 /* On a control plane: whoever is not in step->blob leaves etcd. */
-step_function backup_step_tidy;
+step_function tidy_etcd_members;
 
 /* Before the master in step->blob is replaced. KPEER_ESTATE: its etcd member is healthy. */
 step_function check_etcd_down;
 
 /* The only control plane of the cluster, and its Node, at the address that this host has by now. */
-step_function backup_step_move;
+step_function move_master;
 
 /* One of several masters has a new address. The first step restarts its control plane there. The second one
  * reconnects its etcd to the living masters in step->blob, waits for the API and moves the Node. */
@@ -37,7 +37,7 @@ step_function move_member;
 step_function rejoin_etcd;
 
 /* Leads this host to a master whose address is proven: step->blob, protocol/formation/masters.h. */
-step_function backup_step_lead_to_master;
+step_function lead_host_to_master;
 
 /* `kpeer config apply`: the command's own step, and a host's part. */
 step_function configure_stage;

@@ -163,8 +163,7 @@ static void take_back(struct promotion *p)
              rc ? why.text : "removing the incomplete control plane from this host");
 }
 
-int backup_step_promote(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                        struct err *err)
+int promote_node(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     struct promotion p = {.ctx = ctx, .step = step};
     (void)result;
@@ -205,8 +204,7 @@ static bool is_given_up(struct exec_ctx *ctx, const struct planes *planes, const
            etcd_control(ctx, planes, NULL, words, &found, &(struct err){0}) == 0 && strstr(found, words[2]);
 }
 
-int backup_step_demote(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                       struct err *err)
+int demote_node(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     struct planes planes;
     (void)result;
@@ -242,8 +240,8 @@ static int unmark_others(struct exec_ctx *ctx, const struct planes *planes, stru
 }
 
 /* A learner may be one that joins just now: whoever calls this sees to it that none does. */
-int backup_step_tidy(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                     struct err *err)
+int tidy_etcd_members(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                      struct err *err)
 {
     struct etcd_member m[ETCD_MEMBERS_MAX];
     struct planes planes;

@@ -187,7 +187,7 @@ static int prove_kubelet(struct exec_ctx *ctx, const struct step *step, struct e
             rc = exec_pause(ctx, LOOK_MS, err);
     }
     if (rc == 0)
-        rc = health_prove(ctx, step, &(struct step_result){.kind = STEP_PROVE}, err);
+        rc = prove_node(ctx, step, &(struct step_result){.kind = STEP_PROVE}, err);
     else if (rc == KPEER_ETIMEOUT) {
         patience_begin(ctx, RESTART_MS);
         last_words_kubelet(ctx, began, words);

@@ -462,7 +462,7 @@ static void test_rehearsal(void **state)
     assert_true(is_token(result.credentials.token));
     assert_int_equal(kube_token_revoke(&ctx, &step, &result, &err), 0);
     struct step_result proof = {0};
-    assert_int_equal(health_prove(&ctx, &step, &proof, &err), 0);
+    assert_int_equal(prove_node(&ctx, &step, &proof, &err), 0);
     assert_string_equal(proof.health.pod_address, "192.168.56.11");
     assert_int_equal(health_reach(&ctx, &step, &result, &err), 0);
     assert_int_equal(drain_for_removal(&ctx, &step, &result, &err), 0);

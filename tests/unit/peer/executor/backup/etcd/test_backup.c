@@ -588,7 +588,7 @@ static void test_a_cluster_is_founded_from_a_backup(void **state)
     char text[4096], path[100];
     take();
     step_result_fini(&result);
-    assert_int_equal(adopt_step_open(&ctx, &step, &result, &err), KPEER_ESTATE); /* on the master itself */
+    assert_int_equal(recovery_open(&ctx, &step, &result, &err), KPEER_ESTATE); /* on the master itself */
     for (size_t i = 0; parts_pki[i]; i++) {
         snprintf(path, sizeof path, "/etc/kubernetes/pki/%s", parts_pki[i]);
         unlink(in_root(path));
@@ -597,18 +597,20 @@ static void test_a_cluster_is_founded_from_a_backup(void **state)
     step.record = NULL;
     step.record_bytes = 0;
     step.backup_key[0] ^= 1;
-    assert_int_equal(adopt_step_open(&ctx, &step, &result, &err), KPEER_EAUTH);
+    assert_int_equal(recovery_open(&ctx, &step, &result, &err), KPEER_EAUTH);
     assert_int_equal(access(in_root("/state/executor/adopted"), F_OK), -1);
     step.backup_key[0] ^= 1;
-    if (adopt_step_open(&ctx, &step, &result, &err))
+    if (recovery_open(&ctx, &step, &result, &err))
         fail_msg("%s", err.text);
     assert_int_equal(result.blob_bytes, strlen("1.20.2 10.244.0.0/16 10.96.0.0/12 10.0.0.1:6443"));
     assert_memory_equal(result.blob, "1.20.2 10.244.0.0/16 10.96.0.0/12 10.0.0.1:6443", result.blob_bytes);
-    assert_int_equal(adopt_step_ca(&ctx, &step, &result, &err), 0);
+    assert_true(recovery_is_pending(&ctx));
+    assert_int_equal(recovery_ca(&ctx, &step, &result, &err), 0);
     assert_int_equal(get("/etc/kubernetes/pki/ca.key", text, sizeof text), ca.key_bytes);
     assert_memory_equal(text, ca.key, ca.key_bytes);
     assert_int_equal(access(in_root("/etc/kubernetes/pki/sa.key"), F_OK), 0);
-    adopt_forget(&ctx);
+    recovery_forget(&ctx);
+    assert_false(recovery_is_pending(&ctx));
     assert_int_equal(access(in_root("/state/executor/adopted"), F_OK), -1);
 }
 

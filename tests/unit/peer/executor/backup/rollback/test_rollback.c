@@ -41,7 +41,7 @@ static void test_a_dry_run_adopts_nothing(void **state)
     take();
     assert_int_equal(remove(in_root("/etc/kubernetes/admin.conf")), 0);
     cfg.staging = &checking;
-    assert_int_equal(adopt_step_open(&ctx, &step, &result, &err), 0);
+    assert_int_equal(recovery_open(&ctx, &step, &result, &err), 0);
     assert_false(files_exists(&ctx, "/state/executor/adopted"));
 }
 

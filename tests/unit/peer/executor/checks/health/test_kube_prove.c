@@ -211,7 +211,7 @@ static int prove(uint64_t limit_ms)
 {
     memset(&err, 0, sizeof err);
     ctx.deadline_ms = clock_ms() + limit_ms;
-    return health_prove(&ctx, &step, &result, &err);
+    return prove_node(&ctx, &step, &result, &err);
 }
 
 /* Longer where this machine has much to do. */

@@ -104,7 +104,7 @@ static void test_a_worker_becomes_one_more(void **state)
     worker();
     /* Of a container that started as its file was taken away. */
     assert_int_equal(mkdir(in_root("/etc/kubernetes/scheduler.conf"), 0755), 0);
-    if (backup_step_promote(&ctx, &step, &result, &err))
+    if (promote_node(&ctx, &step, &result, &err))
         fail_msg("%s", err.text);
     get("/calls", calls, sizeof calls);
     const char *add = at("member add node2 --learner --peer-urls=https://192.168.56.12:2380");
@@ -138,7 +138,7 @@ static void test_a_new_master_gets_the_mounted_files(void **state)
     worker();
     assert_int_equal(unlink(in_root("/etc/kubernetes/manifests/kube-apiserver.yaml")), 0);
     assert_int_equal(unlink(in_root("/etc/enc.yaml")), 0);
-    if (backup_step_promote(&ctx, &step, &result, &err))
+    if (promote_node(&ctx, &step, &result, &err))
         fail_msg("%s", err.text);
     get("/etc/enc.yaml", text, sizeof text);
     assert_string_equal(text, "the key");
@@ -151,7 +151,7 @@ static void test_newer_kubeadm_is_told_of_patches_in_its_document(void **state)
     for (size_t i = 0; i < COUNT_OF(versions); i++) {
         worker();
         put("/version", versions[i], strlen(versions[i]), 0644);
-        if (backup_step_promote(&ctx, &step, &result, &err))
+        if (promote_node(&ctx, &step, &result, &err))
             fail_msg("%s: %s", versions[i], err.text);
         get("/calls", calls, sizeof calls);
         assert_null(strstr(calls, "patches"));
@@ -185,7 +185,7 @@ static void test_a_learner_that_nobody_starts_is_in_nobodys_way(void **state)
                                      "cccc, started, node2, https://192.168.56.12:2380, , false\n";
     worker();
     put("/members", left, strlen(left), 0644);
-    assert_int_equal(backup_step_promote(&ctx, &step, &result, &err), 0);
+    assert_int_equal(promote_node(&ctx, &step, &result, &err), 0);
     get("/calls", calls, sizeof calls);
     assert_true(at("member remove bbbb") < at("member add node2"));
     assert_true(at("member remove cccc") < at("member add node2")); /* itself, as it was before */
@@ -195,7 +195,7 @@ static void test_what_fails_leaves_a_worker_and_etcd_as_it_was(void **state)
 {
     worker();
     put("/broken", "", 0, 0644);
-    assert_int_not_equal(backup_step_promote(&ctx, &step, &result, &err), 0);
+    assert_int_not_equal(promote_node(&ctx, &step, &result, &err), 0);
     assert_string_equal(members(), FIRST);
     assert_int_equal(access(in_root("/etc/kubernetes/pki/ca.key"), F_OK), -1);
     assert_int_equal(access(in_root("/etc/kubernetes/pki/ca.crt"), F_OK), 0);
@@ -205,7 +205,7 @@ static void test_a_control_plane_is_left_alone(void **state)
 {
     worker();
     put("/etc/kubernetes/admin.conf", "x", 1, 0600);
-    assert_int_equal(backup_step_promote(&ctx, &step, &result, &err), KPEER_ESTATE);
+    assert_int_equal(promote_node(&ctx, &step, &result, &err), KPEER_ESTATE);
     assert_string_equal(members(), FIRST);
 }
 
@@ -219,12 +219,12 @@ static void test_a_master_becomes_a_worker(void **state)
     put("/members", two, strlen(two), 0644);
     put("/etc/kubernetes/manifests/etcd.yaml", "x", 1, 0600);
     name_planes(2);
-    assert_int_equal(backup_step_demote(&ctx, &step, &result, &err), KPEER_EREFUSED);
+    assert_int_equal(demote_node(&ctx, &step, &result, &err), KPEER_EREFUSED);
     assert_int_equal(access(in_root("/etc/kubernetes/admin.conf"), F_OK), 0);
     put("/etc/kubernetes/admin.conf", shared, strlen(shared), 0600);
     put("/etc/kubernetes/kubelet.conf", own, strlen(own), 0600);
     name_planes(1);
-    assert_int_equal(backup_step_demote(&ctx, &step, &result, &err), 0);
+    assert_int_equal(demote_node(&ctx, &step, &result, &err), 0);
     get("/etc/kubernetes/kubelet.conf", text, sizeof text); /* an upgrade had led it to its own API server */
     assert_non_null(strstr(text, "https://192.168.56.11:6443"));
     get("/calls", calls, sizeof calls);
@@ -233,7 +233,7 @@ static void test_a_master_becomes_a_worker(void **state)
     assert_int_equal(access(in_root("/etc/kubernetes/manifests/etcd.yaml"), F_OK), -1);
     assert_int_equal(access(in_root("/etc/kubernetes/admin.conf"), F_OK), -1);
     assert_int_equal(access(in_root("/etc/kubernetes/pki/ca.crt"), F_OK), 0);
-    assert_int_equal(backup_step_demote(&ctx, &step, &result, &err), 0); /* again is success */
+    assert_int_equal(demote_node(&ctx, &step, &result, &err), 0); /* again is success */
 }
 
 /* The folder in which etcd's data is kept; NULL: none is. */
@@ -271,14 +271,14 @@ static void test_data_that_etcd_counts_on_stays(void **state)
             unlink(in_root(breaks[i])); /* nobody can list them */
         else
             put(breaks[i], "", 0, 0644); /* they cannot be changed */
-        assert_int_not_equal(backup_step_demote(&ctx, &step, &result, &err), 0);
+        assert_int_not_equal(demote_node(&ctx, &step, &result, &err), 0);
         assert_non_null(strstr(err.text, "this host is still an etcd member"));
         assert_int_equal(access(in_root("/var/lib/etcd/member/data"), F_OK), 0);
         assert_int_equal(access(in_root("/etc/kubernetes/pki/ca.key"), F_OK), 0);
         assert_null(kept());
     }
     unlink(in_root("/sticky"));
-    assert_int_equal(backup_step_demote(&ctx, &step, &result, &err), 0);
+    assert_int_equal(demote_node(&ctx, &step, &result, &err), 0);
     assert_string_equal(members(), FIRST);
     assert_non_null(kept());
     snprintf(path, sizeof path, "%s/member/data", kept() + strlen(root));
@@ -294,7 +294,7 @@ static void test_the_data_of_a_master_that_was_given_up_does_not_expire(void **s
     put_data();
     put_file("/kpeer/given-up/node2", "", 0600);
     put_file("/etc/kubernetes/manifests/.etcd.kpeer-parked", "x", 0600);
-    assert_int_equal(backup_step_demote(&ctx, &step, &result, &err), 0);
+    assert_int_equal(demote_node(&ctx, &step, &result, &err), 0);
     assert_null(kept());
     assert_int_equal(glob(in_root("/var/lib/etcd/given-up-*/data"), 0, NULL, &found), 0);
     globfree(&found);
@@ -307,7 +307,7 @@ static void test_a_promotion_that_fails_late_leaves_the_other_its_majority(void 
     worker();
     put("/broken", "", 0, 0644);
     put("/sticky", "", 0, 0644);
-    assert_int_not_equal(backup_step_promote(&ctx, &step, &result, &err), 0);
+    assert_int_not_equal(promote_node(&ctx, &step, &result, &err), 0);
     assert_int_equal(access(in_root("/var/lib/etcd/member"), F_OK), 0);
     assert_int_equal(access(in_root("/etc/kubernetes/manifests/etcd.yaml"), F_OK), 0);
 }
@@ -351,7 +351,7 @@ static void test_who_is_no_master_leaves_etcd(void **state)
     put("/members", many, strlen(many), 0644);
     put("/faster", "", 0, 0644); /* they have left by themselves meanwhile */
     name_planes(2);
-    assert_int_equal(backup_step_tidy(&ctx, &step, &result, &err), 0);
+    assert_int_equal(tidy_etcd_members(&ctx, &step, &result, &err), 0);
     assert_string_equal(members(), FIRST "cccc, started, node2, https://192.168.56.12:2380, , false\n");
     get("/calls", calls, sizeof calls);
     at("PATCH /api/v1/nodes/node4 {\"metadata\":{\"resourceVersion\":\"7\",\"labels\":{"
@@ -384,7 +384,7 @@ static void test_a_control_plane_moves_with_its_host(void **state)
     put("/etc/kubernetes/pki/apiserver.crt", "x", 1, 0644);
     put("/etc/kubernetes/controller-manager.conf", "old", 3, 0600);
     assert_int_equal(mkdir(in_root("/etc/kubernetes/scheduler.conf"), 0755), 0);
-    if (backup_step_move(&ctx, &step, &result, &err))
+    if (move_master(&ctx, &step, &result, &err))
         fail_msg("%s", err.text);
     get("/calls", calls, sizeof calls);
     const char *etcd = at("init phase etcd local"), *told = at("member update 8e9e05c52164694d");
@@ -419,7 +419,7 @@ static void test_a_control_plane_moves_after_a_power_cut(void **state)
     static const char flags[] = "KUBELET_KUBEADM_ARGS=\"--node-ip=192.168.56.11\"\n";
     readdress(flags, FIRST);
     put("/ended-etcd", "", 0, 0644);
-    if (backup_step_move(&ctx, &step, &result, &err))
+    if (move_master(&ctx, &step, &result, &err))
         fail_msg("%s", err.text);
     get("/calls", calls, sizeof calls);
     assert_true(at("init phase etcd local") < at("restart kubelet"));
@@ -442,7 +442,7 @@ static void test_a_move_that_is_cancelled_leaves_a_kubelet(void **state)
 {
     readdress("KUBELET_KUBEADM_ARGS=\"--node-ip=192.168.56.11\"\n", FIRST);
     spawn_cancel();
-    assert_int_not_equal(backup_step_move(&ctx, &step, &result, &err), 0);
+    assert_int_not_equal(move_master(&ctx, &step, &result, &err), 0);
     get("/calls", calls, sizeof calls);
     at("start kubelet");
 }
@@ -454,7 +454,7 @@ static void test_a_control_plane_moves_without_former_ones(void **state)
                       members[] = FIRST "aaaa, started, node2, https://192.168.56.12:2380, , false\n";
     readdress(flags, members);
     put("/no-quorum", "", 0, 0644);
-    if (backup_step_move(&ctx, &step, &result, &err))
+    if (move_master(&ctx, &step, &result, &err))
         fail_msg("%s", err.text);
     get("/calls", calls, sizeof calls);
     const char *alone = strstr(at("init phase etcd local") + 1, "init phase etcd local");
@@ -500,13 +500,13 @@ static void test_a_move_that_fails_keeps_the_old_certificates(void **state)
     put("/etc/kubernetes/pki/apiserver.crt", "served", 6, 0644);
     put("/refused", "certs", 5, 0644);
     for (int i = 0; i < 2; i++) {
-        assert_int_not_equal(backup_step_move(&ctx, &step, &result, &err), 0);
+        assert_int_not_equal(move_master(&ctx, &step, &result, &err), 0);
         get("/etc/kubernetes/pki/apiserver.crt", text, sizeof text);
         assert_string_equal(text, "served");
     }
     unlink(in_root("/refused"));
     put("/broken", "", 0, 0644);
-    assert_int_not_equal(backup_step_move(&ctx, &step, &result, &err), 0);
+    assert_int_not_equal(move_master(&ctx, &step, &result, &err), 0);
     get("/etc/kubernetes/pki/apiserver.crt.kpeer-old", text, sizeof text);
     assert_string_equal(text, "served");
 }
@@ -554,12 +554,12 @@ static void test_a_host_is_led_to_a_master_and_to_nobody_else(void **state)
     assert_int_equal(identity_new(&second, (const uint8_t[IDENTITY_SEED_BYTES]){8}, &err), 0);
     assert_int_equal(identity_new(&stranger, (const uint8_t[IDENTITY_SEED_BYTES]){9}, &err), 0);
     lead_to(second, stranger);
-    assert_int_equal(backup_step_lead_to_master(&ctx, &step, &result, &err), KPEER_EAUTH);
+    assert_int_equal(lead_host_to_master(&ctx, &step, &result, &err), KPEER_EAUTH);
     assert_int_equal(access(in_root("/kernel"), F_OK), -1);
     free((uint8_t *)(uintptr_t)step.blob);
     lead_to(second, second);
     for (int i = 0; i < 2; i++) {
-        if (backup_step_lead_to_master(&ctx, &step, &result, &err))
+        if (lead_host_to_master(&ctx, &step, &result, &err))
             fail_msg("%s", err.text);
         get("/kernel", text, sizeof text);
         assert_non_null(strstr(text, "-A KPEER-API -d 192.168.56.11/32 -p tcp -m tcp --dport 6443 -j DNAT "

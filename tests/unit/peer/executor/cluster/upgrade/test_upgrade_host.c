@@ -81,8 +81,8 @@ int __wrap_other_install(struct exec_ctx *c, const char *version, struct err *e)
     return 0;
 }
 
-int __wrap_health_prove(struct exec_ctx *c, const struct step *s, struct step_result *r, struct err *e);
-int __wrap_health_prove(struct exec_ctx *c, const struct step *s, struct step_result *r, struct err *e)
+int __wrap_prove_node(struct exec_ctx *c, const struct step *s, struct step_result *r, struct err *e);
+int __wrap_prove_node(struct exec_ctx *c, const struct step *s, struct step_result *r, struct err *e)
 {
     (void)c, (void)s, (void)r, (void)e;
     return 0;

@@ -33,16 +33,18 @@ static void find_folder(struct exec_ctx *ctx, struct parts_folder *out)
     mem_clip_text(out->path, sizeof out->path, FILES_STATE(ctx, "adopted"));
 }
 
-static bool is_there(const struct parts_folder *f)
-{
-    return access(f->path, F_OK) == 0;
-}
-
-void adopt_forget(struct exec_ctx *ctx)
+bool recovery_is_pending(struct exec_ctx *ctx)
 {
     struct parts_folder f;
     find_folder(ctx, &f);
-    if (!ctx->dry_run && is_there(&f))
+    return !ctx->dry_run && access(f.path, F_OK) == 0;
+}
+
+void recovery_forget(struct exec_ctx *ctx)
+{
+    struct parts_folder f;
+    find_folder(ctx, &f);
+    if (recovery_is_pending(ctx))
         (void)file_remove_tree(f.path, true, NULL);
 }
 
@@ -94,8 +96,7 @@ static int keep_settings(const struct exec_ctx *ctx, const struct parts_folder *
     return rc ? rc : file_put_text(path, text, 0644, err);
 }
 
-int adopt_step_open(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                    struct err *err)
+int recovery_open(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     cleanup_parts struct parts_folder open = {0};
     struct parts_folder kept;
@@ -103,7 +104,7 @@ int adopt_step_open(struct exec_ctx *ctx, const struct step *step, struct step_r
     find_folder(ctx, &kept);
     bool only_checks = ctx->cfg->staging && ctx->cfg->staging->dry_run;
     if (!only_checks)
-        adopt_forget(ctx);
+        recovery_forget(ctx);
     int rc = plane_check_none(ctx, err);
     if (rc == 0)
         rc = parts_open(ctx, step, NULL, &open, &b, err);
@@ -127,11 +128,11 @@ int adopt_step_open(struct exec_ctx *ctx, const struct step *step, struct step_r
 
 /* ---- used ---- */
 
-int adopt_step_ca(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+int recovery_ca(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     struct parts_folder f;
     find_folder(ctx, &f);
-    int rc = !ctx->dry_run && is_there(&f) ? plane_place_keys(ctx, &f, err) : 0;
+    int rc = plane_place_keys(ctx, &f, err);
     return rc ? rc : kube_ca(ctx, step, result, err);
 }
 
@@ -191,15 +192,13 @@ static int found_cluster(struct exec_ctx *ctx, const struct step *step, json_t *
     return rc;
 }
 
-int adopt_step_init(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                    struct err *err)
+int recovery_init(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     struct parts_folder f;
     json_auto_t *custom = NULL;
     bool bumped;
     find_folder(ctx, &f);
-    if (ctx->dry_run || !is_there(&f))
-        return kube_init(ctx, step, result, err);
+    (void)result;
     int rc = files_lexists(ctx, ETCD_DATA "/member")
                  ? 0
                  : etcd_restore(ctx, f.path, step->node_name, step->address, &bumped, err);
@@ -219,6 +218,6 @@ int adopt_step_init(struct exec_ctx *ctx, const struct step *step, struct step_r
     if (rc)
         return rc;
     remove_nodes(ctx, step->node_name);
-    adopt_forget(ctx);
+    recovery_forget(ctx);
     return 0;
 }
