@@ -26,21 +26,6 @@ static const struct {
                   {VOLUME_DELETING, "deleting"},
                   {VOLUME_MISSING, "missing"}};
 
-size_t volumes_in_use(const char *list, char *claims, size_t room)
-{
-    cleanup_free char *text = file_text(list, LIST_MAX);
-    size_t count = 0;
-
-    claims[0] = '\0';
-    for (struct text_lines l = {.rest = text}; text_next_line(&l);) {
-        const char *claim = text_split(l.line, ' ');
-        if (claim && strlen(claims) + strlen(claim) + 5 < room)
-            text_append(claims, room, ", ", "%s", claim);
-        count += claim != NULL;
-    }
-    return count;
-}
-
 void volumes_path(const struct volume_store *store, const char *id, char out[static PATH_MAX])
 {
     snprintf(out, PATH_MAX, "%s/%.32s", store->path, id);
@@ -94,7 +79,7 @@ static int read_owners(struct volume_store *store, struct err *err)
                            VOLUMES_OWNERS " is damaged or from a newer kpeer: repair it, or move it away");
 }
 
-/* What an older agent recorded. */
+/* The records of kpeer 0.2: "ID NAMESPACE/NAME". volumes_save moves them to `owners`. */
 static int read_claims(struct volume_store *store, struct err *err)
 {
     cleanup_free char *text = NULL;
@@ -176,39 +161,34 @@ static void print_owner(FILE *out, const struct volume *v)
     fputc('\n', out);
 }
 
-static void print_claim(FILE *out, const struct volume *v)
-{
-    if (v->claim[0] && !(v->flags & VOLUME_MISSING))
-        fprintf(out, "%s %s\n", v->id, v->claim);
-}
-
-static int save_file(const struct volume_store *store, const char *name, const char *header,
-                     void (*print)(FILE *, const struct volume *), struct err *err)
+static int save_owners(const struct volume_store *store, struct err *err)
 {
     char path[PATH_MAX];
     cleanup_free char *text = NULL;
     cleanup_free char *before = NULL;
     size_t n = 0;
-    volumes_path(store, name, path);
+    volumes_path(store, "owners", path);
     if (store->records.count == 0)
         return access(path, F_OK) == 0 ? file_remove(path, err) : 0;
     FILE *out = open_memstream(&text, &n);
     if (!out)
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    fputs(header, out);
+    fputs(OWNERS_HEADER "\n", out);
     for (size_t i = 0; i < store->records.count; i++)
-        print(out, &store->records.item[i]);
+        print_owner(out, &store->records.item[i]);
     if (fclose(out) != 0)
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    if (read_text(store, name, &before, NULL) == 0 && before && strcmp(before, text) == 0)
+    if (read_text(store, "owners", &before, NULL) == 0 && before && strcmp(before, text) == 0)
         return 0;
     return file_put(path, text, n, S_IRUSR | S_IWUSR, (uid_t)-1, (gid_t)-1, err);
 }
 
 int volumes_save(const struct volume_store *store, struct err *err)
 {
-    int rc = save_file(store, "owners", OWNERS_HEADER "\n", print_owner, err);
-    return rc ? rc : save_file(store, "claims", "", print_claim, err);
+    int rc = save_owners(store, err);
+    if (rc == 0)
+        (void)unlinkat(store->fd, "claims", 0);
+    return rc;
 }
 
 /* ---- directories ---- */
@@ -264,4 +244,25 @@ int volumes_move(struct volume_store *store, const char *id, struct volume *reco
         return rc;
     volume_drop(&store->records, id);
     return volumes_save(store, err);
+}
+
+size_t volumes_in_use(const char *path, char *claims, size_t room)
+{
+    cleanup_volume_store struct volume_store store = {.fd = -1};
+    bool has_records = volumes_open(&store, path, NULL) == 0;
+    size_t count = 0;
+
+    claims[0] = '\0';
+    for (size_t i = 0; i < store.directories.count; i++) {
+        const char *id = store.directories.item[i].id;
+        const struct volume *record = volume_find(&store.records, id);
+        bool has_claim = record && record->claim[0];
+        if (has_records && !has_claim && !volumes_is_moving(&store, id))
+            continue;
+        const char *name = has_claim ? record->claim : TEXTF("local-%s", id);
+        if (strlen(claims) + strlen(name) + 5 < room)
+            text_append(claims, room, ", ", "%s", name);
+        count++;
+    }
+    return count;
 }

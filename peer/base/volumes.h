@@ -10,17 +10,16 @@
 
 #include "protocol/wire/volumes.h"
 
-#define VOLUMES_DIR "/var/lib/kpeer-volumes"
-/* "ID NAMESPACE/NAME" for each directory with a claim. Older agents keep only this file. */
-#define VOLUMES_CLAIMS VOLUMES_DIR "/claims"
+#define VOLUMES_DIR    "/var/lib/kpeer-volumes"
 #define VOLUMES_OWNERS VOLUMES_DIR "/owners"
 #define VOLUMES_BACKUP VOLUMES_DIR "/backup" /* temporary copies during a backup */
 /* While the file ID.moving exists, only the move changes that volume's directory and record. */
 #define VOLUMES_MOVING   ".moving"
 #define VOLUMES_DISABLED "its kpeer.yaml has volumes: false"
 
-/* How many volumes are in use; the first few claims ("default/data-web-0, …") go into `claims`. */
-size_t volumes_in_use(const char *list, char *claims, size_t room);
+/* How many volumes in the directory `path` hold a claim's data. The first few claims ("default/data-web-0,
+ * …") go into `claims`. If the records are unreadable, every volume counts. */
+size_t volumes_in_use(const char *path, char *claims, size_t room);
 
 struct volume_store {
     int fd; /* of the directory, locked */

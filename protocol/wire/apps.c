@@ -18,14 +18,6 @@ bool apps_has_port(const struct apps_ports *ports, uint32_t port)
     return false;
 }
 
-bool apps_has_volume(const struct apps_volumes *volumes, const char *name)
-{
-    for (size_t i = 0; i < volumes->count; i++)
-        if (strcmp(volumes->name[i], name) == 0)
-            return true;
-    return false;
-}
-
 bool apps_add_port(struct apps_ports *ports, uint32_t port)
 {
     if (apps_has_port(ports, port))
@@ -38,7 +30,7 @@ bool apps_add_port(struct apps_ports *ports, uint32_t port)
 
 bool apps_add_volume(struct apps_volumes *volumes, const char *name)
 {
-    return volumes->count < APPS_VOLUMES_MAX &&
+    return volumes->count < APPS_SPARE_MAX &&
            mem_copy_text(volumes->name[volumes->count], APPS_VOLUME_BYTES, name) == 0 && ++volumes->count;
 }
 
@@ -46,11 +38,28 @@ bool apps_add_volume(struct apps_volumes *volumes, const char *name)
 
 #define PORT_MAX APPS_PORT(APPS_SCTP, UINT16_MAX)
 
+static void put_empty_list(struct pack_writer *w, const void *value)
+{
+    (void)value;
+    pack_put_array(w, 0);
+}
+
+static void skip_list(struct pack_reader *r, void *value)
+{
+    size_t bytes = 0;
+
+    (void)value;
+    pack_raw(r, &bytes);
+}
+
+/* Keeps the positions of the fields after it. */
+#define UNUSED_LIST SCHEMA_CUSTOM("unused", put_empty_list, skip_list)
+
 static const struct schema_field order_fields[] = {
     SCHEMA_LIST(apps_order, ports.port, ports.count, .max = PORT_MAX),
-    SCHEMA_LIST(apps_order, known.name, known.count, .valid = apps_is_volume),
-    SCHEMA_LIST(apps_order, claim, known.count, .same_count = true),
-    SCHEMA_LIST(apps_order, over.name, over.count, .valid = apps_is_volume),
+    UNUSED_LIST,
+    UNUSED_LIST,
+    UNUSED_LIST,
     SCHEMA_FIELD(apps_order, spare, .max = APPS_SPARE_MAX),
 };
 static const struct schema order_schema = SCHEMA(apps_order, order_fields, .depth = 2);
@@ -58,8 +67,8 @@ static const struct schema order_schema = SCHEMA(apps_order, order_fields, .dept
 static const struct schema_field report_fields[] = {
     SCHEMA_LIST(apps_report, asked.port, asked.count, .max = PORT_MAX),
     SCHEMA_LIST(apps_report, used.port, used.count, .max = PORT_MAX),
-    SCHEMA_LIST(apps_report, gone.name, gone.count, .valid = apps_is_volume),
-    SCHEMA_LIST(apps_report, spare.name, spare.count, .valid = apps_is_volume, .most = APPS_SPARE_MAX),
+    UNUSED_LIST,
+    SCHEMA_LIST(apps_report, spare.name, spare.count, .valid = apps_is_volume),
     SCHEMA_FIELD(apps_report, disk_mb),
 };
 static const struct schema report_schema = SCHEMA(apps_report, report_fields, .depth = 2);

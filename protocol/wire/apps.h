@@ -14,10 +14,8 @@
 #define APPS_MISSED_MAX   16 /* failed members in a look */
 #define APPS_PORTS_MAX    512
 #define APPS_PORTS_ASKED  32 /* in one order: older agents decode no more */
-#define APPS_VOLUMES_MAX  64 /* of one host, in the part of an order that the first releases read */
 #define APPS_SPARE_MAX    8
 #define APPS_VOLUME_BYTES 13   /* 12 hex digits and their NUL: the name of a volume's folder */
-#define APPS_CLAIM_BYTES  80   /* "NAMESPACE/NAME", cut to fit */
 #define APPS_NOTE_BYTES   8192 /* the largest order or report */
 
 #define APPS_VOLUME_NOTE_BYTES (36 * 1024) /* the largest note about volumes (protocol/wire/volumes.h) */
@@ -39,23 +37,19 @@ struct apps_ports {
 
 struct apps_volumes {
     size_t count;
-    char name[APPS_VOLUMES_MAX][APPS_VOLUME_BYTES];
+    char name[APPS_SPARE_MAX][APPS_VOLUME_BYTES];
 };
 
 struct apps_order {
-    struct apps_ports ports;                        /* does the host itself use any of them? */
-    struct apps_volumes known;                      /* the volumes that the cluster has there … */
-    char claim[APPS_VOLUMES_MAX][APPS_CLAIM_BYTES]; /* … whose each of them is; "": nobody's */
-    struct apps_volumes over; /* … and of them those whose claim is gone: remove their folders */
-    uint32_t spare;           /* have so many empty folders ready beside those that are known */
+    struct apps_ports ports; /* does the host itself use any of them? */
+    uint32_t spare;          /* have so many empty folders ready beside those that are known */
 };
 
 struct apps_report {
     struct apps_ports asked; /* as in the order */
     struct apps_ports used;  /* … those that the host uses */
-    struct apps_volumes gone;
-    struct apps_volumes spare; /* APPS_SPARE_MAX at most */
-    uint32_t disk_mb;          /* size of the disk that they are on */
+    struct apps_volumes spare;
+    uint32_t disk_mb; /* size of the disk that they are on */
 };
 
 /* The decoders also take a joined note (apps_join). */
@@ -65,19 +59,15 @@ int apps_report_encode(const struct apps_report *r, uint8_t **out, size_t *n, st
 int apps_report_decode(const uint8_t *bytes, size_t n, struct apps_report *out, struct err *err);
 
 bool apps_has_port(const struct apps_ports *ports, uint32_t port);
-bool apps_has_volume(const struct apps_volumes *volumes, const char *name);
 /* False: there is no room. */
 bool apps_add_port(struct apps_ports *ports, uint32_t port);
 bool apps_add_volume(struct apps_volumes *volumes, const char *name);
 bool apps_is_volume(const char *name);
 
-/* Which members support dynamic provisioning. The fourth field of STEP_APPS' blob. */
-enum apps_versions { APPS_MIXED_OR_UNKNOWN, APPS_ALL_CURRENT, APPS_OLDER_MASTER };
-
 /* An order or a report, and the note about volumes that goes with it. Messages carry the two as separate
- * fields, because an older agent reads only the first. Steps get them joined. */
+ * fields. Steps get them joined. */
 struct apps_parts {
-    const uint8_t *note, *volumes; /* borrowed; `volumes` is NULL if an older agent sent it */
+    const uint8_t *note, *volumes; /* borrowed; `volumes` may be NULL */
     size_t note_bytes, volumes_bytes;
 };
 int apps_join(const struct apps_parts *parts, uint8_t **out, size_t *n, struct err *err);

@@ -38,11 +38,11 @@ struct migration {
     bool only;     /* the claim and the listed volumes, without the other claims of their pods */
     bool missing;  /* no host has their data */
     bool source_down;
-    /* The first part is in the fields above. Further ones need CAN_RESTORE_PARTS. */
+    /* The first part is in the fields above. */
     struct migration_part more[MIGRATION_PARTS_MAX - 1];
     size_t more_count;
 
-    bool compares_digests; /* both hosts of a move have CAN_COMPARE_DIGESTS */
+    bool compares_digests; /* always true in a move; kpeer 0.8 reads it */
     bool source_leaves;    /* after the move, so its Node is no domain of a spread constraint */
 };
 

@@ -55,7 +55,7 @@ struct volume_note {
     char node[STEP_NAME_BYTES]; /* the host's Node; empty: this note says nothing about volumes */
     char problem[256];          /* in a report: why the host cannot use its volumes; else empty */
     struct volume_list list;
-    bool dynamic;      /* in an order: create no spare volumes; in a report: the host knows VOLUME_NEW */
+    bool dynamic;      /* in an order: create no spare volumes; in a report: true, for kpeer 0.8 */
     char refusal[160]; /* in a report: why the host creates no new volumes; else empty */
 };
 

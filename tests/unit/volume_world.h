@@ -38,9 +38,8 @@ static struct {
     json_t *objects;
     const char *node;
     bool host_is_off, controller_is_off;
-    bool mixed; /* the host gets no note about volumes, as where one side runs an older kpeer */
-    enum apps_versions versions; /* at first APPS_OLDER_MASTER, so that there are spare volumes */
-    size_t writes, last_write;   /* later writes get no response; 0: no limit */
+    uint32_t move_id;          /* of the operation that runs; 0: none */
+    size_t writes, last_write; /* later writes get no response; 0: no limit */
     char told[TEXT_BYTES];
 } world;
 
@@ -75,7 +74,24 @@ static inline int open_world(void **state)
         .cfg = &world.cfg, .step_id = 1, .progress = note_line, .deadline_ms = clock_ms() + STEP_MS};
     world.objects = json_array();
     world.node = "node1";
-    world.versions = APPS_OLDER_MASTER;
+    return 0;
+}
+
+/* The class of kpeer 0.2 stays static if the user has applied it. Then there are spare volumes. */
+static inline void add_static_class(void)
+{
+    json_array_append_new(
+        world.objects, json_pack("{s:s,s:{s:s,s:{s:s},s:{s:s}},s:s,s:s,s:s}", "kind", "StorageClass",
+                                 "metadata", "name", "local", "labels", "app.kubernetes.io/managed-by",
+                                 "kpeer", "annotations", "kubectl.kubernetes.io/last-applied-configuration",
+                                 "{}", "provisioner", "kubernetes.io/no-provisioner", "volumeBindingMode",
+                                 "WaitForFirstConsumer", "reclaimPolicy", "Delete"));
+}
+
+static inline int open_world_with_spares(void **state)
+{
+    open_world(state);
+    add_static_class();
     return 0;
 }
 
@@ -202,7 +218,7 @@ static inline bool run_look(const struct step_result *report, bool due, struct s
     pack_put_array(&w, 1);
     apps_put_host(&w, &host);
     pack_put_array(&w, 0);
-    pack_put_uint(&w, world.versions);
+    pack_put_uint(&w, world.move_id);
     bool wrote = run_master(kube_apps,
                             &(struct step){.kind = STEP_APPS, .blob = w.bytes, .blob_bytes = w.used}, orders);
     pack_writer_fini(&w);
@@ -217,11 +233,6 @@ static inline void run_host(const struct step_result *orders, struct step_result
     pack_array(&r, 1, 1);
     apps_read_host(&r, &host);
     struct step step = {.kind = STEP_APPS_HOST, .blob = host.note, .blob_bytes = host.note_bytes};
-    if (world.mixed) {
-        const struct apps_parts parts = apps_split(host.note, host.note_bytes);
-        step.blob = parts.note;
-        step.blob_bytes = parts.note_bytes;
-    }
     assert_int_equal(host_apps(&world.ctx, &step, report, NULL), 0);
 }
 

@@ -123,7 +123,7 @@ static int refuse_volumes(const struct call *call, struct err *err)
     if (mounts_check_path("", VOLUMES_DIR, err) != 0)
         return err_hint(err, "start that server, or leave without the volumes: `sudo kpeer leave "
                              "--abandon-volumes`");
-    size_t count = volumes_in_use(VOLUMES_CLAIMS, claims, sizeof claims);
+    size_t count = volumes_in_use(VOLUMES_DIR, claims, sizeof claims);
     if (!count)
         return 0;
     err_set(err, KPEER_EREFUSED, "this host has the data of %zu claim%s: %s", count, count > 1 ? "s" : "",

@@ -20,10 +20,9 @@ struct apps_node {
     bool reported;
     struct apps_order order;
     bool ordered;
-    uint32_t free_volumes, new_volumes;
+    uint32_t free_volumes;
     struct apps_disk disk;
     struct volume_note volume_report, volume_order;
-    bool has_volume_report; /* false with an older kpeer there */
 };
 
 struct apps_look {
@@ -32,8 +31,8 @@ struct apps_look {
     bool again;  /* something is unfinished, and no change of the API will announce its end */
     bool owes;   /* not all reservations of volumes are known to be complete */
     bool has_reports;
-    bool names_readers; /* no master lacks CAN_NAME_READERS */
-    enum apps_versions versions;
+    bool names_readers;      /* no master lacks CAN_NAME_READERS */
+    uint32_t move_id;        /* of the move or restore that an operation still works on; 0: none */
     struct err volume_error; /* of the last volume_write that failed */
     bool api_is_silent;      /* that write got no response */
     struct apps_node *node;  /* by name */

@@ -35,7 +35,6 @@ int host_apps(struct exec_ctx *ctx, const struct step *step, struct step_result 
     if (rc != 0)
         return rc;
     host_report_ports(ctx, &order.ports, &report);
-    host_volumes_sync(ctx, &order, parts.volumes ? &from_api : NULL, &report, &found);
-    return parts.volumes ? encode_report(&report, &found, result, err)
-                         : apps_report_encode(&report, &result->blob, &result->blob_bytes, err);
+    host_volumes_sync(ctx, &order, &from_api, &report, &found);
+    return encode_report(&report, &found, result, err);
 }

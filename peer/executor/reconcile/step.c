@@ -34,7 +34,6 @@ static int compare_names(const void *a, const void *b)
 static void read_report(struct apps_node *node)
 {
     const struct apps_parts parts = apps_split(node->host.note, node->host.note_bytes);
-    node->has_volume_report = parts.volumes != NULL;
     node->reported = apps_report_decode(parts.note, parts.note_bytes, &node->report, NULL) == 0 &&
                      (!parts.volumes || volume_note_decode(parts.volumes, parts.volumes_bytes,
                                                            &node->volume_report, NULL) == 0);
@@ -63,7 +62,7 @@ static int read_hosts(struct apps_look *l, const struct step *step, bool *limite
     for (size_t i = 0; i < l->missed_count; i++)
         pack_str(&r, l->missed[i], sizeof l->missed[i]);
     if (fields > 3)
-        l->versions = (enum apps_versions)pack_uint(&r, APPS_OLDER_MASTER);
+        l->move_id = (uint32_t)pack_uint(&r, UINT32_MAX);
     l->names_readers = fields > 4 && pack_bool(&r);
     *limited = fields > 5 && pack_bool(&r);
     qsort(l->node, l->nodes, sizeof *l->node, compare_names);

@@ -5,13 +5,13 @@
  * hosts come or go, and seldom at rest. What that step has to know of hosts, or wants to be done there, goes
  * to them as orders; their reports go into the next look.
  */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "protocol/base/mem.h"
 #include "protocol/node/apps/apps_state.h"
 #include "protocol/wire/apps.h"
+#include "protocol/wire/migration.h"
 
 #define REST_MS    600000 /* a look takes some 0.15 s of processor time: more often would show */
 #define SOON_MS    300    /* changes come in bunches */
@@ -146,19 +146,15 @@ static void put_missed(const struct node *n, struct pack_writer *w)
         }
 }
 
-/* A worker that is down does not count: it may never return, and is served if it does. */
-static enum apps_versions judge_versions(const struct node *n)
+/* The id of the move or restore of volumes that an operation still works on; 0: none. */
+static uint32_t current_move(const struct node *n)
 {
-    enum apps_versions versions = APPS_ALL_CURRENT;
-    for (const EACH_MEMBER(m, n)) {
-        bool is_master = masters_has(n, &m->id);
-        if (m->self || member_can(m, CAN_PROVISION) || !(is_master || is_served(n, m)))
-            continue;
-        if (is_master && member_lacks(m, CAN_PROVISION))
-            return APPS_OLDER_MASTER;
-        versions = APPS_MIXED_OR_UNKNOWN;
-    }
-    return versions;
+    const struct operation_plan *p = n->latest_plan;
+    struct migration m;
+    if (!p || p->state == OPERATION_ENDED || p->succession != n->masters.base.succession ||
+        (p->kind != OPERATION_MOVE && p->kind != OPERATION_RESTORE_VOLUMES))
+        return 0;
+    return schema_decode(&migration_schema, p->data, p->data_bytes, &m, NULL) == 0 ? m.id : 0;
 }
 
 static bool can_name_readers(const struct node *n)
@@ -199,7 +195,7 @@ static void begin_look(struct node *n)
         apps_put_host(&w, &h);
     }
     put_missed(n, &w);
-    pack_put_uint(&w, judge_versions(n));
+    pack_put_uint(&w, current_move(n));
     pack_put_bool(&w, can_name_readers(n));
     pack_put_bool(&w, a->limited);
     /* A look without some reports asks no host anything: the next one does. */
@@ -224,20 +220,6 @@ static void run_order(struct node *n, const struct peer_id *asker, uint64_t numb
     a->host_step = out_run(n, &part_apps, &s, asker, number);
 }
 
-static void note_claims(struct member *m, const struct apps_host *h)
-{
-    struct apps_order o;
-    size_t used = 0;
-    if (apps_order_decode(h->note, h->note_bytes, &o, NULL) != 0 || (!h->due && !o.known.count))
-        return;
-    m->apps->claims[0] = '\0';
-    for (size_t i = 0; i < o.known.count; i++)
-        if (o.claim[i][0] && !apps_has_volume(&o.over, o.known.name[i]) &&
-            used + strlen(o.claim[i]) + 3 < sizeof m->apps->claims)
-            used += (size_t)snprintf(m->apps->claims + used, sizeof m->apps->claims - used, "%s%s",
-                                     used ? ", " : "", o.claim[i]);
-}
-
 static void send_note(struct node *n, const struct member *to, enum message type, uint64_t number,
                       const uint8_t *joined, size_t bytes)
 {
@@ -249,7 +231,6 @@ static void send_note(struct node *n, const struct member *to, enum message type
 static void give_order(struct node *n, struct member *m, const struct apps_host *h)
 {
     free_report(m);
-    note_claims(m, h);
     m->apps->awaited = n->apps->number;
     m->apps->checking = h->due;
     if (m->self)

@@ -13,11 +13,10 @@ struct apps_part {
     uint64_t awaited; /* number of the order that it has not answered yet; 0: none */
     uint8_t *report;  /* its last answer, until a look has used it; NULL: none */
     size_t report_bytes;
-    bool used;        /* by the look under way */
-    bool checking;    /* its last order was about its volumes too */
-    bool checked;     /* a look has used the report on such an order since the watch began */
-    uint64_t boot;    /* of its agent at the last look: a restart may change its settings */
-    char claims[160]; /* whose data is on it, as the master knows: "default/data-0, default/data-1" */
+    bool used;     /* by the look under way */
+    bool checking; /* its last order was about its volumes too */
+    bool checked;  /* a look has used the report on such an order since the watch began */
+    uint64_t boot; /* of its agent at the last look: a restart may change its settings */
 };
 
 /* Services, volumes and kubelets' certificates. */

@@ -6,7 +6,6 @@
 
 #include "protocol/base/fault.h"
 #include "protocol/node/operations/operations_state.h"
-#include "protocol/base/phrases.h"
 #include "protocol/wire/migration.h"
 
 #define TIMEOUT_MS 300000
@@ -59,14 +58,6 @@ static bool may_discard(const struct step_context *c)
     return true;
 }
 
-static int need_version(const struct step_context *c, struct err *err)
-{
-    if (!member_lacks(node_member(c->n, &c->host->id), CAN_OPERATE))
-        return 0;
-    err_set(err, KPEER_EVERSION, "%s has a kpeer that cannot move volumes", c->host->name);
-    return err_hint(err, "`sudo kpeer upgrade --kpeer`");
-}
-
 /* A move gives the target a claim's data, as the admin kubeconfig would. */
 static int admit_host(const struct step_context *c, struct err *err)
 {
@@ -75,7 +66,7 @@ static int admit_host(const struct step_context *c, struct err *err)
         err_set(err, KPEER_EREFUSED, "roles.console does not allow this host to move or restore volumes");
         return err_hint(err, "repeat this command on the master");
     }
-    return c->host->master ? need_version(c, err) : 0;
+    return 0;
 }
 
 /* A host may add only notes and the size. */
@@ -99,22 +90,11 @@ static int include_host(const struct step_context *c, const char *name, struct e
         const struct step_context host = {c->n, c->plan, &c->plan->host[i]};
         if (strcmp(host.host->name, name) == 0 && operation_is_alive(&host)) {
             host.host->skipped = false;
-            return need_version(&host, err);
+            return 0;
         }
     }
     err_set(err, KPEER_EREFUSED, "%s does not respond", name);
     return err_hint(err, "switch it on, " OPERATION_REPEAT);
-}
-
-/* Among the hosts that take part, and the masters. */
-static const struct operation_host *find_lacking(const struct step_context *c, enum capability capability)
-{
-    for (const struct operation_host *h = c->plan->host; h < c->plan->host + c->plan->host_count; h++) {
-        const struct member *m = node_member(c->n, &h->id);
-        if ((h->master || !h->skipped) && m && member_lacks(m, capability))
-            return h;
-    }
-    return NULL;
 }
 
 static int choose_hosts(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
@@ -130,7 +110,7 @@ static int choose_hosts(const struct step_context *c, const struct rpc_reply *re
     }
     if (include_host(c, m.source, err) || include_host(c, m.target, err))
         return err->code;
-    m.compares_digests = !find_lacking(c, CAN_COMPARE_DIGESTS);
+    m.compares_digests = true;
     c->plan->data_bytes = schema_encode_into(&migration_schema, &m, c->plan->data, sizeof c->plan->data);
     return 0;
 }
@@ -188,18 +168,13 @@ static int choose_restoring_hosts(const struct step_context *c, const struct rpc
     for (size_t i = 0; i <= m.more_count; i++) {
         struct migration_part part = migration_part(&m, i);
         int code = part.source[0] ? include_host(c, part.source, err) : 0;
-        if (code == KPEER_EVERSION || include_host(c, part.target, err))
+        if (include_host(c, part.target, err))
             return err->code;
         part.source_down |= code != 0;
         migration_set_part(&m, i, &part);
     }
     c->plan->data_bytes = schema_encode_into(&migration_schema, &m, c->plan->data, sizeof c->plan->data);
-    const struct operation_host *older = m.more_count ? find_lacking(c, CAN_RESTORE_PARTS) : NULL;
-    if (!older)
-        return 0;
-    err_set(err, KPEER_EVERSION, "the claims of %s" PHRASE_APART "others: it has an older kpeer",
-            older->name);
-    return err_reason(err, REASON_APART, "");
+    return 0;
 }
 
 static const struct operation_step restore_steps[] = {

@@ -120,7 +120,7 @@ def test_volumes_are_created_and_deleted(trial):
     assert worker.sh(f"stat -c %a {folder}").expect(0).out.strip() == "777"
     worker.sh(f"mkdir {folder}/deep; echo data > {folder}/deep/file; echo kept > /root/kept; ln -s /root {folder}/out")
     set_phase(master, first, "Bound")
-    wait_until("the host knows whose data it has", lambda: worker.has(VOLUMES + "/claims"), 10)
+    wait_until("the host knows whose data it has", lambda: worker.has(VOLUMES + "/owners"), 10)
     worker.kpeer("leave").expect(6, "the data of 1 claim: default/data-db-0")
     assert worker.has(folder + "/deep/file")
     set_phase(master, first, "Released")

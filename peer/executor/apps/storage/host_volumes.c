@@ -26,13 +26,14 @@
 #define CLAIMED    (VOLUME_BOUND | VOLUME_RELEASED)
 #define OWED_MAX   32 /* in one report; the next one has the rest */
 #define MIB_SHIFT  20
+#define CUT_LENGTH 79 /* of a claim in the records of kpeer 0.2 */
 #define FULL_MIB   16 /* with less free space, a host creates no volumes */
 
 struct sync {
     struct exec_ctx *ctx;
     struct volume_store store;
-    char *mounts;     /* NULL: unknown */
-    const char *node; /* empty with an older master */
+    char *mounts; /* NULL: unknown */
+    const char *node;
     char cluster[VOLUME_CLUSTER_BYTES];
     struct apps_report *report;
     struct volume_note *found;
@@ -147,16 +148,14 @@ static bool has_data(const struct sync *s, const char *id)
     return !volumes_is_empty(&s->store, id) || (s->mounts && volumes_is_mounted(s->mounts, id));
 }
 
-/* Older agents cut long names. */
 static bool is_cut(const struct volume *v)
 {
-    return !v->uid[0] && !v->cluster[0] && !(v->flags & VOLUME_RETAIN) &&
-           strlen(v->claim) == APPS_CLAIM_BYTES - 1;
+    return !v->uid[0] && !v->cluster[0] && !(v->flags & VOLUME_RETAIN) && strlen(v->claim) == CUT_LENGTH;
 }
 
 static bool is_same_name(const struct volume *a, const struct volume *b)
 {
-    return strncmp(a->claim, b->claim, is_cut(a) || is_cut(b) ? APPS_CLAIM_BYTES - 1 : sizeof a->claim) == 0;
+    return strncmp(a->claim, b->claim, is_cut(a) || is_cut(b) ? CUT_LENGTH : sizeof a->claim) == 0;
 }
 
 static bool is_known_to_api(const struct volume *record, const struct volume *api)
@@ -205,7 +204,7 @@ static struct volume record_from(const struct sync *s, const struct volume *api)
     record.stamp[0] = '\0';
     record.flags &= CLAIMED | VOLUME_RETAIN | VOLUME_DELETING;
     mem_clip_text(record.node, sizeof record.node, s->node);
-    mem_clip_text(record.cluster, sizeof record.cluster, s->node[0] ? s->cluster : "");
+    mem_clip_text(record.cluster, sizeof record.cluster, s->cluster);
     return record;
 }
 
@@ -378,46 +377,6 @@ static int sync_all(struct sync *s, const struct volume_list *api, struct err *e
     return rc ? rc : sync_unlisted(s, api, err);
 }
 
-/* ---- orders of an older master, which have names but neither UIDs nor stamps ---- */
-
-static int sync_by_name(struct sync *s, const struct apps_order *order, size_t index, struct err *err)
-{
-    struct volume api = {.flags = VOLUME_BOUND};
-    mem_clip_text(api.id, sizeof api.id, order->known.name[index]);
-    mem_clip_text(api.claim, sizeof api.claim,
-                  volume_is_word(order->claim[index]) ? order->claim[index] : "");
-    const struct volume *record = volume_find(&s->store.records, api.id);
-    bool exists = volume_find(&s->store.directories, api.id) != NULL;
-    bool is_owner = !record || is_same_name(record, &api);
-    if (!apps_has_volume(&order->over, api.id))
-        return exists && api.claim[0] && (!record || (!is_owner && !has_data(s, api.id)))
-                   ? set_record(s, &api, err)
-                   : 0;
-    if (exists && record && (!is_owner || (record->flags & VOLUME_RETAIN)) && has_data(s, api.id))
-        exec_say(s->ctx, "volumes", -1, VOLUMES_DIR "/%s is kept: it holds the data of %s", api.id,
-                 record->claim);
-    else if (delete_directory(s, api.id))
-        (void)apps_add_volume(&s->report->gone, api.id);
-    return 0;
-}
-
-static int sync_all_by_name(struct sync *s, const struct apps_order *order, uint32_t spare, struct err *err)
-{
-    int rc = 0;
-    drop_stale_records(&s->store, &(struct volume_list){0});
-    for (size_t i = 0; i < s->store.records.count && order->known.count > 0; i++)
-        if (!apps_has_volume(&order->known, s->store.records.item[i].id))
-            s->store.records.item[i].flags &= ~(uint32_t)VOLUME_BOUND;
-    for (size_t i = 0; rc == 0 && i < order->known.count; i++)
-        rc = sync_by_name(s, order, i, err);
-    for (size_t i = 0; i < s->store.directories.count && s->report->spare.count < spare; i++) {
-        const char *id = s->store.directories.item[i].id;
-        if (!apps_has_volume(&order->known, id) && !volume_find(&s->store.records, id) && !has_data(s, id))
-            (void)apps_add_volume(&s->report->spare, id);
-    }
-    return rc;
-}
-
 /* ---- the order ---- */
 
 /* A full disk must not keep the master from learning which directories were deleted. */
@@ -438,17 +397,17 @@ static int sync_store(struct sync *s, const struct apps_order *order, const stru
                       struct err *err)
 {
     uint32_t spare = s->ctx->cfg->volumes ? order->spare : 0;
-    bool needed = spare > 0 || order->known.count > 0;
+    bool needed = spare > 0 || from_api->list.count > 0;
     if (!s->ctx->cfg->volumes)
         refuse_new(s, VOLUMES_DISABLED);
     int rc = open_store(s->ctx, needed, &s->store, err);
     if (rc != 0)
         return rc == KPEER_ENOTFOUND && !needed ? 0 : rc;
     measure_disk(s);
-    rc = from_api ? sync_all(s, &from_api->list, err) : sync_all_by_name(s, order, spare, err);
+    rc = sync_all(s, &from_api->list, err);
     if (rc == 0)
         rc = volumes_save(&s->store, err);
-    if (rc == 0 && !(from_api && from_api->dynamic))
+    if (rc == 0 && !from_api->dynamic)
         create_spares(s, spare);
     return rc;
 }
@@ -457,10 +416,10 @@ void host_volumes_sync(struct exec_ctx *ctx, const struct apps_order *order,
                        const struct volume_note *from_api, struct apps_report *report,
                        struct volume_note *found)
 {
-    struct sync s = {.ctx = ctx, .store.fd = -1, .node = from_api ? from_api->node : "", .report = report};
+    struct sync s = {.ctx = ctx, .store.fd = -1, .node = from_api->node, .report = report};
     struct err why = {0};
     found->dynamic = true;
-    if (from_api && !from_api->node[0])
+    if (!from_api->node[0])
         return;
     mem_clip_text(found->node, sizeof found->node, s.node);
     s.found = found;

@@ -5,8 +5,8 @@
 #include "peer/base/volumes.h"
 #include "peer/executor/base/context.h"
 
-/* Carries out an order. `from_api` is NULL if the master runs an older kpeer, which sends only `order` and
- * reads only `report`. A failure is reported in found->problem. */
+/* Carries out an order. It changes nothing if from_api->node is empty. A failure is reported in
+ * found->problem. */
 void host_volumes_sync(struct exec_ctx *ctx, const struct apps_order *order,
                        const struct volume_note *from_api, struct apps_report *report,
                        struct volume_note *found);

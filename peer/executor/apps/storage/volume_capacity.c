@@ -20,13 +20,12 @@ static struct apps_disk read_published(const json_t *object)
     return disk;
 }
 
-/* An older kpeer gives no reason. Every order asks it for an empty directory, which shows whether it can. */
 static struct apps_disk read_reported(const struct apps_node *node)
 {
     const struct volume_note *note = &node->volume_report;
     struct apps_disk disk = {.known = true, .bytes = (double)((uint64_t)node->report.disk_mb << MIB_SHIFT)};
     const char *refusal = note->problem[0] ? note->problem : note->refusal;
-    if (!refusal[0] && (!node->report.disk_mb || (!note->dynamic && !node->report.spare.count)))
+    if (!refusal[0] && !node->report.disk_mb)
         refusal = "it has created no directory: run `sudo kpeer volumes`, and check its setting volumes";
     if (!refusal[0] && !volume_has_room(&node->volume_order.list, TEXTF("%*s", VOLUME_CLAIM_BYTES, "")))
         refusal = VOLUME_NO_ROOM; /* for the longest name */

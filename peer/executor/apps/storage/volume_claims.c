@@ -78,8 +78,7 @@ static bool host_can_serve(struct claim *c, struct apps_node *node)
         obstacle = "no kpeer agent responds there: see `sudo kpeer members`";
     else if (node->disk.refusal[0])
         obstacle = node->disk.refusal;
-    else if (!volume_has_room(&node->volume_order.list, c->volume.claim) ||
-             (node->reported && !node->has_volume_report && node->order.known.count == APPS_VOLUMES_MAX))
+    else if (!volume_has_room(&node->volume_order.list, c->volume.claim))
         obstacle = VOLUME_NO_ROOM;
     else if (!parse_has_labels(jpath_at(c->object, "spec.selector.matchLabels"), labels) ||
              !parse_meets_requirements(jpath_at(c->object, "spec.selector.matchExpressions"), labels))
@@ -142,22 +141,15 @@ static void choose_id(struct claim *c)
     while (volume_is_in_api(c->look, c->volume.id));
 }
 
-/* False: the host has not created it yet. An older kpeer only creates spare directories. */
-static bool take_directory(struct claim *c, struct apps_node *node)
+/* False: the host has not created it yet. */
+static bool take_directory(struct claim *c, const struct apps_node *node)
 {
-    struct volume *record = volume_find(&node->volume_report.list, c->volume.id);
-    struct apps_volumes *spare = &node->report.spare;
-    if (record && (record->flags & VOLUME_NEW) && strcmp(record->uid, c->volume.uid) == 0) {
-        c->volume.flags = record->flags & VOLUME_RETAIN;
-        volume_stamp(record, c->volume.stamp);
-        return true;
-    }
-    while (!node->volume_report.dynamic && spare->count > 0)
-        if (!volume_is_in_api(c->look, spare->name[--spare->count])) {
-            mem_clip_text(c->volume.id, sizeof c->volume.id, spare->name[spare->count]);
-            return true;
-        }
-    return false;
+    const struct volume *record = volume_find(&node->volume_report.list, c->volume.id);
+    if (!record || !(record->flags & VOLUME_NEW) || strcmp(record->uid, c->volume.uid) != 0)
+        return false;
+    c->volume.flags = record->flags & VOLUME_RETAIN;
+    volume_stamp(record, c->volume.stamp);
+    return true;
 }
 
 static void create_volume(const struct claim *c, const struct apps_node *node)
@@ -193,7 +185,6 @@ static void provision_claim(struct claim *c)
         c->volume.flags |= VOLUME_BOUND;
     } else {
         c->volume.flags |= VOLUME_NEW;
-        node->new_volumes++;
         node->ordered = c->look->again = true;
     }
     volume_add_to_order(node, &c->volume);

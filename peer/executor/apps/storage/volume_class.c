@@ -63,10 +63,10 @@ static json_t *new_class(const char *name, const char *annotation, const char *v
                      VOLUME_BINDING_MODE, "reclaimPolicy", "Delete");
 }
 
-static void set_provisioner(json_t *class, bool dynamic)
+static void make_dynamic(json_t *class)
 {
-    json_object_set_new(class, "provisioner", json_string(dynamic ? VOLUME_PROVISIONER : NO_PROVISIONER));
-    json_object_set_new(class, "allowVolumeExpansion", json_boolean(dynamic));
+    json_object_set_new(class, "provisioner", json_string(VOLUME_PROVISIONER));
+    json_object_set_new(class, "allowVolumeExpansion", json_true());
 }
 
 static int create_class(struct apps_look *l, bool as_default, struct err *err)
@@ -76,7 +76,7 @@ static int create_class(struct apps_look *l, bool as_default, struct err *err)
     int rc = volume_class_was_deleted(l, &deleted, err);
     if (rc != 0 || deleted)
         return rc;
-    set_provisioner(class, l->versions != APPS_OLDER_MASTER);
+    make_dynamic(class);
     exec_say(l->ctx, "volumes", -1, "creating the StorageClass " VOLUME_CLASS "%s",
              as_default ? " (default)" : "");
     rc = api_create(l->ctx, API_ONCE, APPS_CLASSES_PATH, class, err);
@@ -113,7 +113,7 @@ static int resume_conversion(struct exec_ctx *ctx, struct err *err)
     return rc ? rc : finish_conversion(ctx, class, err);
 }
 
-static int convert_class(struct exec_ctx *ctx, bool dynamic, struct err *err)
+static int convert_class(struct exec_ctx *ctx, struct err *err)
 {
     static const char *const generated[] = {"uid", "resourceVersion", "creationTimestamp", "managedFields"};
     json_auto_t *class = NULL;
@@ -123,12 +123,10 @@ static int convert_class(struct exec_ctx *ctx, bool dynamic, struct err *err)
         return rc;
     for (size_t i = 0; i < COUNT_OF(generated); i++)
         json_object_del(json_object_get(class, "metadata"), generated[i]);
-    set_provisioner(class, dynamic);
+    make_dynamic(class);
     cleanup_free char *text = json_dumps(class, JSON_COMPACT);
     json_auto_t *saved = new_class(SAVED_CLASS, SAVED_ANNOTATION, text);
-    exec_say(ctx, "volumes", -1, "the StorageClass " VOLUME_CLASS " now %s",
-             dynamic ? "creates a volume for each claim"
-                     : "uses spare volumes: a master runs an older kpeer");
+    exec_say(ctx, "volumes", -1, "the StorageClass " VOLUME_CLASS " now creates a volume for each claim");
     rc = api_create(ctx, API_ONCE, APPS_CLASSES_PATH, saved, err);
     if (rc == 0)
         rc = api_delete(ctx, API_ONCE, CLASS_PATH, err);
@@ -173,7 +171,7 @@ int volume_class_keep(struct apps_look *l, struct err *err)
         exec_say(l->ctx, "volumes", -1, "the StorageClass " VOLUME_CLASS " is no longer the default");
         rc = patch_class(l, "annotations", DEFAULT_CLASS, "false", err);
     }
-    if (rc == 0 && l->versions == (is_static ? APPS_ALL_CURRENT : APPS_OLDER_MASTER) && !is_customized(local))
-        rc = convert_class(l->ctx, is_static, err);
+    if (rc == 0 && is_static && !is_customized(local))
+        rc = convert_class(l->ctx, err);
     return rc;
 }

@@ -145,10 +145,9 @@ void volume_post_event(struct apps_look *l, const struct volume *v, const char *
 
 /* ---- orders ---- */
 
-/* The first releases send no note about volumes. */
 bool volume_has_reported(const struct apps_node *node)
 {
-    return node->reported && (!node->has_volume_report || node->volume_report.node[0]);
+    return node->reported && node->volume_report.node[0];
 }
 
 void volume_poll_host(const struct apps_look *l, struct apps_node *node)
@@ -161,14 +160,8 @@ bool volume_is_to_be_deleted(const struct volume *api)
     return (api->flags & (VOLUME_RELEASED | VOLUME_RETAIN)) == VOLUME_RELEASED;
 }
 
-/* The first releases read only node->order. */
 void volume_add_to_order(struct apps_node *node, const struct volume *api)
 {
-    size_t at = node->order.known.count;
-    if (apps_add_volume(&node->order.known, api->id))
-        mem_clip_text(node->order.claim[at], sizeof node->order.claim[at], api->claim);
-    if (volume_is_to_be_deleted(api))
-        (void)apps_add_volume(&node->order.over, api->id);
     if (!volume_add(&node->volume_order.list, api))
         node->volume_order.node[0] = '\0';
 }

@@ -122,19 +122,18 @@ static void follow_report(struct plan *p, const struct apps_node *node, json_t *
                           const struct volume *api)
 {
     const struct volume *record = volume_find(&node->volume_report.list, api->id);
-    if (record && (record->flags & VOLUME_MOVING))
+    if (!record || (record->flags & VOLUME_MOVING))
         return;
-    bool gone = record ? record->flags & VOLUME_MISSING : apps_has_volume(&node->report.gone, api->id);
-    if (gone && !(api->flags & VOLUME_BOUND)) {
+    if ((record->flags & VOLUME_MISSING) && !(api->flags & VOLUME_BOUND)) {
         delete_volume(p, object,
                       volume_is_to_be_deleted(api) ? "its claim was deleted"
                                                    : "its directory does not exist");
         return;
     }
-    p->look->again |= volume_is_to_be_deleted(api) && record; /* a pod still has it mounted */
-    if (record && (api->flags & CLAIMED))
+    p->look->again |= volume_is_to_be_deleted(api); /* a pod still has it mounted */
+    if (api->flags & CLAIMED)
         follow_claimed(p, object, api, record);
-    else if (record)
+    else
         follow_unclaimed(p, object, api, record);
 }
 
@@ -152,7 +151,7 @@ static bool needs_order(const struct apps_node *node, const struct volume *api)
         return volume_is_to_be_deleted(api) || !(is_stamped(api, api) || is_stamped(api, &expected));
     }
     if (!record)
-        return node->has_volume_report && !node->volume_report.problem[0];
+        return !node->volume_report.problem[0];
     if (record->flags & VOLUME_MOVING)
         return false;
     expected.flags |= record->flags & VOLUME_MISSING;
@@ -194,14 +193,12 @@ static void finish_order(const struct plan *p, struct apps_node *node)
         const struct volume *v = &node->volume_report.list.item[i];
         node->ordered |= (v->flags & VOLUME_NEW) && !volume_find(&node->volume_order.list, v->id);
     }
-    if (p->offers && node->free_volumes < SPARES &&
-        node->volume_order.list.count + SPARES <= APPS_VOLUMES_MAX)
+    if (p->offers && node->free_volumes < SPARES && volume_has_room(&node->volume_order.list, ""))
         spares = SPARES - node->free_volumes;
     node->ordered |= !volume_has_reported(node) && (spares > 0 || node->host.due);
     node->volume_order.dynamic = spares == 0;
-    if (p->provisions) /* for an older kpeer there */
-        spares += node->new_volumes ? node->new_volumes : 1;
-    node->order.spare = spares < APPS_SPARE_MAX ? spares : APPS_SPARE_MAX;
+    /* Any number also makes the host create its directory of volumes, and report the size of that disk. */
+    node->order.spare = spares ? spares : p->provisions;
     p->look->again |= node->volume_report.problem[0] != '\0';
 }
 

@@ -231,7 +231,6 @@ int migrate_copy(struct migrate_task *t, struct err *err)
         .directory = TEXTF("%s", exec_at(t->ctx, is_source ? VOLUMES_DIR : VOLUMES_DIR "/" SCRATCH)),
         .ids = o->ids,
         .final = order_is(o, ORDER_STOPPED),
-        .compares_digests = t->request.compares_digests,
         .total_bytes = t->request.used_bytes};
 
     if (o->restores || (!transfer.final && !order_is(o, ORDER_COPYING)))

@@ -214,9 +214,9 @@ static int copy_volumes(struct fetch *f, struct err *err)
 {
     const struct transfer *t = f->t;
 
-    if (run_passes(f, false, err) || (t->compares_digests && send_request(f, "digest", err)))
+    if (run_passes(f, false, err) || send_request(f, "digest", err))
         return err->code;
-    bool is_verified = t->compares_digests && has_same_content(t, &f->tunnel);
+    bool is_verified = has_same_content(t, &f->tunnel);
     for (int i = 0; i < COMPARISONS; i++) {
         int code = run_passes(f, t->final && (i > 0 || !is_verified), err);
         if (code || !t->final || !f->changed)

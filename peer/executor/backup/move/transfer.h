@@ -15,7 +15,6 @@ struct transfer {
     const char *directory; /* on this host; each volume is a subdirectory */
     const json_t *ids;     /* their names */
     bool final;            /* the volumes are not in use: compare their content until nothing differs */
-    bool compares_digests; /* else rsync reads all files for that */
     uint64_t total_bytes;  /* for the progress */
 };
 

@@ -121,7 +121,7 @@ static void look(const char *objects, const struct apps_report *report, bool wai
     apps_put_host(&w, &hosts[1]);
     if (limited) {
         pack_put_array(&w, 0);
-        pack_put_uint(&w, APPS_ALL_CURRENT);
+        pack_put_uint(&w, 0);
         pack_put_bool(&w, true);
         pack_put_bool(&w, true);
     }
@@ -160,64 +160,17 @@ static void test_one_kind_does_not_block_another(void **state)
 
 /* ---- volumes ---- */
 
-#define VOLUME "0123456789ab"
-#define PV(phase, policy)                                                                                    \
-    "{\"kind\": \"PersistentVolume\", \"metadata\": {\"name\": \"local-" VOLUME                              \
-    "\", \"labels\": {\"kpeer/host\": \"node1\"}, \"annotations\": {\"pv.kubernetes.io/provisioned-by\": "   \
-    "\"kpeer\"}}, \"spec\": {\"persistentVolumeReclaimPolicy\": \"" policy                                   \
-    "\", \"claimRef\": {\"namespace\": \"default\", \"name\": \"data-db-0\"}}, \"status\": {\"phase\": "     \
-    "\"" phase "\"}}"
 #define CLASS(name, provisioner, is_default)                                                                 \
     "{\"kind\": \"StorageClass\", \"metadata\": {\"name\": \"" name                                          \
     "\", \"annotations\": {\"storageclass.kubernetes.io/is-default-class\": \"" is_default                   \
     "\"}}, \"provisioner\": \"" provisioner "\"}"
 #define LOCAL CLASS("local", "kubernetes.io/no-provisioner", "true")
 
-/* The order for node1; false: it has none. */
-static bool order_of_node1(struct apps_order *order)
-{
-    struct pack_reader r;
-    bool found = false;
-    if (!result.blob_bytes)
-        return false;
-    assert_int_equal(pack_open(&r, result.blob, result.blob_bytes, 3, NULL), 0);
-    uint32_t count = pack_array(&r, 0, 9);
-    for (uint32_t i = 0; i < count; i++) {
-        struct apps_host h;
-        apps_read_host(&r, &h);
-        if (strcmp(h.name, "node1") == 0)
-            found = apps_order_decode(h.note, h.note_bytes, order, NULL) == 0;
-    }
-    assert_int_equal(pack_close(&r, NULL), 0);
-    return found;
-}
-
-static void test_volumes_are_offered(void **state)
-{
-    const struct apps_report report = {.spare = {1, {VOLUME}}, .disk_mb = 5000};
-    struct apps_order order;
-    cfg.volumes = true;
-    look(LIST(""), NULL, true);
-    wrote("POST", "\"kind\":\"StorageClass\"");
-    wrote("POST", "is-default-class\":\"true\"");
-    look(LIST(LOCAL), NULL, true);
-    assert_true(order_of_node1(&order));
-    assert_int_equal(order.spare, 3);
-    look(LIST(LOCAL), &report, true);
-    wrote("POST", "\"path\":\"/var/lib/kpeer-volumes/" VOLUME "\"");
-    wrote("POST", "\"storage\":\"5000Mi\"");
-    wrote("POST", "\"values\":[\"node1\"]");
-    assert_false(order_of_node1(&order)); /* it has just answered */
-    /* Somebody's own class of that name is not served. */
-    assert_int_equal(remove(in_root("POST")), 0);
-    look(LIST(CLASS("local", "example.com/disks", "true")), &report, true);
-    assert_string_equal(get_file("POST"), "");
-}
-
 static void test_a_deleted_class_stays_deleted(void **state)
 {
     cfg.volumes = true;
     look(LIST(""), NULL, true);
+    wrote("POST", "is-default-class\":\"true\"");
     wrote("POST", "\"name\":\"kpeer-created-storage-class\"");
     put_program("kpeer-created-storage-class", "{}");
     put_program("POST", "");
@@ -233,27 +186,6 @@ static void test_another_default_class_comes_first(void **state)
     wrote("POST", "is-default-class\":\"false\"");
     look(LIST(LOCAL "," CLASS("other", "example.com/disks", "true")), NULL, true);
     wrote("calls", "PATCH " APPS_CLASSES_PATH "/local");
-}
-
-static void test_only_a_volume_without_a_claim_is_removed(void **state)
-{
-    const struct apps_report gone = {.gone = {1, {VOLUME}}};
-    struct apps_order order;
-    cfg.volumes = true;
-    look(LIST(LOCAL "," PV("Bound", "Delete")), NULL, true);
-    assert_true(order_of_node1(&order));
-    assert_int_equal(order.over.count, 0);
-    assert_int_equal(order.known.count, 1);
-    assert_string_equal(order.claim[0], "default/data-db-0");
-    look(LIST(LOCAL "," PV("Released", "Retain")), NULL, true);
-    assert_true(order_of_node1(&order));
-    assert_int_equal(order.over.count, 0);
-    look(LIST(LOCAL "," PV("Released", "Delete")), NULL, true);
-    assert_true(order_of_node1(&order));
-    assert_string_equal(order.over.name[0], VOLUME);
-    assert_null(strstr(get_file("calls"), "DELETE")); /* its folder is there still */
-    look(LIST(LOCAL "," PV("Released", "Delete")), &gone, true);
-    wrote("calls", "DELETE " APPS_VOLUMES_PATH "/local-" VOLUME);
 }
 
 /* ---- certificates ---- */
@@ -329,10 +261,8 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_one_kind_does_not_block_another),
-        TEST(test_volumes_are_offered),
         TEST(test_a_deleted_class_stays_deleted),
         TEST(test_another_default_class_comes_first),
-        TEST(test_only_a_volume_without_a_claim_is_removed),
         TEST(test_a_kubelet_gets_a_certificate_for_itself_alone),
         TEST(test_an_unverified_master_only_approves),
     };

@@ -59,7 +59,7 @@ static void watch(struct world *w, size_t who, const struct action *a)
         char address[STEP_ADDRESS_BYTES];
         pack_str(&r, address, sizeof address);
     }
-    assert_int_equal(pack_uint(&r, APPS_OLDER_MASTER), APPS_ALL_CURRENT);
+    assert_int_equal(pack_uint(&r, UINT32_MAX), 0); /* no volume is moving */
     assert_true(pack_bool(&r));
     s->limited = pack_bool(&r);
     assert_int_equal(pack_close(&r, NULL), 0);
@@ -80,8 +80,7 @@ static void lend(struct step_result *r, uint8_t *bytes, size_t n)
 static void answer(struct world *w, size_t who, struct step_result *r)
 {
     struct seen *s = w->ctx;
-    const struct apps_order order = {.known = {2, {"0123456789ab", "ba9876543210"}},
-                                     .claim = {"", "default/data-0"}};
+    const struct apps_order order = {.spare = 1};
     uint8_t *note = NULL;
     size_t note_bytes = 0;
     struct pack_writer p;
@@ -217,8 +216,6 @@ static void test_hosts_get_orders_and_report(void **state)
         assert_int_equal(s.orders[i], 1);
     assert_int_equal(s.looks[master], looks + 2);
     assert_int_equal(s.reports, 3);
-    for (size_t i = 0; i < 3; i++)
-        assert_string_equal(w->peer[master].node->member[i]->apps->claims, "default/data-0");
     world_run(w, HOUR_MS / 4);
     assert_int_equal(s.reports, 0); /* they are used once */
     assert_int_equal(s.due, 0);

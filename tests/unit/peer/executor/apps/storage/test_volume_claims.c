@@ -7,7 +7,7 @@
 
 static void start_dynamic(void)
 {
-    world.versions = APPS_ALL_CURRENT;
+    json_object_clear(jpath_at(find("local"), "metadata.annotations"));
     restart_master();
 }
 
@@ -227,42 +227,28 @@ static void test_a_moving_volume_is_left_alone(void **state)
     assert_int_equal(count_volumes(), 0);
 }
 
-static void test_an_older_host_serves_more_claims_than_one_order_has_spares(void **state)
+static void test_a_static_class_is_converted(void **state)
 {
-    world.mixed = true;
-    start_dynamic();
-    for (unsigned i = 0; i <= APPS_SPARE_MAX; i++)
-        add_claim(TEXTF("data-%u", i), "{}");
-    settle();
-    for (unsigned i = 0; i <= APPS_SPARE_MAX; i++)
-        assert_true(exists(pv_of(volume_of(TEXTF("data-%u", i))).directory));
-}
-
-static void test_the_class_follows_the_members(void **state)
-{
+    add_static_class();
     restart_master();
     json_t *backup = back_up();
     struct pv pv = use_volume("a", "uid-1");
     json_auto_t *before = json_deep_copy(find(pv.name));
-    world.versions = APPS_MIXED_OR_UNKNOWN;
-    restart_master();
-    assert_int_equal(count_offered("", NULL), 3);
     start_dynamic();
+    restart_master();
     assert_true(json_equal(find(pv.name), before));
     assert_int_equal(count_volumes() + count_directories(), 2);
     roll_back(backup); /* in which the volume with the data is a spare */
-    restart_master();
+    start_dynamic();
     assert_string_equal(get_file(offered_to("a").file), "a");
     assert_int_equal(count_volumes(), 1);
-    world.versions = APPS_OLDER_MASTER;
-    settle();
-    assert_int_equal(count_offered("", NULL), 3);
 }
 
 static void test_an_interrupted_conversion_keeps_the_class(void **state)
 {
     for (size_t writes = 1; writes <= 4; writes++) {
-        world.versions = APPS_OLDER_MASTER;
+        erase("local");
+        add_static_class();
         restart_master();
         merge("local", "{\"reclaimPolicy\": \"Retain\"}");
         world.last_write = world.writes + writes;
@@ -277,11 +263,9 @@ static void test_an_interrupted_conversion_keeps_the_class(void **state)
 
 static void test_an_applied_class_is_not_converted(void **state)
 {
+    add_static_class();
     restart_master();
-    merge(
-        "local",
-        "{\"metadata\": {\"annotations\": {\"kubectl.kubernetes.io/last-applied-configuration\": \"{}\"}}}");
-    start_dynamic();
+    assert_string_equal(jpath_text(find("local"), "provisioner"), "kubernetes.io/no-provisioner");
     assert_int_equal(count_offered("", NULL), 3);
 }
 
@@ -299,8 +283,7 @@ int main(void)
         TEST(test_a_claim_that_was_pending_in_the_backup_keeps_its_data),
         TEST(test_a_claim_applied_right_after_a_restore_gets_its_data),
         TEST(test_a_moving_volume_is_left_alone),
-        TEST(test_an_older_host_serves_more_claims_than_one_order_has_spares),
-        TEST(test_the_class_follows_the_members),
+        TEST(test_a_static_class_is_converted),
         TEST(test_an_interrupted_conversion_keeps_the_class),
         TEST(test_an_applied_class_is_not_converted),
     };

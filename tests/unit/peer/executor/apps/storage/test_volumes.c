@@ -33,6 +33,27 @@ static void test_a_deleted_claim_takes_its_data_along(void **state)
     assert_null(find(pv.name));
 }
 
+static void test_deletion_waits_for_the_pod_and_follows_no_link(void **state)
+{
+    struct stat st;
+    restart_master();
+    struct pv pv = use_volume("a", "uid-1");
+    assert_int_equal(stat(in_root(pv.directory), &st), 0);
+    assert_int_equal(st.st_mode & ACCESSPERMS, ACCESSPERMS);
+    assert_int_equal(symlink("../../../../etc", in_root(TEXTF("%s/link", pv.directory))), 0);
+    put_program("/proc/1/mountinfo",
+                TEXTF(ROOT_MOUNT "99 22 8:1 %s /pod rw - ext4 /dev/sda1 rw\n", pv.directory));
+    delete_claim(pv);
+    settle();
+    assert_true(exists(pv.file));
+    put_program("/proc/1/mountinfo", ROOT_MOUNT);
+    settle();
+    assert_false(exists(pv.directory));
+    assert_true(exists("/etc/kubernetes/pki/ca.crt"));
+    host_tidy_volumes(&world.ctx);
+    assert_false(exists(VOLUMES_DIR));
+}
+
 static void test_a_user_can_rebind_and_delete_a_retained_volume(void **state)
 {
     restart_master();
@@ -250,7 +271,7 @@ static void test_a_host_that_returns_has_its_volumes(void **state)
     settle();
     leave();
     assert_int_equal(count_offered("", NULL), 0);
-    assert_int_equal(volumes_in_use(in_root(VOLUMES_CLAIMS), claims, sizeof claims), 3);
+    assert_int_equal(volumes_in_use(in_root(VOLUMES_DIR), claims, sizeof claims), 3);
     restart_master();
     assert_non_null(find(retained.name));
     assert_true(exists(empty.directory));
@@ -283,24 +304,6 @@ static void test_another_cluster_gets_no_data(void **state)
     restart_master();
     assert_null(find(pv.name));
     assert_true(exists(pv.file));
-}
-
-/* `kpeer upgrade --dry-run` takes the claims from the orders. */
-static void test_a_restarted_master_learns_the_claims(void **state)
-{
-    struct step_result orders = {0};
-    struct apps_order order;
-    struct apps_host host;
-    struct pack_reader r;
-    restart_master();
-    use_volume("a", "uid-1");
-    run_look(&(struct step_result){0}, true, &orders);
-    assert_int_equal(pack_open(&r, orders.blob, orders.blob_bytes, 3, NULL), 0);
-    pack_array(&r, 1, 1);
-    apps_read_host(&r, &host);
-    assert_int_equal(apps_order_decode(host.note, host.note_bytes, &order, NULL), 0);
-    assert_string_equal(order.claim[2], "a/data");
-    step_result_fini(&orders);
 }
 
 static void add_bound_volume(const char *node, size_t number)
@@ -346,7 +349,10 @@ static void test_many_volumes_keep_no_host_from_being_asked_for_ports(void **sta
         apps_read_host(&r, &host);
         assert_int_equal(apps_order_decode(host.note, host.note_bytes, &order, NULL), 0);
         assert_true(apps_has_port(&order.ports, PORT));
-        assert_int_equal(order.known.count, host.due ? EACH : 0);
+        const struct apps_parts parts = apps_split(host.note, host.note_bytes);
+        cleanup_volume_note struct volume_note note = {.node = ""};
+        assert_int_equal(volume_note_decode(parts.volumes, parts.volumes_bytes, &note, NULL), 0);
+        assert_int_equal(note.list.count, host.due ? EACH : 0);
     }
     step_result_fini(&orders);
 }
@@ -429,6 +435,7 @@ static void test_a_users_own_class_is_left_alone(void **state)
     json_auto_t *own =
         json_pack("{s:s,s:{s:s},s:s,s:s}", "kind", "StorageClass", "metadata", "name", "local", "provisioner",
                   "kubernetes.io/no-provisioner", "volumeBindingMode", "WaitForFirstConsumer");
+    erase("local");
     json_array_append_new(world.objects, json_deep_copy(own));
     restart_master();
     assert_int_equal(json_array_size(world.objects), 1);
@@ -437,7 +444,7 @@ static void test_a_users_own_class_is_left_alone(void **state)
     merge("local",
           "{\"metadata\": {\"annotations\": {\"storageclass.kubernetes.io/is-default-class\": \"true\"}}}");
     settle();
-    assert_int_equal(count_offered("", NULL), 3);
+    assert_string_equal(jpath_text(find("local"), "provisioner"), "kpeer");
 }
 
 /* ---- the disk ---- */
@@ -514,44 +521,31 @@ static void test_a_damaged_record_stops_deletion(void **state)
     assert_non_null(strstr(world.told, "owners is damaged"));
 }
 
-/* ---- older agents ---- */
+/* ---- records of kpeer 0.2 ---- */
 
 static void test_volumes_of_an_older_kpeer_are_taken_over(void **state)
 {
-    world.mixed = true;
     restart_master();
     struct pv deleted = use_volume("a", "uid-1");
     struct pv lost = use_volume("b", "uid-2");
-    (void)unlink(in_root(VOLUMES_DIR "/owners")); /* it wrote only `claims` */
+    assert_int_equal(unlink(in_root(VOLUMES_OWNERS)), 0);
+    put_program(VOLUMES_DIR "/claims",
+                TEXTF("%s a/data\n%s b/data\n", strchr(deleted.name, '-') + 1, strchr(lost.name, '-') + 1));
     erase(lost.name);
-    world.mixed = false;
     restart_master();
     assert_string_equal(offered_to("b").name, lost.name);
+    assert_false(exists(VOLUMES_DIR "/claims"));
     delete_claim(deleted);
     settle();
     assert_false(exists(deleted.directory));
 }
 
-static void test_an_older_master_deletes_only_for_the_owner(void **state)
-{
-    world.mixed = true;
-    restart_master();
-    struct pv pv = use_volume("a", "uid-1");
-    struct pv other = use_volume("c", "uid-3");
-    bind_claim(pv, "b", "uid-2");
-    settle();
-    delete_claim(pv);
-    delete_claim(other);
-    settle();
-    assert_string_equal(get_file(pv.file), "a");
-    assert_false(exists(other.directory));
-}
-
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, open_world, close_world)
+#define TEST(f) cmocka_unit_test_setup_teardown(f, open_world_with_spares, close_world)
     const struct CMUnitTest tests[] = {
         TEST(test_a_deleted_claim_takes_its_data_along),
+        TEST(test_deletion_waits_for_the_pod_and_follows_no_link),
         TEST(test_a_user_can_rebind_and_delete_a_retained_volume),
         TEST(test_a_volume_that_may_hold_data_is_labeled),
         TEST(test_a_volume_that_a_user_deleted_stays_deleted),
@@ -568,7 +562,6 @@ int main(void)
         TEST(test_a_host_that_returns_has_its_volumes),
         TEST(test_a_clone_offers_no_copy),
         TEST(test_another_cluster_gets_no_data),
-        TEST(test_a_restarted_master_learns_the_claims),
         TEST(test_many_volumes_keep_no_host_from_being_asked_for_ports),
         TEST(test_each_state_is_listed),
         TEST(test_a_copy_of_another_hosts_volume_is_released),
@@ -580,7 +573,6 @@ int main(void)
         TEST(test_a_fresh_disk_is_closed_to_users),
         TEST(test_a_damaged_record_stops_deletion),
         TEST(test_volumes_of_an_older_kpeer_are_taken_over),
-        TEST(test_an_older_master_deletes_only_for_the_owner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -179,7 +179,8 @@ static void create_cluster(void)
         put_file(TEXTF("/%c/var/lib/other", *host), "", 0600);
     }
     put_file(DATA("a"), TEXTF("%u", written), 0600);
-    put_file("/a" VOLUMES_CLAIMS, ID " shop/db\n", 0600);
+    put_file("/a" VOLUMES_OWNERS,
+             "# kpeer volumes 1: ID CLAIM UID NODE CLUSTER FLAGS\n" ID " shop/db u1 a - bound\n", 0600);
 }
 
 static void assert_only_on(const char *host, const char *other)
@@ -189,7 +190,8 @@ static void assert_only_on(const char *host, const char *other)
     cleanup_free char *objects = json_dumps(api, 0);
 
     assert_string_equal(use_volume(), host);
-    assert_string_equal(get_file(TEXTF("/%s" VOLUMES_CLAIMS, host)), ID " shop/db\n");
+    assert_non_null(
+        strstr(get_file(TEXTF("/%s" VOLUMES_OWNERS, host)), TEXTF(ID " shop/db u1 %s - bound", host)));
     assert_int_equal(left.count + marks.count, 0);
     assert_null(strstr(objects, "/configmaps/"));
     assert_null(strstr(objects, "deletionTimestamp"));

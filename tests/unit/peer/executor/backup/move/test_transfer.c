@@ -30,7 +30,6 @@
 #define WAIT_MS  60000
 #define SHORT_MS 500
 
-static bool compares_digests;
 static struct ca ca;
 static struct err err;
 
@@ -50,7 +49,6 @@ static int create_hosts(void **state)
     certify_host("target", "target", &ca);
     put_file("/source/proc/1/mountinfo", "", 0644);
     put_file(ORIGINAL "/file", "one", 0640);
-    compares_digests = true;
     return mkdir(in_root("/source/run"), 0700) || mkdir(in_root("/target/run"), 0700) ||
            mkdir(in_root("/target/data"), 0700);
 }
@@ -74,8 +72,7 @@ static int run_host(bool serves, bool final, uint16_t port, uint32_t wait_ms)
         .route = {"127.0.0.1", "127.0.0.1", serves ? "target" : "source", port, wait_ms},
         .directory = TEXTF("%s/data", cfg.root),
         .ids = ids,
-        .final = final,
-        .compares_digests = compares_digests};
+        .final = final};
     return serves ? transfer_serve(&t, &err) : transfer_fetch(&t, &err);
 }
 
@@ -139,12 +136,6 @@ static void test_final_copy_does_not_trust_timestamps(void **state)
     assert_copied(true);
     assert_string_equal(get_file(COPY "/file"), "two");
     run_shell(COPY, "test ! -e gone; test $(stat -c %h twin) = 1; test -f split");
-}
-
-static void test_an_older_host_compares_with_rsync(void **state)
-{
-    compares_digests = false;
-    test_final_copy_does_not_trust_timestamps(state);
 }
 
 static void test_changes_that_keep_size_and_time_are_found(void **state)
@@ -220,7 +211,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_metadata_is_kept, create_hosts, remove_root),
         cmocka_unit_test_setup_teardown(test_final_copy_does_not_trust_timestamps, create_hosts, remove_root),
-        cmocka_unit_test_setup_teardown(test_an_older_host_compares_with_rsync, create_hosts, remove_root),
         cmocka_unit_test_setup_teardown(test_changes_that_keep_size_and_time_are_found, create_hosts,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_the_final_copy_reads_no_unchanged_file, create_hosts,

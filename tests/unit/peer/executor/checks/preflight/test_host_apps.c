@@ -1,4 +1,4 @@
-/* What a host answers to the acting master: ports that it uses, and volumes that are made and removed. */
+/* What a host answers to the acting master: the ports that it uses. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -75,88 +75,14 @@ static void test_ports_that_the_host_uses(void **state)
     assert_true(apps_has_port(&report.used, APPS_PORT(APPS_UDP, 8472)));
 }
 
-static const char *folder_of(const char *volume)
+/* Without the list of PersistentVolumes, every directory would seem unused. */
+static void test_an_order_without_a_list_leaves_volumes_alone(void **state)
 {
-    static char path[128];
-    snprintf(path, sizeof path, VOLUMES_DIR "/%s", volume);
-    return path;
-}
-
-static void test_volumes_are_made_once(void **state)
-{
-    struct apps_order order = {.spare = 3};
-    struct stat st;
-    carry_out(&order);
-    assert_int_equal(report.spare.count, 3);
-    assert_true(report.disk_mb > 0);
-    assert_int_equal(stat(in_root(folder_of(report.spare.name[0])), &st), 0);
-    assert_int_equal(st.st_mode & 0777, 0777);
-    assert_int_equal(stat(in_root(VOLUMES_DIR), &st), 0);
-    assert_int_equal(st.st_mode & 0777, 0700);
-    const struct apps_report first = report;
-    carry_out(&order); /* the report was lost: no further ones are made */
-    for (size_t i = 0; i < 3; i++)
-        assert_true(apps_has_volume(&first.spare, report.spare.name[i]));
-    /* Those that the cluster knows, and one with data of another cluster's, are not offered. */
-    order.known = first.spare;
-    order.known.count = 2;
-    char file[256];
-    snprintf(file, sizeof file, "%s/old", folder_of(first.spare.name[2]));
-    put_program(file, "data");
-    order.spare = 1;
-    carry_out(&order);
-    assert_int_equal(report.spare.count, 1);
-    assert_false(apps_has_volume(&first.spare, report.spare.name[0]));
-    cfg.volumes = false;
-    carry_out(&order);
-    assert_int_equal(report.spare.count, 0);
-}
-
-static void test_one_whose_claim_is_gone_is_removed(void **state)
-{
-    struct apps_order order = {.spare = 1};
-    char name[APPS_VOLUME_BYTES], path[256], target[1024], mounts[256];
-    carry_out(&order);
-    memcpy(name, report.spare.name[0], sizeof name);
-    put_program("/elsewhere/file", "kept");
-    snprintf(path, sizeof path, "%s/link", folder_of(name));
-    snprintf(target, sizeof target, "%s", in_root("/elsewhere"));
-    assert_int_equal(symlink(target, in_root(path)), 0);
-    snprintf(path, sizeof path, "%s/data", folder_of(name));
-    put_program(path, "data");
-    order = (struct apps_order){.known = {1, {""}}, .over = {1, {""}}};
-    memcpy(order.known.name[0], name, sizeof name);
-    memcpy(order.over.name[0], name, sizeof name);
-    /* A pod has it still. */
-    snprintf(mounts, sizeof mounts,
-             "99 22 8:1 " VOLUMES_DIR "/%s /var/lib/kubelet/pods/x rw - ext4 /dev/sda1 rw\n", name);
-    put_program("/proc/1/mountinfo", mounts);
-    carry_out(&order);
-    assert_int_equal(report.gone.count, 0);
-    assert_int_equal(access(in_root(path), F_OK), 0);
-    put_program("/proc/1/mountinfo", "");
-    carry_out(&order);
-    assert_int_equal(report.gone.count, 1);
-    assert_int_not_equal(access(in_root(folder_of(name)), F_OK), 0);
-    assert_int_equal(access(in_root("/elsewhere/file"), F_OK), 0);
-    carry_out(&order); /* asked again, since the answer was lost */
-    assert_int_equal(report.gone.count, 1);
-}
-
-static void test_claims_are_noted_for_leave(void **state)
-{
-    struct apps_order order = {.known = {2, {"0123456789ab", "ba9876543210"}},
-                               .claim = {"default/data-db-0", ""}};
-    char claims[64];
-    assert_int_equal(volumes_in_use(in_root(VOLUMES_CLAIMS), claims, sizeof claims), 0);
     assert_int_equal(mkdir(in_root(VOLUMES_DIR), 0700), 0);
-    assert_int_equal(mkdir(in_root(folder_of("0123456789ab")), 0700), 0);
-    carry_out(&order);
-    assert_int_equal(volumes_in_use(in_root(VOLUMES_CLAIMS), claims, sizeof claims), 1);
-    assert_string_equal(claims, "default/data-db-0");
-    assert_int_equal(rmdir(in_root(folder_of("0123456789ab"))), 0);
-    host_tidy_volumes(&ctx);
-    assert_int_not_equal(access(in_root(VOLUMES_DIR), F_OK), 0);
+    assert_int_equal(mkdir(in_root(VOLUMES_DIR "/0123456789ab"), 0700), 0);
+    carry_out(&(struct apps_order){.spare = 3});
+    assert_int_equal(report.spare.count, 0);
+    assert_int_equal(access(in_root(VOLUMES_DIR "/0123456789ab"), F_OK), 0);
 }
 
 int main(void)
@@ -164,9 +90,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, remove_root)
     const struct CMUnitTest tests[] = {
         TEST(test_ports_that_the_host_uses),
-        TEST(test_volumes_are_made_once),
-        TEST(test_one_whose_claim_is_gone_is_removed),
-        TEST(test_claims_are_noted_for_leave),
+        TEST(test_an_order_without_a_list_leaves_volumes_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
