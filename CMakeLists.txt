@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(kpeer VERSION 0.8.0 LANGUAGES C DESCRIPTION "Turns a few Linux hosts into a Kubernetes cluster")
+project(kpeer VERSION 0.9.0 LANGUAGES C DESCRIPTION "Turns a few Linux hosts into a Kubernetes cluster")
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
