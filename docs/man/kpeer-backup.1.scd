@@ -55,6 +55,10 @@ The field _repository_ has _location_, _made_, _error_, _claims_, _checked_, _da
 _inherited_ (the backups that *--adopt* would take over). The first time, it also has _password_. Each claim has
 _claim_, _made_, _bytes_, _pause_ms_, _warning_ (why its backup may be inconsistent) and _error_.
 
+The field _claims\_without\_backup_ is a list with one entry for each _reason_: _no-repository_, _not-yet_ or
+_other-provisioner_. An entry also has _count_, _claims_ (the names, up to 4 KB of them) and _hint_. The field is null
+while the master has not listed the claims, as just after its start or with kpeer 0.8.0.
+
 # CONSISTENCY
 
 To capture a pod's volumes at one instant, kpeer takes these steps:

@@ -14,7 +14,7 @@ Shows this host's name, role, phase, address and interface. It also shows the cl
 leader, and when the certificates expire. Where they apply, it adds:
 
 - the Kubernetes version that kpeer chose automatically, and the reason;
-- the time of the last backup;
+- the time of the last backup, and the claims that have no backup;
 - the number of masters;
 - what the host is waiting for;
 - the cause and the fix of a problem. *kpeer-why*(1) investigates further.
@@ -66,7 +66,7 @@ With *-o json* it prints one object with these fields:
 - _backup_: _made_, _bytes_, _copies_, _error_
 - _masters_: _count_, _alive_, _wanted_, _missing_, _hint_
 - _floating_: _virtual_ip_, _held_ (the addresses that this host announces), _problem_
-- _repository_: null, or as in *kpeer-backup*(1)
+- _repository_ and _claims_without_backup_: null, or as in *kpeer-backup*(1)
 - _filling_disks_: _host_ and _text_ for each member whose disk is filling (see *kpeer-metrics*(1))
 - _operation_, the latest upgrade, reboot or the like, or null: _name_, _state_ (_checking_, _waiting_, _running_,
   _undoing_, _finished_ or _failed_), _step_, _host_, _changed_, _code_, _error_, _hint_, _cleanup_error_

@@ -1,6 +1,7 @@
 #include "peer/report/backups.h"
 
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "peer/base/backup_name.h"
@@ -57,6 +58,47 @@ json_t *report_backups(const struct repository_status *status)
                        "checked", checked_s ? BACKUP_NAME(checked_s) : NULL, "damage",
                        json_object_get(verdict, "damage"), "inherited", jpath_number(verdict, "inherited")));
     return all;
+}
+
+/* Takes `names`. */
+static void add_group(json_t *groups, const char *reason, json_int_t count, json_t *names, const char *hint)
+{
+    json_t *group =
+        json_pack("{s:s,s:I,s:o,s:s}", "reason", reason, "count", count, "claims", names, "hint", hint);
+
+    if (count > 0)
+        json_array_append(groups, group);
+    json_decref(group);
+}
+
+json_t *report_claims_without_backup(const struct claim_summary *summary, const json_t *repository)
+{
+    json_auto_t *claims = json_loads(summary->json, 0, NULL), *saved = json_object();
+    const json_t *local = jpath_at(claims, "local.names");
+    json_t *groups = json_array(), *lacking = json_array();
+
+    json_each (claim, json_object_get(repository, "claims"))
+        if (*jpath_text(claim, "made"))
+            json_object_set_new(saved, jpath_text(claim, "claim"), json_true());
+    json_each (name, local)
+        if (json_is_string(name) && json_object_del(saved, json_string_value(name)) != 0)
+            json_array_append(lacking, name);
+    /* The backups that are left may be those of the claims whose names did not fit. */
+    json_int_t unnamed = jpath_number(claims, "local.count") - (json_int_t)json_array_size(local);
+    json_int_t count =
+        (json_int_t)json_array_size(lacking) + MAX(0, unnamed - (json_int_t)json_object_size(saved));
+    if (json_is_object(repository))
+        add_group(groups, "not-yet", count, lacking, "back up now: `sudo kpeer backup`");
+    else
+        add_group(
+            groups, "no-repository", count, lacking,
+            "on the master: `sudo kpeer config set backup.repository=LOCATION` and `sudo kpeer backup`");
+    add_group(
+        groups, "other-provisioner", jpath_number(claims, "other.count"),
+        json_incref(jpath_at(claims, "other.names")),
+        "use that storage system's own backups, then exclude each claim: `kubectl -n NAMESPACE annotate pvc "
+        "NAME kpeer/backup=false`");
+    return groups;
 }
 
 static void list_claims(const json_t *claims, struct conditions *list)

@@ -237,6 +237,11 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
     add_facts(status, &s);
     const struct repository_status repository = node_repository(node);
     json_object_set_new(status, "repository", report_backups(&repository));
+    struct claim_summary claims;
+    json_object_set_new(status, "claims_without_backup",
+                        node_claims(node, &claims)
+                            ? report_claims_without_backup(&claims, json_object_get(status, "repository"))
+                            : json_null());
     json_object_set_new(status, "operation", report_operation(node));
     json_object_set_new(
         status, "certificates",

@@ -41,6 +41,7 @@ enum statement_kind {
     STATEMENT_SETTINGS = 26,      /* protocol/node/membership/settings.c */
     STATEMENT_CONDITIONS = 27,    /* protocol/node/main/conditions.c */
     STATEMENT_ALERTS = 28,        /* protocol/node/main/alerts.c */
+    STATEMENT_CLAIMS = 29,        /* protocol/node/backup/repository.c */
     STATEMENT_KIND_MAX = 127,
 };
 

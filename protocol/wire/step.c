@@ -311,6 +311,7 @@ static const struct schema_field certificates_fields[] = {
 static const struct schema_field repeat_fields[] = {
     SCHEMA_FIELD(step_result, repeat.again_s),
     SCHEMA_FIELD(step_result, repeat.apps_left, .max = APPS_LEFT_RESERVATIONS),
+    SCHEMA_FIELD(step_result, repeat.claims),
 };
 static const struct schema_field backup_fields[] = {
     SCHEMA_FIELD(step_result, backup.made_s, .max = UINT32_MAX),

@@ -32,6 +32,7 @@
 #define STEP_BLOB_MAX         (64 * 1024) /* what an answer may bring: an admin kubeconfig */
 #define STEP_GROUP_KEY_BYTES  (GROUP_KEY_BYTES + GROUP_ID_BYTES + 4) /* key, group and epoch */
 #define STEP_BACKUP_KEY_BYTES 32
+#define STEP_CLAIMS_BYTES     8192
 #define STEP_FINDINGS_MAX     64
 #define STEP_FINDINGS_SENT    48 /* of STEP_VERIFY, which go to other members: older ones take no more */
 #define STEP_DETAIL_BYTES     400
@@ -228,6 +229,8 @@ struct certificates_result {
 struct repeat_result {
     uint32_t again_s;         /* FAILOVER: run it again after this delay; 0: no need */
     enum apps_left apps_left; /* APPS */
+    /* APPS: JSON, see inventory_summarize; empty: the API did not list them */
+    char claims[STEP_CLAIMS_BYTES];
 };
 
 /* The answer that ends a step. */

@@ -95,6 +95,8 @@ target_sources(test_namespace PRIVATE objects.c)
 target_link_libraries(test_namespace PRIVATE fake_api)
 target_sources(test_readiness PRIVATE objects.c)
 target_link_options(test_readiness PRIVATE -Wl,--wrap=api_list)
+target_sources(test_claims_without_backup PRIVATE objects.c)
+target_link_options(test_claims_without_backup PRIVATE -Wl,--wrap=api_list)
 target_sources(test_restore_results PRIVATE objects.c)
 foreach(function command_ask command_pause progress_now_ms volumes_ask operate_run operate_need_root local_run
                  backup_repository_ask backup_repository_hold backup_repository_status)

@@ -12,6 +12,7 @@
 #include "protocol/base/mem.h"
 
 #define ANSWER_MS 10000
+#define NAMES_MAX 5 /* in one line */
 
 json_t *backup_repository_status(const struct call *call)
 {
@@ -34,6 +35,26 @@ const char *backup_repository_age(char out[static 64], const json_t *claim)
                             : "days",
              *jpath_text(claim, "warning") ? ", inconsistent" : "");
     return *jpath_text(claim, "made") ? out : "never";
+}
+
+const char *backup_repository_lacking(char out[static ERR_TEXT_BYTES], const json_t *group)
+{
+    const json_t *claims = json_object_get(group, "claims");
+    long long count = jpath_number(group, "count"), shown = 0;
+    const char *reason = " yet";
+    char names[ERR_TEXT_BYTES] = "";
+
+    if (jpath_is(group, "reason", "no-repository"))
+        reason = ", because no backup repository is set";
+    else if (jpath_is(group, "reason", "other-provisioner"))
+        reason = ", because kpeer backs up only its own volumes";
+    for (; shown < NAMES_MAX && json_array_get(claims, (size_t)shown); shown++)
+        text_append(names, sizeof names, ", ", "%s", jpath_item_text(claims, (size_t)shown));
+    if (shown && count > shown)
+        text_append(names, sizeof names, " ", "and %lld more", count - shown);
+    text_format(out, ERR_TEXT_BYTES, "%lld %s no backup%s%s%s", count,
+                count == 1 ? "claim has" : "claims have", reason, shown ? ": " : "", names);
+    return out;
 }
 
 /* ---- queries ---- */

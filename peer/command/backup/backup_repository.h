@@ -29,6 +29,9 @@ int backup_repository_check(struct call *call, struct err *err);
 int backup_repository_adopt(struct call *call, struct err *err);
 int backup_repository_list(struct call *call, struct err *err);
 
+/* "2 claims have no backup yet: a/b, a/c"; `group` is an entry of the status' claims_without_backup. */
+const char *backup_repository_lacking(char out[static ERR_TEXT_BYTES], const json_t *group);
+
 /* "2 min 5 s ago", "never"; `claim` is an entry of the status, or NULL. */
 const char *backup_repository_age(char out[static 64], const json_t *claim);
 

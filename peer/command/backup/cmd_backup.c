@@ -12,10 +12,12 @@
 #include "peer/command/base/command.h"
 #include "peer/command/base/passphrase.h"
 #include "peer/config/keysource.h"
+#include "peer/report/advice.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/phrases.h"
 
-#define LIMIT_MS 900000
+#define LIMIT_MS  900000
+#define ANSWER_MS 10000
 
 /* The number before the digest is not always the time: peer/executor/cluster/archive/keep.h. */
 static int find_kept(const struct call *call, const char *digest, char out[static PATH_MAX], struct err *err)
@@ -101,7 +103,7 @@ static int back_up(struct call *call, const char *file, uint32_t plan, struct wo
         json_object_set_new(b, "code", json_string(w->text));
     if (code || writer_is_data(&call->out))
         return code;
-    fprintf(call->out.to, "backed up: %.1f MB in %s (backup %.19sZ)\n",
+    fprintf(call->out.to, "backed up: %.1f MB of Kubernetes objects in %s (backup %.19sZ)\n",
             (double)jpath_number(b, "bytes") / 1e6, jpath_text(b, "file"), jpath_text(b, "made"));
     if (*jpath_text(b, "warning"))
         fprintf(call->out.to, "warning: %s\n", jpath_text(b, "warning"));
@@ -144,6 +146,22 @@ static int back_up_all(struct call *call, struct words *w, json_t **out, struct 
     }
 }
 
+static void report_claims_left_out(const struct call *call, json_t *answer)
+{
+    json_auto_t *status = NULL;
+    char text[ERR_TEXT_BYTES], safe[2 * ERR_TEXT_BYTES];
+
+    (void)command_ask(call, "status", NULL, ANSWER_MS, &status, &(struct err){0});
+    json_t *groups = json_object_get(status, "claims_without_backup");
+    json_object_set(answer, "claims_without_backup", groups ? groups : json_null());
+    json_each_while (group, groups, !writer_is_data(&call->out)) {
+        writer_safe(safe, sizeof safe, backup_repository_lacking(text, group));
+        fprintf(call->out.to, "warning: %s\n  ", safe);
+        advice_put(call->out.to, writer_columns(&call->out), 2, jpath_text(group, "hint"));
+        fputc('\n', call->out.to);
+    }
+}
+
 int cmd_backup(struct call *call, struct err *err)
 {
     const char *file = call->arg_count ? call->args[0] : NULL;
@@ -173,6 +191,7 @@ int cmd_backup(struct call *call, struct err *err)
     secret_release(w.text);
     if (code && !json_object_get(answer, "repository"))
         return code;
+    report_claims_left_out(call, answer);
     int written = writer_is_data(&call->out) ? writer_value(&call->out, answer, err) : 0;
     return code ? code : written;
 }

@@ -86,8 +86,9 @@ static void show_backup(struct call *call, const json_t *b)
     long long copies = jpath_number(b, "copies");
 
     if (*jpath_text(b, "made")) {
-        text_format(text, sizeof text, "%.19sZ, stored here and on %lld other host%s", jpath_text(b, "made"),
-                    copies, copies == 1 ? "" : "s");
+        text_format(text, sizeof text,
+                    "%.19sZ, Kubernetes objects only, stored here and on %lld other host%s",
+                    jpath_text(b, "made"), copies, copies == 1 ? "" : "s");
         print_line(call, "backup", TINT_NONE, text);
     }
 }
@@ -113,6 +114,16 @@ static void show_repository(struct call *call, const json_t *r)
             print_line(call, "claim", TINT_WARN,
                        TEXTF("%s: last backup %s (%s)", jpath_text(c, "claim"), backup_repository_age(age, c),
                              problem));
+    }
+}
+
+static void show_claims_without_backup(struct call *call, const json_t *groups)
+{
+    char text[ERR_TEXT_BYTES];
+
+    json_each (group, groups) {
+        print_line(call, "volumes", TINT_WARN, backup_repository_lacking(text, group));
+        put_hint(call, jpath_text(group, "hint"));
     }
 }
 
@@ -160,6 +171,7 @@ static void show_status(struct call *call, const json_t *s, const json_t *answer
     if (*jpath_text(s, "id") && jpath_is(s, "id", jpath_text(s, "cluster.founder")))
         show_backup(call, json_object_get(s, "backup"));
     show_repository(call, json_object_get(s, "repository"));
+    show_claims_without_backup(call, json_object_get(s, "claims_without_backup"));
     bool blocked = jpath_is(s, "facts.waiting", "check");
     print_line(call, blocked ? "blocked" : "waiting for", TINT_WARN, jpath_text(s, "waiting"));
     bool explained = json_is_object(json_object_get(s, "fault")) && *jpath_text(s, "error") &&

@@ -16,6 +16,7 @@
 #include "peer/executor/reconcile/reconcile.h"
 #include "peer/executor/apps/storage/volumes.h"
 #include "peer/executor/apps/users/users.h"
+#include "peer/executor/backup/restic/inventory.h"
 #include "protocol/base/mem.h"
 
 #define PORTS_ROOM    8192 /* for orders without volumes to all hosts that Services have */
@@ -187,6 +188,8 @@ int kube_apps(struct exec_ctx *ctx, const struct step *step, struct step_result 
         if (code != 0 && failed.code == 0)
             failed = why;
     }
+    if (rc == 0 && !limited)
+        inventory_summarize(ctx, result->repeat.claims);
     if (rc == 0)
         rc = write_orders(&l, result, err);
     if (rc == 0 && failed.code != 0) {
@@ -215,11 +218,9 @@ int kube_apps_watch(struct exec_ctx *ctx, const struct step *step, struct step_r
     if (ctx->dry_run)
         return err_set(err, KPEER_ESTATE, "a dry run has no cluster");
     int rc = kube_need_admin(ctx, err);
-    const char *const paths[API_WATCHES_MAX] = {WATCHED_PATH,
-                                                DNS_ENDPOINTS_WATCH,
-                                                DNS_BUDGETS,
-                                                ctx->cfg->volumes ? APPS_VOLUMES_PATH : NULL,
-                                                ctx->cfg->volumes ? APPS_CLAIMS_PATH : NULL,
-                                                ctx->cfg->volumes ? APPS_CLASSES_PATH : NULL};
+    const char *const paths[API_WATCHES_MAX] = {
+        WATCHED_PATH,     DNS_ENDPOINTS_WATCH,
+        DNS_BUDGETS,      ctx->cfg->volumes ? APPS_VOLUMES_PATH : NULL,
+        APPS_CLAIMS_PATH, ctx->cfg->volumes ? APPS_CLASSES_PATH : NULL};
     return rc ? rc : api_watch(ctx, paths, err);
 }

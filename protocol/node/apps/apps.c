@@ -10,6 +10,7 @@
 
 #include "protocol/base/mem.h"
 #include "protocol/node/apps/apps_state.h"
+#include "protocol/node/backup/repository.h"
 #include "protocol/wire/apps.h"
 #include "protocol/wire/migration.h"
 
@@ -280,6 +281,7 @@ static void take_look(struct node *n, const struct step_result *r)
         look_in(a, n->now_ms);
         return;
     }
+    repository_publish_claims(n, r->repeat.claims);
     for (EACH_MEMBER(m, n)) {
         m->apps->checked |= m->apps->used && m->apps->checking && r->code == 0 &&
                             r->repeat.apps_left != APPS_LEFT_RESERVATIONS;

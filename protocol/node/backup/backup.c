@@ -167,8 +167,8 @@ static void answer_user(struct node *n, const struct step_result *r)
     n->backup->order.request = 0;
     if (out_requester(n, request) && r->code == 0) { /* a user of another member gets only a text */
         out_reply(n, request, 0,
-                  TEXTF("backed up on %s: %.1f MB%s%.140s", n->cfg.name, (double)r->backup.bytes / 1e6,
-                        r->text[0] ? "; warning: " : "", r->text),
+                  TEXTF("backed up on %s: %.1f MB of Kubernetes objects%s%.140s", n->cfg.name,
+                        (double)r->backup.bytes / 1e6, r->text[0] ? "; warning: " : "", r->text),
                   r->hint);
         return;
     }

@@ -33,6 +33,26 @@ struct repository_status node_repository(const struct node *n)
     return status;
 }
 
+static const struct schema_field summary_fields[] = {SCHEMA_FIELD(claim_summary, json)};
+static const struct schema summary_schema = SCHEMA(claim_summary, summary_fields, .fields_max = 16);
+
+bool node_claims(const struct node *n, struct claim_summary *out)
+{
+    const struct gossip_item *item = further_current(n, node_member(n, &n->acting.id), STATEMENT_CLAIMS);
+
+    return item && schema_decode(&summary_schema, item->payload, item->payload_bytes, out, NULL) == 0;
+}
+
+void repository_publish_claims(struct node *n, const char *json)
+{
+    struct claim_summary summary;
+
+    if (!json[0] || (node_claims(n, &summary) && strcmp(summary.json, json) == 0))
+        return;
+    if (node_is_acting(n) && mem_copy_text(summary.json, sizeof summary.json, json) == 0)
+        further_publish(n, STATEMENT_CLAIMS, &summary_schema, &summary);
+}
+
 /* False if the plan has no result yet. */
 static bool update_status(struct repository_status *s, const struct operation_plan *p)
 {

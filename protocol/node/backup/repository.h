@@ -31,6 +31,18 @@ void repository_take_reply(struct node *n, struct member *from, uint64_t number,
 
 struct repository_status node_repository(const struct node *n);
 
+/* The claims that need a backup, as the acting master has last listed them. The core does not read the JSON.
+ */
+struct claim_summary {
+    char json[STEP_CLAIMS_BYTES];
+};
+
+/* On the acting master: gossips the summary of a STEP_APPS, if it has changed. An empty one is ignored. */
+void repository_publish_claims(struct node *n, const char *json);
+
+/* False: the acting master has published none since its start, or runs kpeer 0.8.0. */
+bool node_claims(const struct node *n, struct claim_summary *out);
+
 void repository_keep_status(struct node *n, const struct operation_plan *p);
 void repository_schedule(struct node *n, bool is_due);
 struct backup_order repository_scheduled(struct node *n);

@@ -6,11 +6,13 @@
 #include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/backup/restic/settings.h"
 #include "peer/executor/kube/api/api.h"
+#include "peer/executor/kube/manifest.h"
 
 #define EXCLUDE     "kpeer/backup" /* "false", on a claim */
 #define COMMANDS_MS 900000
 #define REST_MAX_MS 300000
 #define MARGIN_MS   500
+#define NAMES_BYTES (STEP_CLAIMS_BYTES / 2 - 64) /* of one list in the summary */
 
 /* What creates the claim again: without what Kubernetes has added, but with Helm's labels and annotations. */
 static json_t *manifest_of(const json_t *claim)
@@ -29,6 +31,14 @@ static json_t *manifest_of(const json_t *claim)
                      "storageClassName", jpath_at(claim, "spec.storageClassName"));
 }
 
+/* Not the claims that the user has excluded, ephemeral ones, or those of `kpeer verify`. */
+static bool needs_backup(const json_t *claim)
+{
+    return strcmp(apps_annotation(claim, EXCLUDE), "false") != 0 &&
+           !jpath_find(jpath_at(claim, "metadata.ownerReferences"), "kind", "Pod") &&
+           !jpath_is(claim, "metadata.namespace", PROBE_NAMESPACE);
+}
+
 int inventory_list(struct exec_ctx *ctx, json_t *claims, struct err *err)
 {
     json_auto_t *volumes = json_array(), *objects = json_array();
@@ -39,9 +49,7 @@ int inventory_list(struct exec_ctx *ctx, json_t *claims, struct err *err)
     json_each (object, objects) {
         const json_t *volume = jpath_find(volumes, "metadata.name", jpath_text(object, "spec.volumeName"));
         struct volume v;
-        if (!volume_read(volume, &v) || !jpath_is(object, "metadata.uid", v.uid) ||
-            strcmp(apps_annotation(object, EXCLUDE), "false") == 0 ||
-            jpath_find(jpath_at(object, "metadata.ownerReferences"), "kind", "Pod"))
+        if (!volume_read(volume, &v) || !jpath_is(object, "metadata.uid", v.uid) || !needs_backup(object))
             continue;
         if (json_array_append_new(claims,
                                   json_pack("{s:s,s:s,s:s,s:s,s:b,s:o,s:I}", "claim", v.claim, "id", v.id,
@@ -51,6 +59,38 @@ int inventory_list(struct exec_ctx *ctx, json_t *claims, struct err *err)
             return err_set(err, KPEER_ENOMEM, "out of memory");
     }
     return 0;
+}
+
+static json_t *summarize_claims(const json_t *claims, bool local)
+{
+    json_t *names = json_array();
+    json_int_t count = 0;
+    size_t bytes = 0;
+
+    json_each (claim, claims) {
+        const char *volume = jpath_text(claim, "spec.volumeName"), *id = text_after(volume, VOLUME_PREFIX);
+        if (!volume[0] || !needs_backup(claim) || local != (id && apps_is_volume(id)))
+            continue;
+        const char *name = TEXTF("%s/%s", jpath_text(claim, "metadata.namespace"), apps_name(claim));
+        count++;
+        bytes += strlen(name) + strlen("\"\",");
+        if (bytes <= NAMES_BYTES)
+            json_array_append_new(names, json_string(name));
+    }
+    return json_pack("{s:I,s:o}", "count", count, "names", names);
+}
+
+void inventory_summarize(struct exec_ctx *ctx, char out[static STEP_CLAIMS_BYTES])
+{
+    json_auto_t *claims = json_array();
+
+    out[0] = '\0';
+    if (api_list(ctx, API_ONCE, APPS_CLAIMS_PATH, claims, &(struct err){0}))
+        return;
+    json_auto_t *summary = json_pack("{s:o,s:o}", "local", summarize_claims(claims, true), "other",
+                                     summarize_claims(claims, false));
+    size_t bytes = json_dumpb(summary, out, STEP_CLAIMS_BYTES, JSON_COMPACT);
+    out[bytes < STEP_CLAIMS_BYTES ? bytes : 0] = '\0';
 }
 
 /* Merges the claim's application with that of the previous claim that had this key in its namespace. */

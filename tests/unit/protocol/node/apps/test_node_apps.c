@@ -11,6 +11,7 @@
 #include <sodium.h>
 
 #include "protocol/node/apps/apps_state.h"
+#include "protocol/node/backup/repository.h"
 #include "protocol/node/base/state.h"
 #include "protocol/wire/apps.h"
 #include "tests/unit/node_world.h"
@@ -25,7 +26,8 @@ struct seen {
     bool limited;
     uint32_t watch; /* the last of those steps */
     uint64_t look_ms;
-    bool asks; /* the next look has an order for each host */
+    bool asks;       /* the next look has an order for each host */
+    char claims[16]; /* what each look finds */
 };
 
 static void watch(struct world *w, size_t who, const struct action *a)
@@ -91,6 +93,8 @@ static void answer(struct world *w, size_t who, struct step_result *r)
         assert_int_equal(apps_report_encode(&report, &bytes, &n, NULL), 0);
         lend(r, bytes, n);
     }
+    if (r->kind == STEP_APPS)
+        memcpy(r->repeat.claims, s->claims, sizeof s->claims);
     if (r->kind != STEP_APPS || !s->asks)
         return;
     s->asks = false;
@@ -262,6 +266,28 @@ static void test_a_master_without_an_address_waits(void **state)
     world_free(w);
 }
 
+static void test_every_member_learns_the_claims(void **state)
+{
+    static const char *const rounds[][2] = {{"[1]", "[1]"}, {"[2]", "[2]"}, {"", "[2]"}}; /* found, known */
+    struct seen s;
+    struct world *w = formed(&s);
+    struct claim_summary summary;
+    size_t master = master_of(w);
+
+    assert_false(node_claims(w->peer[master].node, &summary));
+    for (size_t i = 0; i < COUNT_OF(rounds); i++) {
+        const struct step_progress p = {.id = s.watch, .kind = STEP_APPS_WATCH};
+        mem_clip_text(s.claims, sizeof s.claims, rounds[i][0]);
+        world_feed(w, master, &(struct node_event){.kind = EV_STEP_PROGRESS, .progress = &p});
+        world_run(w, 2000);
+        for (size_t k = 0; k < w->count; k++) {
+            assert_true(node_claims(w->peer[k].node, &summary));
+            assert_string_equal(summary.json, rounds[i][1]);
+        }
+    }
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -269,6 +295,7 @@ int main(void)
         cmocka_unit_test(test_seldom_at_rest_and_soon_after_a_change),
         cmocka_unit_test(test_a_lost_host_is_out_within_two_seconds),
         cmocka_unit_test(test_a_master_without_an_address_waits),
+        cmocka_unit_test(test_every_member_learns_the_claims),
         cmocka_unit_test(test_hosts_get_orders_and_report),
         cmocka_unit_test(test_a_host_that_did_not_answer_is_asked_again),
     };
