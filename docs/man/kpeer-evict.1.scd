@@ -6,7 +6,7 @@ kpeer-evict - remove a lost or untrusted host permanently
 
 # SYNOPSIS
 
-*kpeer evict* [*--keep-key*] _host_ [_flags_]
+*kpeer evict* [*--keep-key*] [*--yes*] _host_ [_flags_]
 
 # DESCRIPTION
 
@@ -17,6 +17,11 @@ The command replaces the group key, as *kpeer key rotate* does, but does not giv
 drains and deletes the host's Node. It exits when the group has switched to the new key. From then on, all members
 refuse that host's identity, even if it obtains the new key. The evicted host is notified, and shows the eviction in
 its status.
+
+The command first lists what would be lost: each claim that has its data on _host_, with the age of its last backup,
+and the host's share of the key of the cluster's last backup, if the other hosts that are up have too few shares
+without it. If the list is not empty, the command asks for confirmation. If standard input or standard error is not a
+terminal, it prints the list on standard error and continues.
 
 The evicted host keeps the secrets that it already had: the old key, the cluster's CA certificate, the kubelet's
 credentials, and the admin kubeconfig if a user fetched it there. Deleting the Node does not revoke these, and kpeer
@@ -35,11 +40,14 @@ With *-o json* it prints one object with a _message_.
 	Remove a host that no longer exists, such as a deleted virtual machine, from the member list and delete its Node,
 	without rotating the key. Refused while the host is reachable.
 
+*--yes*
+	Do not ask for confirmation.
+
 For global flags, see *kpeer*(1).
 
 # EXIT STATUS
 
-See *kpeer*(1). *1*: also if no member has that name, or another rotation is in progress. *2*: also if several members
+See *kpeer*(1). *1*: also if you do not confirm, no member has that name, or another rotation is in progress. *2*: also if several members
 have that name. *6*: also if _host_ is the acting master or this host.
 
 # EXAMPLES

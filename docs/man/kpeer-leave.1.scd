@@ -7,7 +7,7 @@ kpeer-leave - remove this host from the cluster and undo kpeer's changes
 # SYNOPSIS
 
 *kpeer leave* [*--abandon-pods*] [*--abandon-volumes*] [*--dry-run*] [*--force*] [*--move-volumes*] [*--remove-node*] [*--timeout*
-_duration_] [_flags_]
+_duration_] [*--yes*] [_flags_]
 
 # DESCRIPTION
 
@@ -45,6 +45,19 @@ If you passed *--state-dir* and *--run-dir* to *kpeer up*, pass them here too. O
 and exits with *3*. Leaving a dry run does not affect the host's real agent or its unit.
 
 With *-o json* it prints one event per line (*kpeer-events*(1)), and _{"left": true}_ last.
+
+# CONFIRMATION
+
+With *--force*, the command first lists what would be lost:
+
+- the cluster's objects, if this host is the only master;
+- the API, if the other masters that are up are not a majority;
+- the cluster's last backups, if no other host can restore them;
+- this host's share of the key of the last backup, if the other hosts that are up have too few shares without it;
+- the claims that have data on this host, unless you add *--abandon-volumes*.
+
+If the list is not empty, the command asks for confirmation. If standard input or standard error is not a terminal, it
+prints the list on standard error and continues.
 
 # ADOPTED HOSTS
 
@@ -88,11 +101,14 @@ Kubernetes' files from it.
 *--timeout* _duration_
 	Stop waiting after _duration_. Default: 10m.
 
+*--yes*
+	Do not ask for confirmation.
+
 For global flags, see *kpeer*(1).
 
 # EXIT STATUS
 
-See *kpeer*(1). *4*: also if the master did not delete the Node within two minutes. The host then stays a member, and
+See *kpeer*(1). *1*: also if you do not confirm. *4*: also if the master did not delete the Node within two minutes. The host then stays a member, and
 *kubectl uncordon* lets it accept pods again. *6*: also on the only master without *--force*, if claims have data
 here, or if the check of the pods refuses. *130*: interrupted by ^C.
 

@@ -69,7 +69,7 @@ const struct command command_table[] = {
                     {"force", NULL, "reset only this host; do not wait for the control plane"},
                     {"move-volumes", NULL, "first move the data of claims to other hosts"},
                     {"remove-node", NULL, "on an adopted host, also delete its Node and reset Kubernetes"},
-                    {"timeout", "DURATION", "stop waiting after DURATION (10m)"}),
+                    {"timeout", "DURATION", "stop waiting after DURATION (10m)"}, FLAG_YES),
      .about = "Removes this host from the cluster and the group: drains and deletes its Node, resets "
               "Kubernetes, reverts kpeer's changes, notifies the other members and stops the agent. On an "
               "adopted host it only takes kpeer away, and the Node keeps running.",
@@ -134,7 +134,8 @@ const struct command command_table[] = {
     {.name = "evict",
      .summary = "remove a lost or untrusted host permanently",
      .run = cmd_evict,
-     .flags = FLAGS({"keep-key", NULL, "remove a host that no longer exists; do not rotate the group key"}),
+     .flags = FLAGS({"keep-key", NULL, "remove a host that no longer exists; do not rotate the group key"},
+                    FLAG_YES),
      .args = "HOST",
      .min_args = 1,
      .max_args = 1,

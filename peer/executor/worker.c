@@ -231,7 +231,7 @@ static int run_undo(struct exec_ctx *ctx, const struct step *step, struct step_r
     }
     if (state->init_begun || state->join_begun) {
         err_set(err, KPEER_ESTATE, "Kubernetes is still on this host");
-        return err_hint(err, "reset it first: `sudo kpeer leave --force`");
+        return err_hint(err, "to remove it and revert all changes: `sudo kpeer leave`");
     }
     shared_prune(ctx, true);
     (void)file_remove(MANIFESTS_PENDING(ctx), NULL);

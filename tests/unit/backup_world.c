@@ -232,6 +232,7 @@ void take(void)
     free(blob);
     step.blob = NULL;
     memset(step.backup_key, 0, sizeof step.backup_key);
+    strcpy(step.cluster_id, CLUSTER);
     assert_int_equal(backup_step_look(&ctx, &step, &result, &err), 0);
     assert_int_equal(shares_decode(result.blob, result.blob_bytes, &list, &err), 0);
     assert_int_equal(shares_open(member, list.holder[0].box, share[0]), 0);

@@ -12,6 +12,7 @@
 #include "peer/command/base/progress.h"
 #include "peer/command/manage/leave_alone.h"
 #include "peer/command/manage/leave_check.h"
+#include "peer/command/manage/losses.h"
 
 #define DEFAULT_MS 600000
 #define STOP_MS    15000
@@ -113,13 +114,11 @@ static int leave_cluster(struct call *call, struct leaving *l, struct err *err)
     return COMMAND_DETACHED;
 }
 
-/* Whoever forces it has given up more than that, and knows. The folders stay in any case. */
-static int refuse_volumes(const struct call *call, struct err *err)
+/* Fails if claims have data on this host, or if that cannot be checked. */
+static int check_volumes(struct err *err)
 {
     char claims[300];
 
-    if (command_flag(call, "force") || command_flag(call, "abandon-volumes"))
-        return 0;
     if (mounts_check_path("", VOLUMES_DIR, err) != 0)
         return err_hint(err, "start that server, or leave without the volumes: `sudo kpeer leave "
                              "--abandon-volumes`");
@@ -131,6 +130,35 @@ static int refuse_volumes(const struct call *call, struct err *err)
     return err_hint(err, "list them: `sudo kpeer volumes`; move those that are bound: `sudo kpeer leave "
                          "--move-volumes`; or leave "
                          "without them: `sudo kpeer leave --abandon-volumes`");
+}
+
+/* With --force, confirm_reset asks instead. The directories stay in any case. */
+static int refuse_volumes(const struct call *call, struct err *err)
+{
+    if (command_flag(call, "force") || command_flag(call, "abandon-volumes"))
+        return 0;
+    return check_volumes(err);
+}
+
+/* A dry run only prints the losses, and appends them to `findings`. */
+static int confirm_reset(const struct call *call, const json_t *status, bool releases, json_t *findings,
+                         struct err *err)
+{
+    json_auto_t *losses = json_array();
+    struct err volumes = {0};
+
+    /* A released host keeps its control plane and its volumes, but not its share of the backups' key. */
+    if (!releases || jpath_is(status, "role", "worker"))
+        losses_of_reset(call, status, losses);
+    if (!releases && !command_flag(call, "abandon-volumes") && check_volumes(&volumes))
+        json_array_append_new(losses, json_sprintf("access to the volumes in " VOLUMES_DIR
+                                                   ", whose files stay there: %s",
+                                                   volumes.text));
+    if (!command_flag(call, "dry-run"))
+        return losses_confirm(call, losses, "Leave anyway?", err);
+    losses_print(losses);
+    json_array_extend(findings, losses);
+    return 0;
 }
 
 /* Data without a bound claim stays, and so does that of a claim that was bound meanwhile. */
@@ -208,6 +236,8 @@ int cmd_leave(struct call *call, struct err *err)
         code = leave_check_pods(call, status, &l.progress, findings, &drains_first, err);
     if (!code && has_volumes && moves)
         code = move_volumes(call, status, err);
+    if (!code && command_flag(call, "force") && !rehearsal && !has_left(&call->cfg))
+        code = confirm_reset(call, status, l.releases, findings, err);
     if (code || command_flag(call, "dry-run"))
         return code ? code : end_dry_run(&l, findings, err);
     l.begun_ms = progress_now_ms();

@@ -8,6 +8,7 @@
 #include "peer/command/base/daemon.h"
 #include "peer/command/base/folders.h"
 #include "peer/command/base/inspect.h"
+#include "peer/command/base/newest_backup.h"
 #include "peer/command/base/local.h"
 #include "peer/command/base/remote.h"
 #include "peer/command/why/assess.h"
@@ -118,6 +119,18 @@ static void look_at_group(struct inspect *in, json_t *picture)
         json_object_set_new(picture, "group", group);
 }
 
+/* Whether the members could restore a lost master from this host's newest backup. */
+static void look_at_backup(const struct call *call, json_t *picture)
+{
+    const json_t *members = json_object_get(picture, "members");
+    struct newest_backup backup;
+
+    if (!newest_backup_read(call, members, &backup))
+        return;
+    size_t shares = newest_backup_count_shares(&backup, members, false);
+    json_object_set_new(picture, "restorable", json_boolean(shares >= backup.shares.needed));
+}
+
 /* Only root's executor sees all of a host, and only root may let the group look at itself. */
 static int gather_picture(struct call *call, json_t *picture, struct new_pods *test, struct err *err)
 {
@@ -128,6 +141,7 @@ static int gather_picture(struct call *call, json_t *picture, struct new_pods *t
         new_pods_start(test, call, picture);
     if (code || geteuid() != 0)
         return code;
+    look_at_backup(call, picture);
     inspect_init(&in, call);
     code = look_at_host(&in, picture, err);
     if (!code && assess_is_outdated(json_object_get(picture, "status"), json_object_get(picture, "checks"))) {

@@ -6,7 +6,9 @@
  *
  *   {"host": NAME, "status": report_status, "members": report_members, "group": report_survey,
  *    "checks": [{"check", "level", "detail", "next"}], "ending": {"text", "next"},
- *    "silent": BOOL, "brief": BOOL}
+ *    "silent": BOOL, "brief": BOOL, "restorable": BOOL}
+ *
+ * "restorable": this host has a backup, and the members still have enough shares of its key.
  *
  * "brief": the symptom and the chain leave out an error that a cause or a note shows. The answer then has
  * "shows_error", which is true if the first cause is the error of its host.

@@ -4,6 +4,28 @@
 #include "peer/command/why/why_state.h"
 
 #define GO_OVER "`sudo kpeer leave --force`, then " UP_AGAIN
+#define RESTORE "on a worker: `sudo kpeer restore`"
+/* A host that comes up while another still has the old cluster gets that cluster from it. */
+#define LEAVE_ALL "on each host: `sudo kpeer leave --force`; when all have left, "
+
+/* Without root, only the agent's last copy is known, and not who has its key. */
+static bool is_restorable(const struct why *w)
+{
+    const json_t *checked = json_object_get(w->picture, "restorable");
+
+    return checked ? json_is_true(checked) : *jpath_text(w->status, "backup.made") != '\0';
+}
+
+/* The next step for a cluster without a master. Another host may have a backup that this one lacks. */
+static const char *advise_recovery(const struct why *w)
+{
+    if (is_restorable(w))
+        return RESTORE;
+    if (*jpath_text(w->status, "repository.made"))
+        return RESTORE "; if no worker can: " LEAVE_ALL
+                       "on one: `sudo kpeer restore --backup-repository LOCATION`";
+    return RESTORE "; without a backup: " LEAVE_ALL "on each host: " UP_AGAIN;
+}
 
 static bool is_only_self(const struct why *w, const json_t *hosts)
 {
@@ -33,11 +55,18 @@ static void add_leftover(struct why *w, const json_t *gone, const char *stays, c
         if (jpath_is(m, "cluster", id) || (m == w->self && jpath_is(w->cluster, "id", id)))
             json_array_append(hosts, m);
     const char *who = json_array_size(hosts) == 1 ? "a host is" : "some hosts are";
-    add_go_over(
-        w, "cluster", hosts,
+    const char *text =
         TEXTF("%s still in a cluster whose master is gone (%.8s, created by %s); the others are in %.8s%s%s",
               is_only_self(w, hosts) ? "this host is" : who, id, jpath_text(gone, "founder_name"), stays,
-              *master ? ", whose master is " : "", master));
+              *master ? ", whose master is " : "", master);
+    if (jpath_is(w->cluster, "id", id) && is_restorable(w))
+        why_add(
+            w, "cluster", hosts,
+            "to get that cluster back, on this host: `sudo kpeer restore`; then, to choose one of the two: "
+            "`sudo kpeer why`",
+            "%s", text);
+    else
+        add_go_over(w, "cluster", hosts, text);
 }
 
 /* A cluster that somebody here belongs to, and this host does not; empty: there is none. */
@@ -65,7 +94,7 @@ void why_find_clusters(struct why *w)
     else if (theirs_up && !ours_up)
         add_leftover(w, w->cluster, jpath_text(other, "id"), jpath_text(other, "founder_name"));
     else if (!ours_up)
-        why_add(w, "cluster", NULL, FORM_ANEW,
+        why_add(w, "cluster", NULL, advise_recovery(w),
                 "the hosts are in two clusters, and the masters of both are gone");
     else
         why_add(w, "cluster", NULL,
@@ -155,11 +184,11 @@ void why_find_master(struct why *w)
         add_leftover(w, w->cluster, foreign_cluster(w), "");
     else if (heir)
         why_add(w, "master", heir,
-                "if its state directory was moved or replaced: restore it; if it is lost, on a worker: `sudo "
-                "kpeer restore`; without a backup: " FORM_ANEW,
+                TEXTF("if its state directory was moved or replaced: restore it; if it is lost, %s",
+                      advise_recovery(w)),
                 "the master %s has returned as a new host: this cluster no longer has a control plane", name);
     else if (w->master && why_left(w->master))
-        why_add(w, "master", w->master, FORM_ANEW,
+        why_add(w, "master", w->master, advise_recovery(w),
                 "the master %s has left: this cluster has no control plane", name);
     else if (w->master)
         add_absent(w, "master", w->master);

@@ -45,8 +45,6 @@ struct why {
 #define WHY_HOST_BYTES 128
 
 #define UP_AGAIN "`sudo kpeer up`"
-/* Whoever comes up while another still has the old cluster gets that from it. */
-#define FORM_ANEW "on each host: `sudo kpeer leave --force`; when all have left, on each host: " UP_AGAIN
 
 /* ---- objects, and arrays of them; all may be NULL ---- */
 

@@ -118,6 +118,16 @@ void masters_move_tick(struct node *n)
 
 /* ---- errors ---- */
 
+#define OLD_ADDRESS "restore the master's old address and make it static; "
+
+static const char *advise_moved_master(const struct node *n)
+{
+    for (const EACH_MEMBER(m, n))
+        if (node_in_cluster(n, m) && !masters_has(n, &m->id))
+            return OLD_ADDRESS "or switch the master off, then on a worker: `sudo kpeer restore`";
+    return OLD_ADDRESS "or delete the cluster: `sudo kpeer leave --force`, then `sudo kpeer up`";
+}
+
 /* A Node and a control plane stay at the address under which they began: a host that has another one now is
  * cut off, however alive its agent is. */
 static void show_moved(const struct node *n, struct node_status *out)
@@ -133,9 +143,7 @@ static void show_moved(const struct node *n, struct node_status *out)
     if (n->master->number || !peer_id_equal(&master->id, &n->decided.founder) || led)
         return; /* each host's own rule leads to it, or will in a moment */
     if ((master->self || (node_lives(master) && master->has_profile && at[0])) && strcmp(built_at, at) != 0)
-        status_error(out, MATTER_MOVED,
-                     "restore the master's old address and make it static; or recreate the cluster: on each "
-                     "host: `sudo kpeer leave --force`; when all have left: `sudo kpeer up`",
+        status_error(out, MATTER_MOVED, advise_moved_master(n),
                      "the master %s is at %s now, but the cluster's endpoint is %s", n->acting.name, at,
                      n->record.endpoint);
     else if (!master->self && !home_has_moved(n) && work_verified_address(n) &&

@@ -258,7 +258,8 @@ static bool may_rotate(struct node *n, uint64_t request)
 {
     if (n->cfg.key_fixed)
         out_reply(n, request, KPEER_EREFUSED, "this group trusts its subnet: its key is public",
-                  "on each host: `sudo kpeer leave --force`; then recreate the group, with a key");
+                  "to move the cluster to a group with a key, on the master: `sudo kpeer backup FILE`; on "
+                  "each host: `sudo kpeer leave --force`; on the master: `sudo kpeer restore FILE`");
     else if (!may_lead(n, request))
         return false;
     else if (n->keys->request || n->keys->taken_ms)

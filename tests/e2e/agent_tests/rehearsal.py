@@ -98,7 +98,7 @@ def test_leave_by_force_without_an_agent(trial):
         host.signal(pid, 9)  # what they started ends by itself
     wait_until("nobody runs", lambda: not host.agents(), 10)
     host.kpeer("leave").expect(3, "kpeer leave --force")
-    host.kpeer("preflight", "--undo").expect(1, "Kubernetes is still on this host", "kpeer leave --force")
+    host.kpeer("preflight", "--undo").expect(1, "Kubernetes is still on this host", "changes: sudo kpeer leave\n")
     host.sh("mkdir -p /var/lib/cni && mount -t tmpfs none /var/lib/cni").expect(0)  # which cannot be removed
     host.kpeer("leave", "--force").expect(1, "remaining: /var/lib/cni", "fix it, then repeat: sudo kpeer leave --force")
     host.sh("umount /var/lib/cni").expect(0)

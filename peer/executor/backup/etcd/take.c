@@ -268,13 +268,10 @@ int backup_step_look(struct exec_ctx *ctx, const struct step *step, struct step_
 {
     struct step_backup b = step->backup;
     struct sealed_head head;
-    struct record record;
     char path[PATH_MAX];
-    int rc = record_verify(step->record, step->record_bytes, &record, err);
+    int rc = keep_find(ctx, &b, path, err);
     if (rc == 0)
-        rc = keep_find(ctx, &b, path, err);
-    if (rc == 0)
-        rc = parts_head(path, &record, &head, err);
+        rc = parts_head(path, step->cluster_id, &head, err);
     if (rc == 0)
         rc = shares_encode(&head.holders, &result->blob, &result->blob_bytes, err);
     if (rc == 0) {

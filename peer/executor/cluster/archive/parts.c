@@ -80,13 +80,13 @@ static int check_ca(const struct parts_folder *f, const struct record *record, s
                : err_set(err, KPEER_EREFUSED, "the backup is from another cluster: its CA is different");
 }
 
-int parts_head(const char *path, const struct record *record, struct sealed_head *head, struct err *err)
+int parts_head(const char *path, const char *cluster_id, struct sealed_head *head, struct err *err)
 {
     cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return err_errno(err, errno, "cannot read the backup");
     int rc = sealed_read_head(fd, head, err);
-    if (rc == 0 && record && strcmp(head->cluster_id, record->cluster_id) != 0)
+    if (rc == 0 && cluster_id && strcmp(head->cluster_id, cluster_id) != 0)
         rc = err_set(err, KPEER_EREFUSED, "the backup is from another cluster, %.8s", head->cluster_id);
     return rc;
 }
@@ -100,7 +100,7 @@ int parts_open(struct exec_ctx *ctx, const struct step *step, const struct recor
     char path[PATH_MAX];
     int rc = keep_find(ctx, &b, path, err);
     if (rc == 0)
-        rc = parts_head(path, record, &head, err);
+        rc = parts_head(path, record ? record->cluster_id : NULL, &head, err);
     if (rc == 0)
         rc = parts_make(ctx, f, err);
     if (rc)

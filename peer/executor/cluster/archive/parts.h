@@ -40,7 +40,7 @@ int parts_open(struct exec_ctx *ctx, const struct step *step, const struct recor
 int parts_open_kept(struct exec_ctx *ctx, struct step_backup backup, const struct record *record,
                     struct parts_folder *f, struct err *err);
 
-/* Its head alone. KPEER_EREFUSED: of another cluster. */
-int parts_head(const char *path, const struct record *record, struct sealed_head *head, struct err *err);
+/* Its head alone. KPEER_EREFUSED: of another cluster, unless `cluster_id` is NULL. */
+int parts_head(const char *path, const char *cluster_id, struct sealed_head *head, struct err *err);
 
 #endif

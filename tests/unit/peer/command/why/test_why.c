@@ -341,6 +341,31 @@ static void test_master_has_left(void **state)
     is(&f, "master", "", "the master node2 is unreachable", "start it");
 }
 
+#define MASTER_LEFT CLUSTER("node2", SELF("ready") MEMBER("node2", "12", "left", "left", "null"))
+#define HAS_COPY    STATUS("'backup': {'made': '2027-01-08T10:00:00Z'}")
+
+static void test_no_reset_is_advised_where_a_restore_is_possible(void **state)
+{
+    static const char *const clusters[] = {
+        MASTER_LEFT,
+        CLUSTER("node2", SELF("ready") "{'id': 'new', 'name': 'node2', 'state': 'alive'},"),
+        CLUSTER("old", SELF("ready") "{'id': 'new', 'name': 'node3', 'state': 'alive', 'cluster': 'c2'},"),
+    };
+    for (size_t i = 0; i < sizeof clusters / sizeof clusters[0]; i++) {
+        struct found f = look(NULL, HEALTHY "'restorable': true, %s", clusters[i]);
+        holds(f.next, "`sudo kpeer restore`");
+        assert_null(strstr(f.next, "leave"));
+        json_decref(f.answer);
+    }
+    struct found f = look(NULL, HAS_COPY MASTER_LEFT);
+    assert_string_equal(f.next, "on a worker: `sudo kpeer restore`");
+    json_decref(f.answer);
+    f = look(NULL, HAS_COPY "'restorable': false," MASTER_LEFT);
+    is(&f, "master", "node2", "has left", "without a backup: on each host: `sudo kpeer leave --force`");
+    f = look(NULL, STATUS("'repository': {'made': '2027-01-08T10:00:00Z'}") MASTER_LEFT);
+    is(&f, "master", "node2", "has left", "on one: `sudo kpeer restore --backup-repository LOCATION`");
+}
+
 static void test_no_quorum(void **state)
 {
     struct found f =
@@ -843,6 +868,7 @@ int main(void)
         TEST(test_expired_ticket),
         TEST(test_master_down),
         TEST(test_master_has_left),
+        TEST(test_no_reset_is_advised_where_a_restore_is_possible),
         TEST(test_no_quorum),
         TEST(test_address_clash),
         TEST(test_multicast_filtered),
