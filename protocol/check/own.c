@@ -114,6 +114,16 @@ static void name_changing(const struct look *l, bool first, const uint16_t *who,
         check_addresses(l->host, newcomer, found, out, bytes);
 }
 
+/* A host has returned after another one took its place. Neither can be renamed while it is that Node. */
+static bool are_one_node(const struct look *l, const uint16_t *who, size_t count)
+{
+    const char *cluster_id = look_at(l, who[0])->cluster_id;
+    for (size_t i = 1; i < count; i++)
+        if (strcmp(look_at(l, who[i])->cluster_id, cluster_id) != 0)
+            return false;
+    return cluster_id[0] != '\0';
+}
+
 /* `first`: it is about the first of them alone. */
 static void tell_shared(struct look *l, const struct mark *mark, bool first, const uint16_t *who,
                         size_t count)
@@ -122,9 +132,14 @@ static void tell_shared(struct look *l, const struct mark *mark, bool first, con
     bool harmless = mark->id == PROBE_PRODUCT_UUID && told_apart(l, who, count);
     name_changing(l, first, who, count, changing, sizeof changing);
     if (mark->id == PROBE_HOST_NAME) {
-        text_format(hint, sizeof hint,
-                    "on %s: `sudo kpeer preflight --fix`; or: `sudo hostnamectl set-hostname NAME`",
-                    changing);
+        if (are_one_node(l, who, count))
+            text_format(hint, sizeof hint,
+                        "keep the one that has the claims' data; on the other: `sudo kpeer leave --force`, "
+                        "then `sudo kpeer up --name NAME`; then reboot the one that you keep");
+        else
+            text_format(hint, sizeof hint,
+                        "on %s: `sudo kpeer preflight --fix`; or: `sudo hostnamectl set-hostname NAME`",
+                        changing);
         if (count > 2)
             snprintf(subject, sizeof subject, "%zu hosts are called", count);
         check_addresses(l->host, who, count, names, sizeof names);

@@ -172,7 +172,7 @@ static bool rebuilds_host(enum step_kind kind)
 void adopted_watch_step(struct world *w, const struct host *h, const struct step *s)
 {
     bool resets_unasked = s->kind == STEP_RESET && !h->adopted.may_reset;
-    bool removes_node = s->kind == STEP_DRAIN || s->kind == STEP_DELETE_NODE;
+    bool removes_node = s->kind == STEP_DRAIN || s->kind == STEP_DELETE_NODE || s->kind == STEP_REPLACE_NODE;
 
     if (h->adopted.has_node && (resets_unasked || rebuilds_host(s->kind)))
         broken(w, NODE_KEPT, "%s is adopted, and begins %s", h->name, step_word(s->kind));

@@ -27,6 +27,7 @@ static uint64_t duration(struct world *w, enum step_kind kind)
         [STEP_REACH] = 500,
         [STEP_DRAIN] = 1000,
         [STEP_DELETE_NODE] = 300,
+        [STEP_REPLACE_NODE] = 300,
         [STEP_RESET] = 1500,
         [STEP_RELEASE] = 1500,
         [STEP_UNDO] = 100,
@@ -265,6 +266,7 @@ static int effect(struct world *w, struct host *h, const struct task *t)
     case STEP_TOKEN_REVOKE:
         return revoke(w, t);
     case STEP_DELETE_NODE:
+    case STEP_REPLACE_NODE:
         return delete_node(w, h, t);
     case STEP_JOIN:
         return join(w, h, t);

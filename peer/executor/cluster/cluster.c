@@ -1,6 +1,7 @@
 /* The steps that a control plane does through the API server: network and probe, delete; and its
  * kubeconfig. */
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "peer/executor/apps/loadbalancer/floating.h"
@@ -14,6 +15,7 @@
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/host/network/policy.h"
 #include "peer/executor/host/firewall/members_only.h"
+#include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/apps/storage/volumes.h"
 #include "protocol/base/mem.h"
 
@@ -87,6 +89,24 @@ int kube_delete_node(struct exec_ctx *ctx, const struct step *step, struct step_
     if (rc == 0)
         volumes_forget(ctx, step->node_name);
     return rc;
+}
+
+int kube_replace_node(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                      struct err *err)
+{
+    json_auto_t *objects = json_array();
+    if (kube_need_admin(ctx, err) || api_list(ctx, API_RETRY, APPS_VOLUMES_PATH, objects, err))
+        return err->code;
+    json_each (object, objects) {
+        struct volume volume;
+        if (!volume_read(object, &volume) || !(volume.flags & VOLUME_BOUND))
+            continue;
+        if (strcmp(volume_host_of(object), step->node_name) != 0)
+            continue;
+        err_set(err, KPEER_EREFUSED, "an absent host of this name has the data of claim %s", volume.claim);
+        return err_hint(err, "on the new host: `sudo kpeer why`");
+    }
+    return kube_delete_node(ctx, step, result, err);
 }
 
 int kube_kubeconfig(struct exec_ctx *ctx, const struct step *step, struct step_result *result,

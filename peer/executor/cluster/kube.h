@@ -44,6 +44,9 @@ step_function kube_join;
 /* On a control plane. A Node that is not there is success. */
 step_function kube_delete_node;
 
+/* The same, unless a claim is bound to a volume on that Node. */
+step_function kube_replace_node;
+
 /* Gives this host's Node the address that the host has by now. Its pods go on. */
 step_function kube_move;
 

@@ -5,6 +5,7 @@
 #include "protocol/base/mem.h"
 #include "protocol/base/wake.h"
 #include "protocol/node/acting/acting_state.h"
+#include "protocol/node/base/namesake.h"
 
 #define RETRY_MS     2000
 #define REACH_MS     45000 /* then its error is shown, and it runs again */
@@ -101,7 +102,7 @@ static void serve_ticket(struct node *n, struct member *m)
         return;
     /* A member's kubelet needs another certificate for the Node that it is. */
     if (!node_has_joined(n, m) && !j->stale_gone && name_was_used(n, m)) {
-        s.kind = STEP_DELETE_NODE;
+        s.kind = namesake_find_absent(n, m) ? STEP_REPLACE_NODE : STEP_DELETE_NODE;
         memcpy(s.node_name, m->profile.name, sizeof s.node_name);
         j->stale_step = run_for_member(n, &s, m);
         return;
@@ -329,6 +330,8 @@ static void member_result(struct node *n, struct member *m, const struct running
     } else if (run->id == j->stale_step) {
         j->stale_step = 0;
         j->stale_gone = r->code == 0;
+        if (run->kind == STEP_REPLACE_NODE && r->code == KPEER_EREFUSED)
+            refuse_ticket(m, r->text);
     } else if (run->id == j->revoke_step) {
         j->revoke_step = 0;
         if (r->code == 0) {

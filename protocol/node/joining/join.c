@@ -4,6 +4,7 @@
 
 #include "protocol/base/fault.h"
 #include "protocol/check/check.h"
+#include "protocol/node/base/namesake.h"
 #include "protocol/node/joining/joining_state.h"
 
 static bool may_found(const struct ballot *b)
@@ -166,6 +167,16 @@ static void open_ticket(struct node *n, const struct grant *g)
     sodium_memzero(&t, sizeof t);
 }
 
+/* The master's refusal has no room for a hint. */
+static void advise_on_namesake(struct node *n)
+{
+    if (namesake_find_absent(n, n->self))
+        text_format(n->work->blocked_hint, sizeof n->work->blocked_hint,
+                    "here: `sudo kpeer leave`, then `sudo kpeer up --name NAME`; or, if the absent host is "
+                    "permanently gone, on the master: `sudo kpeer evict --keep-key %.63s`",
+                    n->cfg.name);
+}
+
 void work_grant(struct node *n, const struct grant *g)
 {
     struct work *w = n->work;
@@ -173,6 +184,7 @@ void work_grant(struct node *n, const struct grant *g)
     memcpy(w->reached, g->reached, sizeof w->reached);
     if (g->refused[0] && w->ticket_nonce && g->ticket_nonce == w->ticket_nonce) {
         snprintf(w->blocked, sizeof w->blocked, "the master refuses: %s", g->refused);
+        advise_on_namesake(n);
         w->ticket_nonce = 0;
         w->retry_ms = n->now_ms + WORK_RECHECK_MS;
     }

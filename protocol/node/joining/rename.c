@@ -6,6 +6,7 @@
 
 #include "protocol/base/address.h"
 #include "protocol/base/mem.h"
+#include "protocol/node/base/namesake.h"
 #include "protocol/node/joining/image_name.h"
 #include "protocol/node/joining/joining_state.h"
 #include "protocol/wire/field.h"
@@ -82,6 +83,13 @@ static bool is_shared(const struct node *n, bool (*same)(const struct node *n, c
     return false;
 }
 
+/* A name that a user chose may be meant to replace the absent host. The name of an image is not. */
+static bool has_image_name_of_absent(const struct node *n)
+{
+    return !n->work->first_name[0] && has_image_name(n) && n->work->have_facts &&
+           namesake_find_absent(n, n->self);
+}
+
 enum step_kind rename_next(const struct node *n)
 {
     const struct work *w = n->work;
@@ -89,7 +97,8 @@ enum step_kind rename_next(const struct node *n)
         return STEP_NONE;
     if (is_asked(n) && w->new_ids < NEW_IDS_MAX && n->now_ms >= w->new_id_ms && is_shared(n, same_machine_id))
         return STEP_MACHINE_ID;
-    bool taken = image_name_is_none(n->cfg.name) || is_shared(n, had_same_name);
+    bool taken =
+        image_name_is_none(n->cfg.name) || is_shared(n, had_same_name) || has_image_name_of_absent(n);
     return n->work->renames < OCTETS && taken ? STEP_RENAME : STEP_NONE;
 }
 

@@ -29,7 +29,7 @@ class Stick:
     def bring_back(self, new, seconds):
         """Founds the cluster on a host that never saw it; the line that invites further ones."""
         document.furnish(new)
-        new.path(FILE).parent.mkdir(parents=True)
+        new.path(FILE).parent.mkdir(parents=True, exist_ok=True)
         new.path(FILE).write_bytes(self.file)
         asked = "the code of this backup: "
         converse(new, self.line, [(asked, "000-" + self.code[4:])]).expect(1)
