@@ -119,7 +119,7 @@ static void look_at_group(struct inspect *in, json_t *picture)
         json_object_set_new(picture, "group", group);
 }
 
-/* Whether the members could restore a lost master from this host's newest backup. */
+/* Whether a lost master can be restored now. A failed member may have lost its share of the key. */
 static void look_at_backup(const struct call *call, json_t *picture)
 {
     const json_t *members = json_object_get(picture, "members");
@@ -127,7 +127,7 @@ static void look_at_backup(const struct call *call, json_t *picture)
 
     if (!newest_backup_read(call, members, &backup))
         return;
-    size_t shares = newest_backup_count_shares(&backup, members, false);
+    size_t shares = newest_backup_count_shares(&backup, members, true);
     json_object_set_new(picture, "restorable", json_boolean(shares >= backup.shares.needed));
 }
 

@@ -8,7 +8,7 @@
  *    "checks": [{"check", "level", "detail", "next"}], "ending": {"text", "next"},
  *    "silent": BOOL, "brief": BOOL, "restorable": BOOL}
  *
- * "restorable": this host has a backup, and the members still have enough shares of its key.
+ * "restorable": this host has a backup, and the members that are up have enough shares of its key.
  *
  * "brief": the symptom and the chain leave out an error that a cause or a note shows. The answer then has
  * "shows_error", which is true if the first cause is the error of its host.

@@ -71,6 +71,8 @@ def test_a_cluster_that_was_formed_anew(trial):
 def test_a_master_that_lost_its_disk(trial):
     """There is no control plane any more: all begin anew."""
     lab = trial.lab(3)
+    for host in lab.hosts:
+        host.configure("share: {disk: 0}\n")  # no worker gets a copy of a backup
     lab.form("--expect", "3")
     master, worker = master_of(lab.hosts), worker_of(lab.hosts)
     wiped(lab, master)

@@ -104,6 +104,13 @@ def test_a_reset_is_advised_once_the_key_is_lost(trial: Trial) -> None:
     master, first, second = form(trial.lab(3))
     back_up(master, [first, second])
     master.kpeer("leave", "--force", seconds=90).expect(0)
+    switch_off(first, second)
+    assert "sudo kpeer leave --force" in cause(second, "master", "has left")["next"]
+    decline(second, LEAVE, f"{second.name}'s share")
+    first.lab.tool("start", first.name)
+    first.lab.refresh()
+    first.up()
+    wait_until("both workers are up", lambda: first.agents() and second.status()["members"]["failed"] == 0, 30)
     first.kpeer("leave", "--force", seconds=90).expect(0, f"{first.name}'s share")
     wait_until("both have left", lambda: second.status()["members"]["left"] == 2, 30)
     assert "sudo kpeer leave --force" in cause(second, "master", "has left")["next"]
