@@ -61,6 +61,13 @@ foreach(function malloc calloc realloc free sodium_malloc sodium_free)
   target_link_options(test_node_memory PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# What the releases stored (recording.h).
+foreach(test released_state released_files)
+  target_sources(test_${test} PRIVATE recording.c)
+endforeach()
+target_link_options(test_released_state PRIVATE -Wl,--wrap=incidents_merge)
+target_link_libraries(test_released_files PRIVATE fake_api)
+
 target_sources(test_failover PRIVATE objects.c)
 target_sources(test_dns PRIVATE objects.c)
 foreach(test replicas drain drain_rules power)
