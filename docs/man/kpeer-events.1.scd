@@ -18,7 +18,7 @@ of kubeadm, apt and other programs, which is logged at the level _info_.
 
 With *-o json* each event is one object per line: _t_ (wall clock, RFC 3339 with microseconds, UTC), _mono_us_
 (monotonic clock) and _event_ (one of the kinds below). Where they apply, it also has _member_ (an id), _name_,
-_step_, _address_, _text_, _hint_, _term_, _took_ms_ and _code_ (see EXIT STATUS in *kpeer*(1)). Kinds and fields may
+_step_, _address_, _text_, _hint_, _reason_, _term_, _took_ms_ and _code_ (see EXIT STATUS in *kpeer*(1)). Kinds and fields may
 be added, but existing ones keep their meaning. Secrets never appear.
 
 # EVENTS
@@ -90,12 +90,15 @@ Setting up this host:
 *join-finished*
 	*kubeadm join* has finished.
 *node-ready*
-	This host's Node is verified, with the time since the agent started.
+	This host's Node is verified, with the time since the agent started. The _reason_ is _no-network_ if no pod network
+	is installed yet.
 *step-started*
 	A step begins on this host, such as _fix_, _kubeadm-join_ or _prove-node_.
 *step-progress*
 	One line of the step's progress. If another program wrote the line, it starts with _output:_, and other kpeer
 	commands do not display it. The lines of the step _verify_ are also sent to the host that requested the test.
+	The _reason_ is _waiting_ for a long wait, _retrying_ for an error in your manifests that may pass, and
+	_weakens-host_ for a fix that turns a protection off.
 *step-finished*
 	The step succeeded.
 *step-failed*

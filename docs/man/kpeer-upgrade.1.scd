@@ -140,8 +140,9 @@ kpeer opens the data of every release. A cluster keeps the defaults with which i
 off until you turn them on:
 
 - Created by 0.6.0 or earlier: the members-only firewall rules (_members_only_).
-- By 0.3.0 or earlier: weekly and monthly backups (_backup.keep_weekly_, _backup.keep_monthly_).
-- By 0.2.0 or earlier: daily backups on the hosts (_backup.keep_daily_), and CoreDNS on each host.
+- By 0.3.0 or earlier: weekly and monthly backups (_backup.keep_weekly_, _backup.keep_monthly_), if the repository
+  has stored a policy without them.
+- By 0.2.0 or earlier: CoreDNS on each host.
 - By 0.1.0: early replacement of pods (_failover_), NetworkPolicy (_network_policy_) and graceful node shutdown. If the
   kubelets have self-signed certificates, metrics-server needs its flag _kubelet-insecure-tls_.
 

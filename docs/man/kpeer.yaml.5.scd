@@ -486,7 +486,7 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 *backup.keep_daily*
 	Number of daily backups to keep in addition, up to 366. A daily backup is the last backup of a day (UTC). A host deletes its daily backups,
 	the oldest first, when a new backup needs their disk space. With _auto_, kpeer uses the number that is stored with the existing backups, which is
-	initially 7. On the hosts, that initial number applies only if the ConfigMap _kube-system/kpeer-daily-backups_ exists, as it does in new clusters. Default: _auto_.
+	initially 7. Default: _auto_.
 	Scope: _cluster_. Example: _backup: {keep_daily: 14}_.
 
 *backup.keep_weekly*

@@ -200,15 +200,6 @@ static const char *read_operate(const json_t *args, struct order *o)
     return NULL;
 }
 
-/* {"member": ID, "task": "check"}, as older agents take it */
-static const char *read_probe(const json_t *args, struct order *o)
-{
-
-    o->ev.who = jpath_text_or_null(args, "member");
-    return o->ev.who && jpath_is(args, "task", "check") ? NULL
-                                                        : "the agent runs a newer kpeer than this command";
-}
-
 static const char *read_host(const json_t *args, struct order *o)
 {
     o->ev.who = jpath_text_or_null(args, "host");
@@ -305,7 +296,6 @@ static const struct request {
     {"restore", true, .event = EV_RESTORE, .check = "check", .read = read_restore},
     {"operate", true, .event = EV_OPERATE, .read = read_operate},
     {"plan", true, .ask = ask_plan},
-    {"configure", true, .event = EV_PROBE, .read = read_probe},
     {"volumes", true, .event = EV_VOLUMES, .check = "recheck"},
     {"images", true, .event = EV_IMAGES},
     {"masters", true, .event = EV_MASTERS, .read = read_masters},

@@ -10,20 +10,9 @@ void agent_follow_settings(struct agent *a, const struct step_result *result, st
     config_for_node(a->cfg, out);
 }
 
-/* While a master has an older kpeer, the cluster may have no settings yet. */
 json_t *agent_setting_conflicts(const struct agent *a)
 {
-    json_t *conflicts = config_own_conflicts(&a->own, node_settings(a->node));
-    struct member_view m;
-    bool is_known = node_record(a->node);
-
-    for (size_t i = 0; is_known && json_array_size(conflicts) && i < node_member_count(a->node); i++) {
-        node_member_view(a->node, i, clock_ms(), &m);
-        is_known = m.role != MEMBER_MASTER || m.follows_settings;
-    }
-    if (!is_known)
-        json_array_clear(conflicts);
-    return conflicts;
+    return node_record(a->node) ? config_own_conflicts(&a->own, node_settings(a->node)) : json_array();
 }
 
 json_t *agent_cluster_settings(const struct agent *a)
@@ -42,11 +31,10 @@ json_t *agent_cluster_settings(const struct agent *a)
         uint64_t serial = known ? settings_serial((const char *)stated.text, record->cluster_id) : 0;
         if (m.state != STATE_LEFT && strcmp(m.cluster, record->cluster_id) == 0)
             json_array_append_new(hosts,
-                                  json_pack("{s:s,s:s,s:s,s:b,s:b,s:b,s:b,s:I,s:s}", "id", id, "name", m.name,
+                                  json_pack("{s:s,s:s,s:s,s:b,s:b,s:I,s:s}", "id", id, "name", m.name,
                                             "address", m.address, "master", m.role == MEMBER_MASTER, "absent",
-                                            m.state == STATE_FAILED || !m.heard, "older", !m.follows_settings,
-                                            "outdated", m.is_outdated, "serial", (json_int_t)serial, "own",
-                                            known ? (const char *)stated.own : ""));
+                                            m.state == STATE_FAILED || !m.heard, "serial", (json_int_t)serial,
+                                            "own", known ? (const char *)stated.own : ""));
     }
     return json_pack("{s:s,s:o}", "text", node_settings(a->node), "hosts", hosts);
 }

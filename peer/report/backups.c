@@ -8,7 +8,6 @@
 #include "peer/base/jpath.h"
 #include "peer/base/location.h"
 #include "peer/base/text.h"
-#include "protocol/base/phrases.h"
 #include "protocol/check/probe.h"
 
 #define OVERDUE_INTERVALS 3
@@ -124,7 +123,7 @@ void report_backup_conditions(const struct node *node, struct conditions *list)
 
     if (*jpath_text(r, "damage"))
         conditions_add(list, probe_condition(PROBE_REPOSITORY_DAMAGED), REPOSITORY_DAMAGE_HINT,
-                       PHRASE_DAMAGED "%s", jpath_text(r, "damage"));
+                       "the repository is damaged: %s", jpath_text(r, "damage"));
     if (status.error[0] && !(*jpath_text(r, "damage") && status.reason == REASON_DAMAGED))
         conditions_add(list, probe_condition(PROBE_BACKUP_FAILED), status.hint[0] ? status.hint : next,
                        "the last backup to the repository failed: %s", status.error);

@@ -5,13 +5,11 @@
 
 #include "peer/base/jpath.h"
 #include "peer/report/report.h"
-#include "protocol/base/mem.h"
 
 enum { US_PER_S = 1000000, TIME_BYTES = 32 };
 
 static json_t *report_condition(const struct condition *c, const struct member_view *host)
 {
-    static const char *const reasons[] = {[REASON_NO_NODE] = "no-node", [REASON_NO_NETWORK] = "no-network"};
     int64_t now_s = time(NULL);
     int64_t since_s = c->since_s < (uint64_t)now_s ? (int64_t)c->since_s : now_s;
     char since[TIME_BYTES];
@@ -22,8 +20,8 @@ static json_t *report_condition(const struct condition *c, const struct member_v
                      c->of_cluster ? json_null() : report_text(host->address), "severity",
                      severity_word(c->severity), "source", condition_source_word(c->source), "cause",
                      report_text(c->cause), "next", report_text(c->next), "since", since, "age_s",
-                     (json_int_t)(now_s - since_s), "reason",
-                     c->reason < COUNT_OF(reasons) ? reasons[c->reason] : NULL, "primary", c->is_primary);
+                     (json_int_t)(now_s - since_s), "reason", err_reason_word(c->reason), "primary",
+                     c->is_primary);
 }
 
 json_t *report_conditions(const struct node *node, const struct conditions *own, uint64_t now_ms)

@@ -108,7 +108,7 @@ static json_t *report_member(const struct member_view *m)
         "last_heard_ms", number_value(m->last_heard_ms), "phase_ms", number_value(m->phase_ms), "note",
         text_or_null(m->note), "failed_step", m->step == STEP_NONE ? NULL : step_word(m->step), "code",
         m->code ? err_word(m->code) : NULL, "cluster", text_or_null(m->cluster), "heard", m->heard, "expect",
-        number_value(m->expect), "fault", report_fault(&m->fault), "loads_images", m->loads_images);
+        number_value(m->expect), "fault", report_fault(&m->fault), "loads_images", true);
 }
 
 static json_t *group_text(const struct node *node)
@@ -327,6 +327,8 @@ json_t *report_event(const struct action *act, int64_t wall_us, uint64_t mono_us
         add_text(event, "condition", act->condition->name);
         add_text(event, "severity", severity_word(act->condition->severity));
     }
+    if (act->reason)
+        json_object_set_new(event, "reason", json_string(err_reason_word(act->reason)));
     if (act->term)
         json_object_set_new(event, "term", number_value(act->term));
     if (act->took_ms)

@@ -107,6 +107,16 @@ const char *err_word(int code)
     return "unknown";
 }
 
+const char *err_reason_word(enum reason_kind kind)
+{
+    static const char *const reasons[] = {
+        [REASON_NO_NODE] = "no-node",      [REASON_NO_NETWORK] = "no-network", [REASON_WAITING] = "waiting",
+        [REASON_WEAKENS] = "weakens-host", [REASON_RETRYING] = "retrying",
+    };
+
+    return (size_t)kind < COUNT_OF(reasons) ? reasons[kind] : NULL;
+}
+
 int err_code(const char *word)
 {
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)

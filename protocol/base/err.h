@@ -36,17 +36,21 @@ enum kpeer_code {
 struct reason {
     enum reason_kind {
         REASON_NONE,
-        REASON_UNRESOLVED, /* the host name in `subject` */
-        REASON_DAMAGED,    /* the backup repository */
-        REASON_UNREADABLE, /* the backup of the claim in `subject` */
-        REASON_APART,      /* some claims cannot be restored together */
-        REASON_UPLOADING,  /* a claim's time for this backup is over */
-        REASON_FORBIDDEN,  /* a package server responded with 403 */
-        REASON_NOT_UNDONE, /* a host could not roll back its failed change */
-        REASON_NO_NODE,    /* the cluster has no Node for this host */
-        REASON_NO_NETWORK, /* no pod network is installed */
-        REASON_SHUT_TCP,   /* a firewall blocks the agent's TCP port */
-        REASON_SHUT_UDP,   /* a firewall blocks the agent's UDP port */
+        REASON_UNRESOLVED,  /* the host name in `subject` */
+        REASON_DAMAGED,     /* the backup repository */
+        REASON_UNREADABLE,  /* the backup of the claim in `subject` */
+        REASON_APART,       /* some claims cannot be restored together */
+        REASON_UPLOADING,   /* a claim's time for this backup is over */
+        REASON_FORBIDDEN,   /* a package server responded with 403 */
+        REASON_NOT_UNDONE,  /* a host could not roll back its failed change */
+        REASON_NO_NODE,     /* the cluster has no Node for this host */
+        REASON_NO_NETWORK,  /* no pod network is installed */
+        REASON_SHUT_TCP,    /* a firewall blocks the agent's TCP port */
+        REASON_SHUT_UDP,    /* a firewall blocks the agent's UDP port */
+        REASON_WAITING,     /* a line of progress: a step waits for long */
+        REASON_WEAKENS,     /* a line of progress: a fix weakens the host's security */
+        REASON_RETRYING,    /* a line of progress: an error, after which the step tries again */
+        REASON_OWN_COMMAND, /* the hint says how to repeat the command, with other arguments */
     } kind;
     char subject[128];
 };
@@ -74,6 +78,9 @@ int err_reason(struct err *e, enum reason_kind kind, const char *subject); /* li
 
 /* The short word for a code ("timed-out"), never NULL. */
 const char *err_word(int code);
+
+/* The word for a reason in JSON ("no-node"); NULL if it has none. */
+const char *err_reason_word(enum reason_kind kind);
 
 /* The code that a word stands for; 0: none. */
 int err_code(const char *word);

@@ -8,7 +8,7 @@
  *
  * - A command is in backquotes, exactly as it is to be typed. It starts with sudo if it needs root.
  * - A hint for another host than the one that reports it starts with HINT_ON and that host.
- * - The rest is text. So is the whole hint of an older member, which has no marks.
+ * - The rest is text.
  */
 #ifndef KPEER_HINT_H
 #define KPEER_HINT_H
@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define HINT_ON "on " /* older members send and read this too */
+#define HINT_ON "on "
 /* The command that the user just typed, as root. The command line fills it in. */
 #define HINT_AS_ROOT "`sudo !!`"
 

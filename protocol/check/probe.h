@@ -6,7 +6,6 @@
 #ifndef KPEER_CHECK_PROBE_H
 #define KPEER_CHECK_PROBE_H
 
-#include "protocol/base/phrases.h"
 #include "protocol/check/condition.h"
 #include "protocol/wire/step.h"
 
@@ -71,6 +70,7 @@ struct probe {
 #define PROBE_LONGEST_POD_MS 100000 /* but no longer than this in all */
 
 #define PROBE_REPAIR "`sudo kpeer repair`"
+#define PROBE_NO_NETWORK "no pod network is installed: the Node is not Ready, and pods cannot start"
 #define PROBE_INSTALL_NETWORK                                                                                \
     "install one, such as Cilium or Calico (see docs/networking.md), then: `sudo kpeer up`"
 

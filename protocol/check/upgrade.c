@@ -37,6 +37,7 @@ int upgrade_way(struct nodes *nodes, const char *target, struct err *err)
     if (version_compare(&to, &now) < 0) {
         err_set(err, KPEER_EREFUSED, "the cluster has Kubernetes %s already, and cannot be downgraded to %s",
                 nodes->version, target);
+        err_reason(err, REASON_OWN_COMMAND, "");
         return err_hint(err, "for the newest tested version: `sudo kpeer upgrade`");
     }
     if (!all_have(nodes, nodes->version))

@@ -176,7 +176,7 @@ static uint32_t answer_candidates(struct acting *a, const struct acting_input *i
 
 /* ---- standing ---- */
 
-/* The founder first, since agents of 0.1.0 know no other master; then in the order of the list. */
+/* The founder first, then in the order of the list. */
 static uint64_t place_of(const struct acting_input *in)
 {
     int me = masters_index(in->list, &in->me->id), founder = masters_index(in->list, &in->base->master);

@@ -190,14 +190,11 @@ static void send_announcement(struct holder *h, struct holder_address *a, uint64
     send_word(h, HOLDER_CLAIM, a->wish.address, 0, now_ms);
 }
 
-/* Only older agents go by the word: a release invites them, and a probe makes none of them yield. */
 static void send_quiet_claim(struct holder *h, const struct holder_address *a, uint64_t now_ms)
 {
-    enum holder_word word = contest_is_offered(a) ? HOLDER_RELEASE : HOLDER_CLAIM;
-
     h->beat_ms = now_ms + BEAT_MS;
     h->quiet_beat_ms = now_ms + QUIET_BEAT_MS;
-    send_word(h, contest_is_in_doubt(h, now_ms) ? HOLDER_PROBE : word, a->wish.address, h->host, now_ms);
+    send_word(h, HOLDER_CLAIM, a->wish.address, h->host, now_ms);
 }
 
 /* ---- what others send ---- */
@@ -208,32 +205,17 @@ static void repeat_announcements(struct holder_address *a, uint64_t now_ms)
     a->due_ms = now_ms + repeat_ms[0];
 }
 
-/* An older agent names one address at a time, and may have taken all of them. */
-static void probe_all_again(struct holder *h, uint64_t now_ms)
-{
-    for (struct holder_address *a = h->address; a < h->address + h->count; a++)
-        if (a->state == HOLDER_HOLDING)
-            enter_state(h, a, HOLDER_STANDBY, now_ms);
-}
-
 /* Clients believe the last announcement, so it has to be the winner's. The loser's release asks for one. */
 static void hear_rival(struct holder *h, struct holder_address *a, const struct holder_frame *frame,
                        uint64_t now_ms)
 {
-    bool is_won = contest_is_won(h, a, frame, now_ms);
-
-    if (is_won && frame->summary.present) {
-        a->owes_claim = true;
-        a->owes_announcement |=
-            frame->word == HOLDER_CLAIM && !frame->host && frame->address == a->wish.address;
-        repeat_announcements(a, now_ms);
-    } else if (is_won) {
-        send_announcement(h, a, now_ms);
-    } else if (!frame->summary.present && contest_is_in_doubt(h, now_ms)) {
-        probe_all_again(h, now_ms);
-    } else {
-        enter_state(h, a, frame->summary.present ? HOLDER_RELEASING : HOLDER_STANDBY, now_ms);
+    if (!contest_is_won(h, a, frame, now_ms)) {
+        enter_state(h, a, HOLDER_RELEASING, now_ms);
+        return;
     }
+    a->owes_claim = true;
+    a->owes_announcement |= frame->word == HOLDER_CLAIM && !frame->host && frame->address == a->wish.address;
+    repeat_announcements(a, now_ms);
 }
 
 static void hear_claim(struct holder *h, struct holder_address *a, const struct holder_frame *frame,
@@ -270,14 +252,8 @@ static void hear_request(struct holder *h, struct holder_address *a, const struc
 {
     bool is_probe = frame->word == HOLDER_PROBE;
 
-    if (a->state == HOLDER_HOLDING && frame->summary.present)
+    if (a->state == HOLDER_HOLDING)
         a->owes_claim |= is_probe;
-    else if (a->state == HOLDER_HOLDING && is_probe && contest_is_offered(a))
-        enter_state(h, a, HOLDER_STANDBY, now_ms + HOLDER_SILENCE_MS);
-    else if (a->state == HOLDER_HOLDING)
-        send_announcement(h, a, now_ms);
-    else if (a->state == HOLDER_STANDBY && !is_probe && !frame->summary.present)
-        hear_release(h, a, now_ms);
     else if (a->state == HOLDER_PROBING && is_probe && memcmp(frame->mac, h->mac, HOLDER_MAC_BYTES) < 0)
         enter_state(h, a, HOLDER_STANDBY, now_ms + (uint64_t)REPEATS * HOLDER_GAP_MS);
 }
@@ -287,8 +263,7 @@ static void apply_word(struct holder *h, struct holder_address *a, const struct 
 {
     const struct holder_summary *s = &frame->summary;
     bool is_named = a->wish.address == frame->address;
-    uint32_t bit =
-        s->present && contest_same_block(a->wish.address, frame->address) ? contest_bit(a->wish.address) : 0;
+    uint32_t bit = contest_same_block(a->wish.address, frame->address) ? contest_bit(a->wish.address) : 0;
     bool was_senders = is_waiting(a) && is_same_mac(a->other, frame->mac);
 
     if (s->held & bit || (is_named && frame->word == HOLDER_CLAIM)) {
@@ -299,7 +274,7 @@ static void apply_word(struct holder *h, struct holder_address *a, const struct 
         repeat_announcements(a, now_ms);
     else if (was_senders && bit)
         hear_release(h, a, now_ms);
-    else if (was_senders && a->other_epoch == frame->epoch && (s->present || frame->word == HOLDER_CLAIM) &&
+    else if (was_senders && a->other_epoch == frame->epoch &&
              (a->state == HOLDER_STANDBY || a->sent < REPEATS))
         enter_state(h, a, HOLDER_STANDBY, now_ms + HOLDER_SILENCE_MS);
     if (is_named)
@@ -312,7 +287,7 @@ static void hear_word(struct holder *h, const struct holder_frame *frame, uint64
     struct holder_peer *peer = find_peer(h, frame->mac);
     bool returns = (!peer || now_ms > peer->heard_ms + HOLDER_SILENCE_MS) &&
                    (frame->summary.held || frame->word == HOLDER_CLAIM);
-    uint32_t host = peer && !frame->host && frame->summary.present ? peer->host : frame->host;
+    uint32_t host = peer && !frame->host ? peer->host : frame->host;
 
     if (!peer)
         peer = &h->peer[h->peers_seen++ % HOLDER_PEERS_MAX];
@@ -326,8 +301,6 @@ static void hear_word(struct holder *h, const struct holder_frame *frame, uint64
             is_same_mac(a->other, frame->mac))
             hear_release(h, a, now_ms);
         a->owes_claim |= returns;
-        if (returns && !frame->summary.present && a->state == HOLDER_HOLDING)
-            repeat_announcements(a, now_ms);
         apply_word(h, a, frame, now_ms);
     }
 }

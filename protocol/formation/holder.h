@@ -15,9 +15,6 @@
  * Only an announcement changes the clients' ARP caches. Other claims are quiet, so that a host that returns
  * with addresses that it should not have breaks no connection.
  *
- * Older agents send no summary. They yield only to a lower MAC address, and take an address 0.3 s after their
- * first probe. So each of their frames is answered at once, outside of rule 6.
- *
  * Pure. The callers are peer/executor/apps/loadbalancer/announce.c and the simulator.
  */
 #ifndef KPEER_HOLDER_H
@@ -46,7 +43,6 @@ enum holder_word {
 /* The sender's state. The sets have the bit `address % HOLDER_BLOCK`, for the block of the frame's address.
  */
 struct holder_summary {
-    bool present;
     bool owes; /* more probes wait for its answer */
     uint32_t held;
     uint32_t changed; /* if held: in its latest takeover; otherwise: just released */

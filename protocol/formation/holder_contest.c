@@ -58,8 +58,7 @@ bool contest_is_in_doubt(const struct holder *h, uint64_t now_ms)
 
 struct holder_summary contest_summarize(const struct holder *h, uint32_t address, uint64_t now_ms)
 {
-    struct holder_summary s = {.present = true,
-                               .took_ms = age_ms(h->takeover_ms, now_ms),
+    struct holder_summary s = {.took_ms = age_ms(h->takeover_ms, now_ms),
                                .served_ms = age_ms(h->served_ms, now_ms),
                                .absent_ms = age_ms(h->absent_ms, now_ms)};
 
@@ -106,8 +105,6 @@ bool contest_is_won(const struct holder *h, struct holder_address *a, const stru
 
     if (FAULT(HOLDER_NEVER_YIELDS))
         return true;
-    if (!frame->summary.present)
-        return has_lower_mac && !contest_is_offered(a) && !contest_is_in_doubt(h, now_ms);
     /* A successor's frame may have waited during the pause, so that its summary is outdated. */
     if (age_ms(h->paused_ms, now_ms) < DOUBT_MS && frame->summary.took_ms < now_ms - h->pause_began_ms)
         return false;

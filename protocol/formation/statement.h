@@ -28,7 +28,7 @@ enum statement_kind {
     STATEMENT_BALLOT = 2,
     STATEMENT_GRANT = 3,
     STATEMENT_KEY = 4,
-    /* The kinds from here on are further statements: agents of 0.1.0 refuse them, so they travel apart
+    /* The kinds from here on are further statements: a push cannot hold them, so they travel apart
      * (protocol/node/base/further.c). One that this agent does not know is kept and passed on all the same.
      */
     STATEMENT_FURTHER = 16,
@@ -37,11 +37,11 @@ enum statement_kind {
     STATEMENT_MASTERS_WISH = 18,  /* how many masters its owner is configured to want */
     STATEMENT_HEALTH = 19,        /* protocol/node/membership/health_report.c */
     STATEMENT_NETWORK = 24,       /* protocol/node/joining/network.c */
-    STATEMENT_DISK = 25,          /* protocol/node/health/disk.c */
-    STATEMENT_SETTINGS = 26,      /* protocol/node/membership/settings.c */
-    STATEMENT_CONDITIONS = 27,    /* protocol/node/main/conditions.c */
-    STATEMENT_ALERTS = 28,        /* protocol/node/main/alerts.c */
-    STATEMENT_CLAIMS = 29,        /* protocol/node/backup/repository.c */
+    /* 25 is retired. */
+    STATEMENT_SETTINGS = 26,   /* protocol/node/membership/settings.c */
+    STATEMENT_CONDITIONS = 27, /* protocol/node/main/conditions.c */
+    STATEMENT_ALERTS = 28,     /* protocol/node/main/alerts.c */
+    STATEMENT_CLAIMS = 29,     /* protocol/node/backup/repository.c */
     STATEMENT_KIND_MAX = 127,
 };
 

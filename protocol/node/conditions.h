@@ -16,13 +16,11 @@ struct member_view;
 /* What the core knows to be wrong now. */
 void node_conditions(const struct node *n, struct conditions *out);
 
-/* Returns `own` for this host, else `out`: what the member has published, or that it is unreachable. */
+/* Returns `own` for this host, else `out`: what the member has published, or that it is unreachable
+ * or too old. */
 const struct conditions *node_member_conditions(const struct node *node, const struct member_view *m,
                                                 const struct conditions *own, uint64_t now_s,
                                                 struct conditions *out);
-
-/* Adds the warning of a filling disk, unless it is empty (disk.c). */
-void disk_list_warning(struct conditions *list, const char *warning);
 
 /* EV_CONDITIONS: sends those about this host to the other members, if they have changed. */
 void conditions_publish(struct node *n, const struct conditions *list);

@@ -127,7 +127,7 @@ struct node_config {
     uint32_t backup_ms;      /* from one backup to the next; 0: none is taken without being asked for */
     uint8_t masters;         /* so many are to be masters; 0: not told */
     uint32_t master_away_ms; /* a master that is gone so long is replaced; default 600000 */
-    uint32_t withheld; /* capabilities that are not announced, so that a test can have an older member */
+    uint32_t withheld; /* capabilities that are not announced, so that a test can have one that is too old */
     /* In the form of protocol/wire/settings.h. Borrowed for the node's life; each may be NULL. */
     struct {
         const char *stored; /* this host's copy of the cluster's settings */
@@ -248,7 +248,6 @@ enum node_event_kind {
     EV_RESTORE,    /* … to restore `backup` here, or (`check`) to open it, by its key `bytes` if he has it;
                       answered likewise */
     EV_OPERATE,    /* the user starts, confirms or cancels `operation`; answered by ACT_REPLY */
-    EV_PROBE,      /* the user asks whether member `who` is too old for the settings of Nodes; likewise */
     EV_MASTERS,    /* the user wants `masters` of them; answered by ACT_REPLY */
     EV_VOLUMES,    /* the user asks for the volumes of all hosts, and (`check`) that the master compare this
     host's with the API again; answered by ACT_REPLY */
@@ -270,7 +269,7 @@ struct node_event {
     char interface[STEP_INTERFACE_BYTES]; /* EV_ADDRESS; EV_HOST: it has our address, and `who` does not */
     struct peer_id peer;  /* EV_MESSAGE: as the transport authenticated it; EV_LINK_DOWN, EV_REFUSED */
     const uint8_t *bytes; /* EV_MESSAGE, EV_HANDED, EV_RESTORE */
-    const char *who;      /* EV_EVICT: a name or an id; EV_PROBE: an id; EV_HOST: the configured interface */
+    const char *who;      /* EV_EVICT: a name or an id; EV_HOST: the configured interface */
     size_t n;
     const struct facts *facts;    /* EV_HOST, or NULL */
     const struct host_nets *nets; /* EV_HOST, or NULL */
@@ -345,6 +344,7 @@ struct action {
     char name[STEP_NAME_BYTES]; /* EVENT: the member's name, or the step's word */
     char text[ERR_TEXT_BYTES];  /* EVENT: detail; REPLY: message */
     char hint[ERR_HINT_BYTES];
+    enum reason_kind reason; /* EVENT: node-ready, step-progress */
     uint64_t term;    /* EVENT: elected, record-committed */
     uint32_t took_ms; /* EVENT: step and phase durations, 0 where none */
     int code;         /* EVENT step-failed; REPLY */
@@ -389,12 +389,8 @@ struct member_view {
     int code;                    /* … with this */
     char cluster[STEP_ID_BYTES]; /* that it is part of; empty: none */
     bool heard;                  /* since the agent here started */
-    bool loads_images;           /* false: its kpeer is too old */
-    bool follows_settings;       /* likewise */
-    bool is_outdated;            /* its kpeer knows no users, secret settings or shared ignore_preflight */
     uint32_t expect;             /* hosts, as it was told; 0: it was not */
     struct health_report fault;
-    char disk_warning[DISK_WARNING_BYTES]; /* empty unless its disk is filling */
 };
 
 /* What a host waits for, or what is wrong with it. Conclusions are drawn from this, never from the words. */

@@ -1,6 +1,5 @@
 #include "protocol/node/operation_plan.h"
 
-#include "protocol/base/phrases.h"
 #include "protocol/wire/schema.h"
 
 #define FIELDS_MAX 64 /* a newer kpeer may append some */
@@ -75,8 +74,7 @@ static const struct schema_field plan_fields[] = {
 
 static const char *check_plan(void *value)
 {
-    struct operation_plan *p = value;
-    p->reason = p->reason.kind ? p->reason : released_reason(p->error);
+    const struct operation_plan *p = value;
     return p->notes_bytes < sizeof p->notes ? NULL : "its notes are too long";
 }
 

@@ -114,7 +114,7 @@ struct operation_plan {
 
 struct task_order {
     enum task_kind kind;
-    struct plan_version at; /* a host that has another version ignores it; zero: from an older kpeer */
+    struct plan_version at; /* a host that has another version ignores it */
     struct peer_id host;    /* that it is about; zero: none */
     char version[STEP_VERSION_BYTES];
     char boot[TASK_BOOT_DIGITS + 1]; /* it stops or reboots only this boot of the host */

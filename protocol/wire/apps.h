@@ -13,7 +13,7 @@
 
 #define APPS_MISSED_MAX   16 /* failed members in a look */
 #define APPS_PORTS_MAX    512
-#define APPS_PORTS_ASKED  32 /* in one order: older agents decode no more */
+#define APPS_PORTS_ASKED  32 /* in one order: 0.8.0 decodes no more */
 #define APPS_SPARE_MAX    8
 #define APPS_VOLUME_BYTES 13   /* 12 hex digits and their NUL: the name of a volume's folder */
 #define APPS_NOTE_BYTES   8192 /* the largest order or report */
@@ -24,8 +24,7 @@
 /* A port and its protocol, as one number. */
 enum apps_protocol { APPS_TCP = 0, APPS_UDP = 1, APPS_SCTP = 2 };
 #define APPS_PORT(protocol, port) ((uint32_t)(protocol) << 16 | (uint16_t)(port))
-/* In an order: report every port in use, not only those that are named. An older agent takes it for a port.
- */
+/* In an order: report every port in use, not only those that are named. */
 #define APPS_LIST_ALL_PORTS APPS_PORT(APPS_TCP, 0)
 /* In a report's `asked`: `used` has every port in use. */
 #define APPS_ALL_PORTS_LISTED APPS_PORT(APPS_UDP, 0)

@@ -76,7 +76,8 @@ void repair_choose_remedy(struct repair_order *order)
         members++;
         damaged++;
     }
-    /* The others would form a second cluster: older agents do not mark data that a repair has replaced. */
+    /* The others would form a second cluster: earlier releases did not mark data that a repair has replaced.
+     */
     bool is_split = serving && sound - serving > members / 2;
     if (!is_split && (!damaged || sound > members / 2))
         order->remedy = ETCD_KEEP;

@@ -30,7 +30,7 @@ enum etcd_remedy {
 };
 
 enum repair_consent {
-    CONSENT_UNTYPED, /* an older master drives the repair, and keeps no actions */
+    CONSENT_NONE, /* as the command sends it: the driver sets it */
     CONSENT_LISTED,
     CONSENT_ALL, /* --yes */
 };
@@ -42,8 +42,8 @@ struct repair_order {
     bool restarts;                /* … or only that the host fails its health check */
     bool joins;                   /* the worker has lost files, and has no copies */
     uint32_t keyless;             /* likewise the masters and the CAs: a bit for each */
-    bool may_reset_runtime;       /* for older hosts: the user has agreed that all their pods restart */
-    char edit[REPAIR_PATH_BYTES]; /* stays empty: an older host would revert this file without a trial */
+    bool may_reset_runtime;       /* the user has agreed that all their pods restart */
+    char edit[REPAIR_PATH_BYTES]; /* unused: it keeps its place on the wire */
     enum etcd_remedy remedy;
     uint32_t source; /* that master, as an index */
     struct planes masters;
@@ -58,11 +58,11 @@ struct repair_order {
 struct repair_answer {
     struct etcd_verdict verdict;
     bool joins, is_keyless, resets_runtime;
-    char edit[REPAIR_PATH_BYTES]; /* only from older hosts; not used */
+    char edit[REPAIR_PATH_BYTES]; /* unused: it keeps its place on the wire */
     const uint8_t *report;        /* lines for the user; borrowed */
     size_t report_bytes;
     char pods[REPAIR_PODS_MAX];
-    const uint8_t *actions; /* encoded, because older masters refuse deeper arrays; borrowed */
+    const uint8_t *actions; /* encoded by repair_actions_schema; borrowed */
     size_t actions_bytes;
 };
 

@@ -242,6 +242,7 @@ static const struct schema_field progress_frame[] = {
     SCHEMA_FIELD(step_progress, phase),
     SCHEMA_FIELD(step_progress, line),
     SCHEMA_FIELD(step_progress, percent, .min = -1, .max = 100),
+    SCHEMA_FIELD(step_progress, reason),
 };
 static const struct schema progress_schema = SCHEMA(step_progress, progress_frame, .depth = FRAME_DEPTH);
 
@@ -263,7 +264,7 @@ static const struct schema_field finding_fields[] = {
 static const struct schema finding_schema =
     SCHEMA(finding, finding_fields, .fields_min = 4, .fields_max = 16);
 
-/* It is no field of facts_schema, because older agents read that in profiles. Without facts it is 0. */
+/* It is no field of facts_schema, because a profile cannot get more fields. Without facts it is 0. */
 static void put_digest(struct pack_writer *w, const void *value)
 {
     const struct step_result *result = value;
@@ -421,21 +422,11 @@ int step_progress_decode(const uint8_t *bytes, size_t n, struct step_progress *p
     return decode_frame(&progress_schema, bytes, n, p, err);
 }
 
-void step_put_findings(struct pack_writer *w, const struct finding *findings, size_t count, bool is_whole,
-                       bool has_hosts)
+void step_put_findings(struct pack_writer *w, const struct finding *findings, size_t count)
 {
-    struct schema form = finding_schema;
-
-    if (!has_hosts) /* older members refuse more fields */
-        form.count = (size_t)form.fields_min;
     pack_put_array(w, count);
-    for (size_t i = 0; i < count; i++) {
-        struct finding f = findings[i];
-
-        mem_clip_words(f.detail, is_whole ? sizeof f.detail : STEP_TEXT_SENT_BYTES, findings[i].detail);
-        mem_clip_words(f.next, is_whole ? sizeof f.next : STEP_TEXT_SENT_BYTES, findings[i].next);
-        schema_put(w, &form, &f);
-    }
+    for (size_t i = 0; i < count; i++)
+        schema_put(w, &finding_schema, &findings[i]);
 }
 
 size_t step_read_findings(struct pack_reader *r, struct finding findings[static STEP_FINDINGS_MAX])

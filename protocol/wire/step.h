@@ -34,9 +34,7 @@
 #define STEP_BACKUP_KEY_BYTES 32
 #define STEP_CLAIMS_BYTES     8192
 #define STEP_FINDINGS_MAX     64
-#define STEP_FINDINGS_SENT    48 /* of STEP_VERIFY, which go to other members: older ones take no more */
 #define STEP_DETAIL_BYTES     400
-#define STEP_TEXT_SENT_BYTES  160          /* of the texts of those findings, likewise */
 #define STEP_FRAME_MAX        (160 * 1024) /* the largest frame on the socket pair */
 
 enum step_kind {
@@ -263,7 +261,6 @@ struct step_result {
 
 /* Something worth showing while a step runs. */
 /* Phases that code acts on. */
-#define STEP_RETRYING       "retrying: " /* in the progress of MANIFESTS_APPLY, before an error */
 #define STEP_PHASE_OUTPUT   "output"     /* another program's line: only the log and `kpeer events` show it */
 #define STEP_PHASE_REVERTED "reverted"   /* an undo counts these two */
 #define STEP_PHASE_KEPT     "left unchanged"
@@ -274,6 +271,7 @@ struct step_progress {
     char phase[32];  /* "certs", "wait-control-plane"; may be empty */
     char line[256];  /* one line of output, escaped, without secrets; may be empty */
     int32_t percent; /* 0..100, or -1 where it is not known */
+    enum reason_kind reason; /* of a line that code acts on */
 };
 
 /* "kubeadm-init" and the like, as events show it; never NULL. */
@@ -323,8 +321,7 @@ void step_result_fini(struct step_result *r);
 struct pack_writer;
 struct pack_reader;
 extern const struct schema facts_schema;
-void step_put_findings(struct pack_writer *w, const struct finding *findings, size_t count, bool is_whole,
-                       bool has_hosts);
+void step_put_findings(struct pack_writer *w, const struct finding *findings, size_t count);
 size_t step_read_findings(struct pack_reader *r, struct finding findings[static STEP_FINDINGS_MAX]);
 
 #endif

@@ -522,7 +522,7 @@ static void seed_forming(struct fuzz_sink *sink)
     world_free(w);
 }
 
-static void seed_member_without(struct fuzz_sink *sink, uint32_t capabilities)
+static void seed_member(struct fuzz_sink *sink)
 {
     static struct script s;
     form();
@@ -533,7 +533,6 @@ static void seed_member_without(struct fuzz_sink *sink, uint32_t capabilities)
     w->on_event = write_event;
     for (size_t i = 0; i < 2; i++) {
         give_disk(&w->peer[i], i);
-        w->peer[i].cfg.withheld = capabilities;
         world_start(w, i);
     }
     world_run(w, 2000);
@@ -546,16 +545,10 @@ static void seed_member_without(struct fuzz_sink *sink, uint32_t capabilities)
     world_run(w, 2000);
     write_piece(&s, PIECE_USER, (const uint8_t[]){2}, 1);
     for (uint8_t i = 0; i < 2; i++) {
-        s.bytes[0] = (uint8_t)(i + 2 * (CAN_ALL & ~capabilities));
+        s.bytes[0] = (uint8_t)(i + 2 * CAPABILITIES_REQUIRED);
         fuzz_give(sink, s.bytes, s.n < SCRIPT_PART ? s.n : SCRIPT_PART);
     }
     world_free(w);
-}
-
-static void seed_member(struct fuzz_sink *sink)
-{
-    seed_member_without(sink, 0);
-    seed_member_without(sink, CAN_ALL);
 }
 
 const struct fuzz_target fuzz_node[] = {

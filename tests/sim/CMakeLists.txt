@@ -42,8 +42,8 @@ add_simulation(sim.masters sim 900 sim-masters --runs 3000)
 add_simulation(sim.masters-finds-each-fault "sim;seldom" 900 sim-masters-faulty --faults --runs 5000)
 
 # Who answers for a floating address.
-add_executable(sim-holders holders.c holders_world.c holders_older.c)
-add_executable(sim-holders-faulty holders.c holders_world.c holders_older.c)
+add_executable(sim-holders holders.c holders_world.c)
+add_executable(sim-holders-faulty holders.c holders_world.c)
 target_link_libraries(sim-holders PRIVATE kpeer_protocol)
 target_link_libraries(sim-holders-faulty PRIVATE kpeer_protocol_faulty)
 add_simulation(sim.holders sim 900 sim-holders 2000)

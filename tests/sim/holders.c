@@ -5,7 +5,7 @@
  *   - Soon after each of many random events, every address has exactly one holder in each partition that has
  *     an able host, and none beside a device.
  *   - After a single fault, each address is where it breaks the fewest connections.
- *   - No host sends more than RATE_MAX frames in a second, unless an older agent makes it.
+ *   - No host sends more than RATE_MAX frames in a second.
  *
  *   sim-holders RUNS          no seed may break it
  *   sim-holders-faulty RUNS   each fault of FAULTS_OF_HOLDERS has to break it
@@ -83,13 +83,13 @@ static void cause_event(struct world *w, enum event event)
         w->host[i].island = event == HEAL ? 0 : world_draw(w, 3);
     if (event == STOP || event == RESUME)
         h->runs = event == RESUME;
-    if (event == RESTART || (event == ELIGIBILITY && !h->is_older)) {
+    if (event == RESTART || event == ELIGIBILITY) {
         wish->fitness = wish->fitness == HOLDER_BARRED ? HOLDER_ABLE : HOLDER_BARRED;
         holder_set(&h->holder, h->wish, w->addresses, w->now_ms);
     }
     if (event == RESTART)
         world_start_host(w, h);
-    if (event == DEVICE && !w->has_older)
+    if (event == DEVICE)
         w->device = w->device ? 0 : wish->address;
     h->wake_ms = 0;
 }
@@ -104,7 +104,6 @@ static bool try_random_events(struct world *w)
     for (struct host *h = w->host; h < w->host + w->hosts; h++) {
         for (size_t k = 0; k < w->addresses; k++)
             h->wish[k].fitness = world_draw(w, 4) > 0 ? HOLDER_ABLE : HOLDER_BARRED;
-        h->is_older = w->has_older && world_draw(w, 2);
         world_start_host(w, h);
     }
     for (int i = 0; holds && i < EVENTS; i++) {
@@ -149,7 +148,7 @@ static void set_fitness(struct world *w, struct host *h, enum holder_fitness fit
     holder_set(&h->holder, h->wish, w->addresses, w->now_ms);
 }
 
-/* Returns the host that holds all addresses. Only the others may be older. */
+/* Returns the host that holds all addresses. */
 static struct host *settle_on_one(struct world *w)
 {
     struct host *first = &w->host[world_draw(w, w->hosts)];
@@ -157,7 +156,6 @@ static struct host *settle_on_one(struct world *w)
     world_start_host(w, first);
     run_for(w, MOVE_MS + w->addresses * 2 * UNKNOWN_MS);
     for (struct host *h = w->host; h < w->host + w->hosts; h++) {
-        h->is_older = w->has_older && h != first;
         if (h != first)
             world_start_host(w, h);
     }
@@ -190,7 +188,6 @@ static bool try_dead_holder(struct world *w)
     return is_settled(w, first);
 }
 
-/* An older agent with a lower MAC address never yields. */
 static bool try_cut_standby(struct world *w)
 {
     struct host *first = settle_on_one(w);
@@ -203,7 +200,7 @@ static bool try_cut_standby(struct world *w)
     for (size_t i = 0; i < w->hosts; i++)
         w->host[i].island = 0;
     run_for(w, takeover_ms(w) + LONG_FAULT_MS);
-    return is_settled(w, NULL) && (w->has_older || holds_all(w, first));
+    return is_settled(w, NULL) && holds_all(w, first);
 }
 
 static bool try_cut_holder(struct world *w)
@@ -215,7 +212,7 @@ static bool try_cut_holder(struct world *w)
     w->client_gap_ms = w->client_gap_ms ? w->client_gap_ms : 1000;
     first->island = !is_paused;
     first->runs = !is_paused;
-    if (!is_paused && !w->has_older && w->hosts > 2 && world_draw(w, 2))
+    if (!is_paused && w->hosts > 2 && world_draw(w, 2))
         other->island = 1;
     run_for(w, takeover_ms(w) + 2 * w->client_gap_ms + world_draw(w, LONG_FAULT_MS));
     first->island = other->island = 0;
@@ -236,7 +233,7 @@ static bool try_switch_reboot(struct world *w)
         run_for(w, world_draw(w, 100));
     }
     run_for(w, takeover_ms(w) + LONG_FAULT_MS);
-    return is_settled(w, NULL) && (w->has_older || holds_all(w, first));
+    return is_settled(w, NULL) && holds_all(w, first);
 }
 
 /* The agent is starved, or restarts, while the kernel keeps forwarding. */
@@ -256,7 +253,7 @@ static bool try_silent_agent(struct world *w)
             holder_resume(&first->holder, first->wish[k].address, w->now_ms);
     }
     run_for(w, takeover_ms(w) + LONG_FAULT_MS);
-    return is_settled(w, is_brief ? NULL : first) && (!is_brief || w->has_older || w->cache_changes == 0);
+    return is_settled(w, is_brief ? NULL : first) && (!is_brief || w->cache_changes == 0);
 }
 
 static bool try_unable_holder(struct world *w)
@@ -265,7 +262,7 @@ static bool try_unable_holder(struct world *w)
     struct host *able = choose_other(w, first);
 
     for (struct host *h = w->host; h < w->host + w->hosts; h++)
-        set_fitness(w, h, h->is_older ? HOLDER_UNABLE : HOLDER_UNABLE + world_draw(w, h == first ? 2 : 3));
+        set_fitness(w, h, HOLDER_UNABLE + world_draw(w, h == first ? 2 : 3));
     run_for(w, LONG_FAULT_MS);
     if (w->cache_changes || !is_settled(w, NULL))
         return false;
@@ -315,15 +312,14 @@ static bool run_scenario(const struct scenario *scenario, uint64_t seed)
     w->now_ms = 100000;
     w->hosts = 2 + world_draw(w, HOSTS_MAX - 1);
     w->addresses = seed % 50 == 0 ? IPSET_MAX : 1 + world_draw(w, seed % 10 == 0 ? 60 : FEW_ADDRESSES);
-    w->has_older = world_draw(w, 4) == 0;
     w->client_gap_ms = (uint64_t)world_draw(w, 3) * world_draw(w, 8) * 200;
     for (struct host *h = w->host; h < w->host + w->hosts; h++)
         for (size_t k = 0; k < IPSET_MAX; k++)
             h->wish[k] = (struct holder_wish){.address = FIRST_ADDRESS + (uint32_t)k, .fitness = HOLDER_ABLE};
     if (scenario->holds(w) && !w->has_flooded)
         return true;
-    printf("%s: %zu hosts, %zu addresses%s%s\n", scenario->name, w->hosts, w->addresses,
-           w->has_older ? ", older agents" : "", w->has_flooded ? ", too many frames" : "");
+    printf("%s: %zu hosts, %zu addresses%s\n", scenario->name, w->hosts, w->addresses,
+           w->has_flooded ? ", too many frames" : "");
     return false;
 }
 

@@ -11,26 +11,10 @@
 #define FIRST_ADDRESS 1010
 #define RATE_MAX      10 /* frames of a host in any second */
 
-/* An agent that sends no summaries. */
-struct older {
-    struct older_address {
-        enum holder_state state;
-        unsigned sent;
-        uint64_t due_ms;
-        uint8_t other;
-        uint16_t other_epoch;
-    } address[IPSET_MAX];
-    uint64_t claimed_ms[HOSTS_MAX];
-    uint64_t beat_ms;
-    size_t turn;
-};
-
 struct host {
     struct world *world;
-    struct holder holder; /* an older agent uses its MAC address and epoch */
-    struct older older;
+    struct holder holder;
     struct holder_wish wish[IPSET_MAX];
-    bool is_older;
     bool runs;
     bool kernel_runs; /* although the agent does not */
     unsigned island;
@@ -51,7 +35,6 @@ struct world {
     size_t hosts;
     size_t addresses;
     struct host host[HOSTS_MAX];
-    bool has_older;
     uint32_t device;               /* its address; 0: it is off */
     uint64_t client_gap_ms;        /* between the client's packets to each address; 0: it is idle */
     bool client_asks;              /* for an address at every step */
@@ -67,8 +50,5 @@ void world_start_host(struct world *w, struct host *h);
 void world_send(void *host, const struct holder_frame *frame);
 bool world_holds(const struct host *h, size_t k);
 void world_step(struct world *w);
-
-void older_hear(struct host *h, const struct holder_frame *frame);
-void older_tick(struct host *h);
 
 #endif

@@ -28,7 +28,7 @@ void world_send(void *host, const struct holder_frame *frame)
     uint64_t *oldest_ms = &h->sent_ms[h->sent++ % RATE_MAX];
     size_t k = frame->address - FIRST_ADDRESS;
 
-    w->has_flooded |= !w->has_older && *oldest_ms && w->now_ms <= *oldest_ms + 1000;
+    w->has_flooded |= *oldest_ms && w->now_ms <= *oldest_ms + 1000;
     *oldest_ms = w->now_ms;
     if (h->island == 0 && ((frame->word == HOLDER_CLAIM && !frame->host) || frame->word == HOLDER_ANSWER)) {
         w->cache_changes += w->cache[k] != h;
@@ -54,7 +54,6 @@ void world_start_host(struct world *w, struct host *h)
                                 .epoch = (uint16_t)world_draw(w, UINT16_MAX),
                                 .send = world_send,
                                 .arg = h};
-    memset(&h->older, 0, sizeof h->older);
     memset(h->sent_ms, 0, sizeof h->sent_ms);
     h->world = w;
     h->runs = true;
@@ -64,7 +63,7 @@ void world_start_host(struct world *w, struct host *h)
 
 bool world_holds(const struct host *h, size_t k)
 {
-    return (h->is_older ? h->older.address[k].state : h->holder.address[k].state) == HOLDER_HOLDING;
+    return h->holder.address[k].state == HOLDER_HOLDING;
 }
 
 static void deliver_frame(struct world *w, const struct sent *s, struct host *h)
@@ -73,9 +72,7 @@ static void deliver_frame(struct world *w, const struct sent *s, struct host *h)
         return;
     if ((h->runs || h->kernel_runs) && s->frame.word == HOLDER_PROBE && s->frame.address == h->holder.host)
         send_use(w, h->holder.host, h->holder.mac[LAST], h->island);
-    if (h->runs && h->is_older)
-        older_hear(h, &s->frame);
-    else if (h->runs)
+    if (h->runs)
         holder_hear(&h->holder, &s->frame, w->now_ms);
     h->wake_ms = 0;
 }
@@ -123,9 +120,7 @@ void world_step(struct world *w)
     if (w->device && w->now_ms % DEVICE_GAP_MS == 0)
         send_use(w, w->device, CLIENT + 1, 0);
     for (struct host *h = w->host; h < w->host + w->hosts; h++) {
-        if (h->runs && h->is_older)
-            older_tick(h);
-        else if (h->runs && w->now_ms >= h->wake_ms)
+        if (h->runs && w->now_ms >= h->wake_ms)
             h->wake_ms = holder_tick(&h->holder, w->now_ms);
     }
 }

@@ -35,6 +35,7 @@ target_sources(test_node_new_pod PRIVATE node_world.c)
 target_sources(test_node_upkeep PRIVATE node_world.c)
 target_sources(test_node_health PRIVATE node_world.c)
 target_sources(test_node_network PRIVATE node_world.c)
+target_sources(test_node_too_old PRIVATE node_world.c)
 target_sources(test_node_backup PRIVATE node_world.c)
 target_sources(test_node_upgrade PRIVATE node_world.c)
 target_sources(test_node_operation PRIVATE node_world.c)
@@ -182,7 +183,7 @@ target_link_options(test_install PRIVATE -Wl,--wrap=spawn_find,--wrap=time)
 # Somebody who changes the run folder at the worst moment.
 target_link_options(test_control PRIVATE -Wl,--wrap=bind)
 
-# An agent that is too old for another pod network.
+# An agent that has not answered another pod network yet.
 target_link_options(test_node_network PRIVATE -Wl,--wrap=further_state)
 
 # Packages that are there, and a Node that is ready.

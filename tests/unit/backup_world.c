@@ -99,7 +99,6 @@ static const char api[] =
     "GET*/kube-flannel/pods*|GET*/kube-system/daemonsets?limit*)\n"
     "    echo \"{\\\"items\\\": [$(named one)]}\" ;;\n"
     "GET*limit=*) echo '{\"items\": []}' ;;\n"
-    "GET*/kpeer-daily-backups) [ ! -f older ] || exit 4; named marker ;;\n"
     "GET*/namespaces/kube-system) [ -f kube-system ] || exit 4; cat kube-system ;;\n"
     "GET*/kpeer-probe) exit 4 ;;\n"
     "GET*/kubeadm-config) [ ! -f no-etcd ] || exit 1\n"

@@ -20,7 +20,7 @@ bool backup_repository_resolve(const struct call *call, char name[static BACKUP_
 /* Protects a backup from deletion until its restore has succeeded, or for a month. */
 void backup_repository_hold(const struct call *call, const char *made, bool held);
 
-/* Follows the upload `plan`, which an older master does not start by itself. With 0, starts one that waits
+/* Follows the upload `plan`. With 0, starts one that waits
  * for the password to be shown. *out is the status, with that password; release it also after a failure. */
 int backup_repository_save(struct call *call, uint32_t plan, json_t **out, struct err *err);
 

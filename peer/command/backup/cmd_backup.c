@@ -14,7 +14,6 @@
 #include "peer/config/keysource.h"
 #include "peer/report/advice.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define LIMIT_MS  900000
 #define ANSWER_MS 10000
@@ -58,10 +57,8 @@ static int write_file(const char *kept, const char *file, const char *hex, const
     size_t n = 0;
     int code = 0;
 
-    if (sodium_hex2bin(key, sizeof key, hex, strlen(hex), NULL, &n, NULL) || n != sizeof key) {
-        err_set(err, KPEER_EVERSION, "the agent is an older kpeer, which does not provide the backup's key");
-        return err_hint(err, "restart it: `sudo systemctl restart kpeer`");
-    }
+    if (sodium_hex2bin(key, sizeof key, hex, strlen(hex), NULL, &n, NULL) || n != sizeof key)
+        return err_set(err, KPEER_EINVAL, "the agent sent no key for the backup");
     code = backup_lock_close(w->lock, w->text, key, lock, err);
     sodium_memzero(key, sizeof key);
     return code ? code : backup_lock_export(kept, file, lock, err);
@@ -115,12 +112,7 @@ static int back_up(struct call *call, const char *file, uint32_t plan, struct wo
 /* Whether the backup after the status `before` has left an upload to the next one. */
 static bool is_uploading(const json_t *before, const json_t *saved)
 {
-    const json_t *flag = json_object_get(saved, "uploading");
-    bool uploading = json_is_true(flag);
-
-    json_each_while (claim, json_object_get(saved, "claims"), !flag)
-        uploading |= released_is_uploading(jpath_text(claim, "error"));
-    return uploading && !jpath_is(before, "made", jpath_text(saved, "made"));
+    return jpath_flag(saved, "uploading") && !jpath_is(before, "made", jpath_text(saved, "made"));
 }
 
 /* Volumes are backed up even if the cluster's backup fails. Both repeat until every upload is complete. */

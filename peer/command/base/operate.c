@@ -6,7 +6,6 @@
 
 #include "peer/base/text.h"
 #include "peer/command/base/awaited.h"
-#include "protocol/base/phrases.h"
 #include "protocol/wire/schema.h"
 
 #define WILL      " will " /* a dry run prints "would" */
@@ -243,8 +242,6 @@ static int start_plan(struct operating *op, struct display *d, struct err *err)
 
     op->order.id = op->ordered ? op->ordered : randombytes_random() | 1;
     int code = send_order(op, ORDER_START, op->order.options, err);
-    if (code && op->order.options & OPTION_SKIP && released_cannot_skip(err))
-        return err_hint(err, "the master's kpeer is too old to skip it: `sudo kpeer upgrade --kpeer`");
     if (code)
         return code;
     if (asks && (code = command_connect(op->call, &d->stream.asks, err)) == 0)

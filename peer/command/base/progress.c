@@ -12,7 +12,6 @@
 #include "peer/report/advice.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define RATE_MS     10000     /* between two lines about one copy, in a pipe */
 #define LEAST_BYTES (1 << 20) /* of a download that is shown */
@@ -162,6 +161,11 @@ static void fill_form(const json_t *event, const char *form, char *out, size_t r
     }
 }
 
+static bool has_reason(const json_t *event, enum reason_kind reason)
+{
+    return jpath_is(event, "reason", err_reason_word(reason));
+}
+
 /* NULL: an event of a newer agent. */
 static const struct form *form_of(const json_t *event)
 {
@@ -170,7 +174,7 @@ static const struct form *form_of(const json_t *event)
     for (size_t i = 0; i < COUNT_OF(rehearsed) && jpath_flag(event, "rehearsal"); i++)
         if (strcmp(rehearsed[i].event, word) == 0)
             return &rehearsed[i];
-    if (strcmp(without_network.event, word) == 0 && strstr(jpath_text(event, "text"), PHRASE_JOINED_ONLY))
+    if (strcmp(without_network.event, word) == 0 && has_reason(event, REASON_NO_NETWORK))
         return &without_network;
     for (size_t i = 0; i < COUNT_OF(forms); i++)
         if (strcmp(forms[i].event, word) == 0)
@@ -403,9 +407,9 @@ static void show_detail(struct progress *p, const json_t *event)
     char detail[sizeof p->detail];
 
     progress_event_text(event, detail, sizeof detail);
-    if (text_after(line, "fix: selinux: ")) /* This change weakens the host, so its line stays. */
-        progress_say(p, TINT_WARN, "%s", line + strlen("fix: "));
-    if (!p->live && released_is_waiting(line) && strcmp(detail, p->detail) != 0)
+    if (has_reason(event, REASON_WEAKENS))
+        progress_say(p, TINT_WARN, "%s", line);
+    if (!p->live && has_reason(event, REASON_WAITING) && strcmp(detail, p->detail) != 0)
         progress_say(p, TINT_NONE, "%s", line);
     mem_copy_text(p->detail, sizeof p->detail, detail);
 }

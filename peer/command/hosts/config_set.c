@@ -42,10 +42,7 @@ static int ask_cluster(const struct change *c, json_t **out, struct err *err)
         return err->code;
     json_decref(*out);
     *out = json_incref(json_object_get(answer, "cluster"));
-    if (*out)
-        return 0;
-    err_set(err, KPEER_EVERSION, "this host's agent runs an older kpeer");
-    return err_hint(err, "`sudo systemctl restart kpeer`");
+    return 0;
 }
 
 /* ---- the arguments ---- */
@@ -143,33 +140,12 @@ static int read_arguments(struct change *c, struct err *err)
 
 /* ---- the change ---- */
 
-/* An outdated member would let all of its users read a secret, and would restore removed users. */
-static bool needs_current_members(const char *edits)
+static int check_cluster(const struct change *c, struct err *err)
 {
-    for (struct settings_line edit = {.rest = edits}; settings_next(&edit);)
-        if (edit.mark != SETTINGS_UNSET &&
-            (!config_find_key(edit.key) || config_find_key(edit.key)->is_secret))
-            return true;
-    return false;
-}
-
-static int check_members(const struct change *c, struct err *err)
-{
-    const json_t *hosts = json_object_get(c->before, "hosts");
-
-    if (!json_array_size(hosts)) {
-        err_set(err, KPEER_ESTATE, "there is no cluster yet");
-        return err_hint(err,
-                        "a new cluster takes its settings from " CONFIG_DEFAULT_FILE ": `sudo kpeer up`");
-    }
-    json_each (host, hosts)
-        if ((jpath_flag(host, "master") && jpath_flag(host, "older")) ||
-            (jpath_flag(host, "outdated") && needs_current_members(c->edits))) {
-            err_set(err, KPEER_EVERSION, "%s%s has an older kpeer",
-                    jpath_flag(host, "master") ? "the master " : "", jpath_text(host, "name"));
-            return err_hint(err, "`sudo kpeer upgrade --kpeer`; then repeat this command");
-        }
-    return 0;
+    if (json_array_size(json_object_get(c->before, "hosts")))
+        return 0;
+    err_set(err, KPEER_ESTATE, "there is no cluster yet");
+    return err_hint(err, "a new cluster takes its settings from " CONFIG_DEFAULT_FILE ": `sudo kpeer up`");
 }
 
 static int check_virtual_ip(const struct change *c, struct err *err)
@@ -222,8 +198,7 @@ static int share_files(struct change *c, struct err *err)
 
 static bool is_behind(const struct change *c, const json_t *host)
 {
-    return !jpath_flag(host, "older") &&
-           (c->dry_run ? jpath_flag(host, "absent") : jpath_number(host, "serial") < c->serial);
+    return c->dry_run ? jpath_flag(host, "absent") : jpath_number(host, "serial") < c->serial;
 }
 
 static int submit_edits(struct change *c, struct err *err)
@@ -254,7 +229,7 @@ int config_set_edits(struct call *call, const char *edits, struct err *err)
     __attribute__((cleanup(release_change))) struct change c = {.call = call};
 
     mem_copy_text(c.edits, sizeof c.edits, edits);
-    return ask_cluster(&c, &c.before, err) || check_members(&c, err) ? err->code : submit_edits(&c, err);
+    return ask_cluster(&c, &c.before, err) || check_cluster(&c, err) ? err->code : submit_edits(&c, err);
 }
 
 /* ---- the report ---- */
@@ -297,16 +272,15 @@ static json_t *report_edit(const struct change *c, const json_t *hosts, const st
 static json_t *report_change(const struct change *c)
 {
     const json_t *hosts = json_object_get(c->after ? c->after : c->before, "hosts");
-    json_t *changes = json_array(), *behind = json_array(), *older = json_array();
-    bool is_new = settings_find(c->edits, "ignore_preflight", &(struct settings_line){0});
+    json_t *changes = json_array(), *behind = json_array();
 
     for (struct settings_line edit = {.rest = c->edits}; settings_next(&edit);)
         json_array_append_new(changes, report_edit(c, hosts, config_find_key(edit.key)));
     json_each (host, hosts)
-        if (is_behind(c, host) || jpath_flag(host, is_new ? "outdated" : "older"))
-            json_array_append(is_behind(c, host) ? behind : older, json_object_get(host, "name"));
-    return json_pack("{s:b,s:o,s:o,s:o}", "applied", !c->dry_run, "changes", changes, "absent", behind,
-                     "older", older);
+        if (is_behind(c, host))
+            json_array_append(behind, json_object_get(host, "name"));
+    return json_pack("{s:b,s:o,s:o,s:[]}", "applied", !c->dry_run, "changes", changes, "absent", behind,
+                     "older");
 }
 
 static void print_hosts(const struct change *c, const json_t *names, const char *text)
@@ -348,7 +322,7 @@ int config_set_command(struct call *call, struct err *err)
 
     call->cfg.dry_run = false; /* the agent's setting has the same flag */
     if (operate_need_root(call, err) || ask_cluster(&c, &c.before, err) || read_arguments(&c, err) ||
-        check_members(&c, err) || check_virtual_ip(&c, err) || share_files(&c, err) ||
+        check_cluster(&c, err) || check_virtual_ip(&c, err) || share_files(&c, err) ||
         (!c.dry_run && submit_edits(&c, err)))
         return err->code;
     warn_of_strangers(&c);
@@ -361,7 +335,5 @@ int config_set_command(struct call *call, struct err *err)
     json_each (item, json_object_get(report, "changes"))
         print_edit(&c, item);
     print_hosts(&c, json_object_get(report, "absent"), "not reached; catches up when it is back");
-    print_hosts(&c, json_object_get(report, "older"),
-                "has an older kpeer; catches up after `sudo kpeer upgrade --kpeer`");
     return 0;
 }

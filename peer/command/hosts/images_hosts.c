@@ -35,9 +35,6 @@ static json_t *explain_gap(const json_t *host, const json_t *member, const json_
         return describe_gap(host, "skipped", "this Node is not a kpeer member", "");
     if (!is_running(member))
         return describe_gap(host, "down", "the host is down, and is updated when it returns", "");
-    if (json_is_false(json_object_get(member, "loads_images")))
-        return describe_gap(host, "failed", "its kpeer is too old for loaded images",
-                            "`sudo kpeer upgrade --kpeer`");
     if (failure)
         return describe_gap(host, "failed", jpath_text(failure, "error"), jpath_text(failure, "hint"));
     if (progress[0])

@@ -3,7 +3,6 @@
 #include "peer/command/base/operate.h"
 #include "peer/command/base/unmanaged.h"
 
-#define ID_PREFIX_BYTES 8 /* the shortest part of an ID that names a host */
 #define NAMES_BYTES     ((size_t)COMMAND_REBOOT_ARGS * STEP_NAME_BYTES)
 
 static bool is_reboot(const struct operating *op)
@@ -32,33 +31,6 @@ static json_t *list_hosts(const struct operating *op, bool shows)
                                   jpath_flag(host, "self") ? ", this host" : ""));
     }
     return hosts;
-}
-
-static bool is_named(const struct call *call, const json_t *host)
-{
-    for (int i = 0; i < call->arg_count; i++) {
-        const char *name = call->args[i];
-
-        if (jpath_is(host, "name", name))
-            return true;
-        if (strlen(name) >= ID_PREFIX_BYTES && text_after(jpath_text(host, "id"), name))
-            return true;
-    }
-    return false;
-}
-
-/* An older master ignores the names, and plans to reboot all hosts. */
-static int refuse_unnamed_hosts(const struct operating *op, struct err *err)
-{
-    json_auto_t *hosts = list_hosts(op, false);
-
-    json_each (host, hosts) {
-        if (is_named(op->call, host))
-            continue;
-        err_set(err, KPEER_EVERSION, "the master's kpeer is too old to reboot only the named hosts");
-        return err_hint(err, "`sudo kpeer upgrade --kpeer`");
-    }
-    return 0;
 }
 
 static bool has_same_names(const struct operating *op)
@@ -91,8 +63,6 @@ static int encode_names(const struct call *call, uint8_t out[static NAMES_BYTES]
 
 static int confirm_hosts(struct operating *op, struct err *err)
 {
-    if (op->call->arg_count && refuse_unnamed_hosts(op, err))
-        return err->code;
     json_auto_t *hosts = list_hosts(op, true);
 
     operate_show_notes(op);

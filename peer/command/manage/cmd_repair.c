@@ -36,7 +36,7 @@ static const char *name_action(const struct repair_action *action, char out[stat
                       repair_action_line(action, (char[ERR_TEXT_BYTES]){0}));
 }
 
-/* The notes repeat each action, for older commands. */
+/* The notes repeat each action: they are the field "message" of the JSON output. */
 static bool is_action(const struct repair_actions *actions, const char *note)
 {
     for (size_t i = 0; i < actions->count; i++)

@@ -62,7 +62,6 @@ static int fetch_kubeconfig(const struct call *call, const json_t *status, bool 
     }
 }
 
-/* An older master cannot make the check, so this host makes it with the admin kubeconfig. */
 static int run_check(struct call *call, const char *node, const char *kubeconfig, struct step_result *res,
                      struct err *err)
 {
@@ -82,21 +81,6 @@ static int run_check(struct call *call, const char *node, const char *kubeconfig
     step_result_fini(res);
     step.timeout_ms = limit_ms - CHECK_MS;
     return sources_run_step(call, &step, &staging, res, err);
-}
-
-/* An older master overrides a budget after a few seconds. Any other failure shows in the drain. */
-static int check_master(struct call *call, const char *node, const char *budget, struct err *err)
-{
-    cleanup_operating struct operating op = {
-        call, .order = {.kind = OPERATION_LEAVE, .options = OPTION_DRY_RUN | OPTION_FORCE}};
-
-    int code = operate_run(&op, err);
-    if (code != KPEER_EVERSION)
-        return code == KPEER_ECANCELED && command_stopped() ? report_interruption(&op, err) : 0;
-    err_set(err, KPEER_EREFUSED,
-            "the master has an older kpeer, which may override the PodDisruptionBudget %s", budget);
-    return err_hint(
-        err, "`sudo kpeer upgrade --kpeer`; or `kubectl drain %s --ignore-daemonsets`; " OR_ABANDON, node);
 }
 
 int leave_check_pods(struct call *call, const json_t *status, struct progress *progress, json_t *findings,
@@ -129,7 +113,7 @@ int leave_check_pods(struct call *call, const json_t *status, struct progress *p
         return code;
     *drains_first = is_careful && (code || res.text[0]);
     if (code == 0 || code == KPEER_ECANCELED)
-        return !code && *drains_first ? check_master(call, node, res.text, err) : code;
+        return code;
     err_wrap(err, "cannot check which pods would be lost");
     if (dry_run)
         return code;
@@ -152,10 +136,7 @@ int leave_drain(struct call *call, json_t *status, struct err *err)
 
     if (code == KPEER_ECANCELED && command_stopped())
         return report_interruption(&op, err);
-    if (code != KPEER_EVERSION)
-        return code == KPEER_EREFUSED || code == KPEER_EIO ? err_hint(err, "resolve that, " OR_ABANDON)
-                                                           : code;
-    operate_say(&op,
-                "the master has an older kpeer, which waits for a disruption budget for a minute at most");
-    return 0;
+    if (code == KPEER_EREFUSED || code == KPEER_EIO)
+        return err_hint(err, "resolve that, " OR_ABANDON);
+    return code;
 }

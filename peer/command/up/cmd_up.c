@@ -24,7 +24,6 @@ int up_invite(struct call *call, struct progress *p, struct err *err)
 
     if (code)
         return code;
-    const char *flags = jpath_text(answer, "flags"); /* An older agent sends only the code. */
     if (writer_is_data(p->out)) {
         json_auto_t *line = json_pack("{s:O}", "invitation", answer);
 
@@ -35,7 +34,7 @@ int up_invite(struct call *call, struct progress *p, struct err *err)
     progress_say(
         p, TINT_GOOD, "on each other host, within %d minutes%s:", (int)jpath_number(answer, "seconds") / 60,
         config_has_state(&call->cfg, "agent/cluster") ? "" : " (not counting this host's installation)");
-    progress_type(p, "sudo kpeer up %s", *flags ? flags : TEXTF("--code %s", jpath_text(answer, "code")));
+    progress_type(p, "sudo kpeer up %s", jpath_text(answer, "flags"));
     tell_install_line(p, jpath_text(answer, "install"));
     return 0;
 }

@@ -74,9 +74,7 @@ bool rehearsal_own(struct config *cfg)
 
 int rehearsal_same(const struct config *cfg, const json_t *status, struct err *err)
 {
-    const json_t *told = json_object_get(status, "rehearsal"); /* older agents do not tell */
-
-    if (!told || json_is_true(told) == cfg->dry_run)
+    if (json_is_true(json_object_get(status, "rehearsal")) == cfg->dry_run)
         return 0;
     if (cfg->dry_run) {
         err_set(err, KPEER_EREFUSED, "this host's agent is not a dry run, and keeps running");

@@ -68,10 +68,6 @@ int up_start(struct up *up, struct err *err);
  */
 int up_check(const struct call *call, const json_t *runs, struct err *err);
 
-/* KPEER_EVERSION: this call changes a setting that some members' kpeer does not know. The error names them.
- */
-int up_check_members(struct up *up, const json_t *runs, struct err *err);
-
 /* An agent runs, and this call brings a code: as long as this host is in no cluster, the agent ends, so that
  * the key of another group can be taken (KPEER_ENOAGENT). */
 int up_stop_for_new_key(struct up *up, struct err *err);

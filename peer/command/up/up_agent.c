@@ -50,8 +50,6 @@ static int end_agent(struct up *up, json_t *runs, const struct up_change *change
 
     if (!code)
         code = up_check(up->call, runs, err);
-    if (!code)
-        code = up_check_members(up, runs, err);
     if (code) {
         progress_say(&up->progress, TINT_WARN, "nothing was changed: the agent keeps its current settings");
         return code;
@@ -134,7 +132,7 @@ static int take_changes(struct up *up, struct err *err)
         up_change_find(up->call, runs, up->members.last, &change);
     else if (up->call->setting_count)
         progress_say(&up->progress, TINT_WARN,
-                     "the agent is an older version, and keeps the settings it was started with");
+                     "the agent does not respond, and keeps the settings it was started with");
     if (change.kept[0]) {
         progress_say(&up->progress, TINT_WARN, "%s", change.kept);
         progress_advise(&up->progress, "  try: ", change.next);

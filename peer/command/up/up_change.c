@@ -163,9 +163,7 @@ static const char *source_of_key(const json_t *members)
 /* Whether the file has a later key of the group than the agent: somebody copied it there. */
 static bool is_later(const struct secret *key, const json_t *runs)
 {
-    const json_t *epoch = json_object_get(runs, "key_epoch"); /* an older agent does not tell it */
-
-    return epoch && secret_epoch(key) > json_integer_value(epoch);
+    return secret_epoch(key) > jpath_number(runs, "key_epoch");
 }
 
 static void compare_key(const struct config *now, const json_t *runs, const json_t *members,

@@ -112,7 +112,7 @@ void assess_show_notes(struct call *call, const json_t *notes, int title_width)
 void assess_recheck(struct call *call)
 {
     json_auto_t *answer = NULL;
-    struct err ignored = {0}; /* an older agent refuses, and any agent refuses a user who is not root */
+    struct err ignored = {0}; /* the agent refuses a user who is not root */
 
     (void)command_ask(call, "recheck", NULL, RECHECK_MS, &answer, &ignored);
 }

@@ -29,10 +29,7 @@ static int rank_report(const struct why *w, const json_t *member)
 {
     const json_t *report = report_of(member);
     const char *usual = probe_find(jpath_text(report, "check"))->next;
-    char unmarked[ERR_HINT_BYTES]; /* as an older member sends it */
-
-    hint_plain(unmarked, sizeof unmarked, usual ? usual : "");
-    bool is_specific = usual && !jpath_is(report, "next", usual) && !jpath_is(report, "next", unmarked);
+    bool is_specific = usual && !jpath_is(report, "next", usual);
 
     return 4 * (*jpath_text(report, "cause") != '\0') + 2 * is_specific + (member == w->subject);
 }

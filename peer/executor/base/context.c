@@ -64,9 +64,10 @@ bool exec_has_program(const char *program)
     return spawn_find(program, path, sizeof(path), NULL) == 0;
 }
 
-static void tell_line(struct exec_ctx *ctx, const char *phase, int32_t percent, const char *line, size_t n)
+static void tell_line(struct exec_ctx *ctx, enum reason_kind reason, const char *phase, int32_t percent,
+                      const char *line, size_t n)
 {
-    struct step_progress p = {.id = ctx->step_id, .kind = ctx->kind, .percent = percent};
+    struct step_progress p = {.id = ctx->step_id, .kind = ctx->kind, .percent = percent, .reason = reason};
 
     if (!ctx->progress)
         return;
@@ -86,7 +87,13 @@ void exec_say(struct exec_ctx *ctx, const char *phase, int32_t percent, const ch
     va_start(ap, fmt);
     text_vformat(line, sizeof(line), fmt, ap);
     va_end(ap);
-    tell_line(ctx, phase, percent, line, strlen(line));
+    tell_line(ctx, REASON_NONE, phase, percent, line, strlen(line));
+}
+
+void exec_say_with_reason(struct exec_ctx *ctx, enum reason_kind reason, const char *phase, int32_t percent,
+                          const char *line)
+{
+    tell_line(ctx, reason, phase, percent, line, strlen(line));
 }
 
 /* As spawn_request.on_line: each line is logged. */
@@ -94,7 +101,7 @@ static void tell_output(void *ctx, bool is_stderr, const char *line)
 {
     (void)is_stderr;
     if (*line)
-        tell_line(ctx, STEP_PHASE_OUTPUT, -1, line, strlen(line));
+        tell_line(ctx, REASON_NONE, STEP_PHASE_OUTPUT, -1, line, strlen(line));
 }
 
 void exec_say_document(struct exec_ctx *ctx, const char *what, const char *text)
@@ -104,7 +111,7 @@ void exec_say_document(struct exec_ctx *ctx, const char *what, const char *text)
         size_t n = strcspn(text, "\n");
 
         if (n)
-            tell_line(ctx, "document", -1, text, n);
+            tell_line(ctx, REASON_NONE, "document", -1, text, n);
         text += n + (text[n] == '\n');
     }
 }

@@ -62,6 +62,9 @@ typedef int step_function(struct exec_ctx *ctx, const struct step *step, struct 
  * secret. */
 void exec_say(struct exec_ctx *ctx, const char *phase, int32_t percent, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
+/* The same for a line that the agent or a command acts on. */
+void exec_say_with_reason(struct exec_ctx *ctx, enum reason_kind reason, const char *phase, int32_t percent,
+                          const char *line);
 
 /* Tells a document that a rehearsal would use, a line at a time. `what` names it. */
 void exec_say_document(struct exec_ctx *ctx, const char *what, const char *text);

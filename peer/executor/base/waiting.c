@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define PAUSE_MIN_MS 200
 #define PAUSE_MAX_MS 2000
@@ -32,10 +31,10 @@ int waiting_pause(struct exec_ctx *ctx, struct waiting *wait, struct err *err, c
     if (now_ms < wait->until_ms && wait->every_ms) {
         rc = exec_pause(ctx, wait->every_ms, err);
     } else if (now_ms < wait->until_ms) {
-        snprintf(line, sizeof line, PHRASE_WAITING "%d min: %s",
+        snprintf(line, sizeof line, "waiting up to %d min: %s",
                  (int)((wait->until_ms - now_ms + 59999) / 60000), text);
         if (strcmp(line, wait->reported) != 0)
-            exec_say(ctx, NULL, -1, "%s", line);
+            exec_say_with_reason(ctx, REASON_WAITING, NULL, -1, line);
         memcpy(wait->reported, line, sizeof line);
         rc = exec_pause(ctx, pause_ms < PAUSE_MAX_MS ? (uint32_t)pause_ms : PAUSE_MAX_MS, err);
     }

@@ -64,10 +64,7 @@ int kube_apply(struct exec_ctx *ctx, const struct step *step, struct step_result
         return rc;
     /* Each begins with "---". The probe comes last, because it marks a cluster as no longer new. */
     if (asprintf(&all, "%s\n%s\n%s%s", network ? network : "", policy ? policy : "",
-                 old_probe ? ""
-                           : MARKER_YAML(FAILOVER_MARKER) MARKER_YAML(DAILY_MARKER)
-                                 MARKER_YAML(MONTHLY_MARKER) DNS_SWITCH_YAML,
-                 probe) < 0) {
+                 old_probe ? "" : MARKER_YAML(FAILOVER_MARKER) DNS_SWITCH_YAML, probe) < 0) {
         all = NULL;
         return err_set(err, KPEER_ENOMEM, "out of memory");
     }

@@ -11,6 +11,8 @@
 #include "peer/executor/host/check_run.h"
 #include "protocol/check/probe.h"
 
+#define EXPLAINED_BYTES 160 /* a finding that would be longer does not say why it matters */
+
 bool check_ignored(const struct executor_config *cfg, const struct check *check)
 {
     return exec_ignores(cfg, check->name, check->kubeadm);
@@ -49,8 +51,8 @@ __attribute__((format(printf, 5, 0))) static void add_finding(struct check_run *
     f->reason = reason;
     snprintf(f->check, sizeof(f->check), "%s", s->check->name);
     /* What was seen is told whole; why it matters, where there is room. */
-    if (level == FINDING_GREEN || (size_t)snprintf(f->detail, sizeof(f->detail), "%s: %s", detail,
-                                                   s->check->why) >= STEP_TEXT_SENT_BYTES)
+    if (level == FINDING_GREEN ||
+        (size_t)snprintf(f->detail, sizeof(f->detail), "%s: %s", detail, s->check->why) >= EXPLAINED_BYTES)
         text_format(f->detail, sizeof(f->detail), "%s", detail);
     if (level == FINDING_RED && s->no_packages && s->check->by_packages)
         next = s->no_packages;

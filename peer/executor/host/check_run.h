@@ -43,6 +43,7 @@ struct check {
     const char *on_member; /* set where fix() would disrupt a Node: a member is only warned, with this hint */
     bool by_packages;      /* mended by installing packages, which is another check's fix */
     bool in_rehearsal;     /* stays red in a rehearsal, which uses no program and changes no host */
+    bool weakens_host;     /* fix() turns a protection off, so the user must see its line */
     void (*look)(struct check_run *s);
     int (*fix)(struct check_run *s, struct err *err); /* NULL: only a person can */
 };

@@ -31,7 +31,6 @@ struct apps_look {
     bool again;  /* something is unfinished, and no change of the API will announce its end */
     bool owes;   /* not all reservations of volumes are known to be complete */
     bool has_reports;
-    bool names_readers;      /* no master lacks CAN_NAME_READERS */
     uint32_t move_id;        /* of the move or restore that an operation still works on; 0: none */
     struct err volume_error; /* of the last volume_write that failed */
     bool api_is_silent;      /* that write got no response */

@@ -20,9 +20,7 @@
 
 #define MARKER_YAML(name)                                                                                    \
     "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: " name ", namespace: kube-system}\n"
-#define FAILOVER_MARKER "kpeer-failover"      /* a ConfigMap that only new clusters get */
-#define DAILY_MARKER    "kpeer-daily-backups" /* likewise */
-#define MONTHLY_MARKER  "kpeer-monthly-backups"
+#define FAILOVER_MARKER "kpeer-failover" /* a ConfigMap that only new clusters get */
 #define TRIAL_NAME      "kpeer-verify"
 #define NEW_POD_NAME    "kpeer-new-pod"
 #define TRIAL_KINDS     "service,pod,persistentvolumeclaim,configmap,job"

@@ -64,8 +64,7 @@ static int read_hosts(struct apps_look *l, const struct step *step, bool *limite
         pack_str(&r, l->missed[i], sizeof l->missed[i]);
     if (fields > 3)
         l->move_id = (uint32_t)pack_uint(&r, UINT32_MAX);
-    l->names_readers = fields > 4 && pack_bool(&r);
-    *limited = fields > 5 && pack_bool(&r);
+    *limited = fields > 4 && pack_bool(&r);
     qsort(l->node, l->nodes, sizeof *l->node, compare_names);
     return pack_close(&r, err);
 }

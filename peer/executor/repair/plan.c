@@ -10,16 +10,6 @@ bool repair_ignores(const struct repair *r, enum probe_id check)
     return health_ignores_by_name(r->ctx, check);
 }
 
-/* An older master keeps no actions. It has shown their lines, but cannot confirm a loss of data. */
-static bool has_consent(const struct repair *r, const struct repair_action *action)
-{
-    if (action->kind == REPAIR_RESET_RUNTIME && r->order.consent == CONSENT_UNTYPED)
-        return r->order.may_reset_runtime;
-    if (r->order.consent == CONSENT_UNTYPED)
-        return action->kind != REPAIR_REVERT_DATA_FILE;
-    return repair_order_allows(&r->order, action);
-}
-
 void repair_propose(struct repair *r, enum repair_kind kind, const char *subject, const char *evidence)
 {
     repair_propose_change(r, kind, subject, evidence, NULL, NULL);
@@ -86,7 +76,7 @@ json_t *repair_confirm(struct repair *r)
     json_each (each, proposed) {
         const struct repair_action action = make_action(r, each);
 
-        if (!has_consent(r, &action)) {
+        if (!repair_order_allows(&r->order, &action)) {
             repair_action_remedy(&action, r->unconfirmed);
             continue;
         }

@@ -79,11 +79,7 @@ static int make_plan(struct repair *r, repair_part *const *finders, struct err *
 static int ask_for_consent(const struct repair *r, struct err *err)
 {
     err_set(err, KPEER_EREFUSED, "another action needs your confirmation: %s", r->unconfirmed);
-    return err_hint(err, "%s`sudo kpeer repair %s`",
-                    r->order.consent == CONSENT_UNTYPED
-                        ? "if this error repeats, install this kpeer on the masters; "
-                        : "",
-                    r->order.host);
+    return err_hint(err, "`sudo kpeer repair %s`", r->order.host);
 }
 
 static int perform_plan(struct repair *r, repair_part *const *parts, struct err *err)

@@ -98,9 +98,9 @@ static void promote_when_copied(struct node *n)
         begin_promotion(n, t);
 }
 
-static void masters_task_progress(struct node *n, uint32_t step, const char *text)
+static void masters_task_progress(struct node *n, const struct step_progress *p, const char *text)
 {
-    if (step && step == n->masters_task->step)
+    if (p->id == n->masters_task->step)
         mem_clip_words(n->masters_task->news.text, sizeof n->masters_task->news.text, text);
 }
 

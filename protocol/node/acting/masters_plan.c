@@ -31,7 +31,7 @@
  * kubeconfig. */
 static bool is_fit(const struct node *n, const struct member *m)
 {
-    return !m->self && m->state == STATE_ALIVE && m->further && node_in_cluster(n, m) &&
+    return !m->self && m->state == STATE_ALIVE && m->further && !m->is_too_old && node_in_cluster(n, m) &&
            !masters_has(n, &m->id) && health_node_works(n, m) && check_fit_for_master(&m->profile) &&
            serve_may_be_console(n, m) &&
            strcmp(m->profile.facts.kubernetes_version, n->facts.kubernetes_version) == 0;
@@ -75,18 +75,9 @@ static uint64_t silent_ms(const struct node *n, const struct member *m)
     return node_lives(m) || n->now_ms < since ? 0 : n->now_ms - since;
 }
 
-/* An older kpeer cannot move its etcd member to a new address, so that master is demoted and promoted again.
- */
-static bool is_adrift(const struct node *n, const struct member *m)
-{
-    return n->masters.list.count > 1 && !m->self && m->plane_moved;
-}
-
 /* Gone for good, as it said itself or as its silence is taken; or it asks to leave. */
 static bool is_gone(const struct node *n, const struct member *m)
 {
-    if (is_adrift(n, m))
-        return true;
     return m->evicted || m->state == STATE_LEFT || silent_ms(n, m) >= n->cfg.master_away_ms ||
            (m->self ? work_leaving(n) == LEAVE_REMOVAL : m->has_profile && m->profile.leave_nonce);
 }
@@ -388,10 +379,10 @@ static void explain_unfit(const struct node *n, const struct member *m, char *ou
     if (m->self || m->state != STATE_ALIVE || m->evicted || !m->has_profile || masters_has(n, &m->id) ||
         is_fit(n, m))
         return;
-    if (!node_in_cluster(n, m) || !health_node_works(n, m) || (!m->further && member_can(m, CAN_RPC)))
+    if (m->is_too_old)
+        text_format(out, room, "%s has a kpeer that is too old", m->name);
+    else if (!node_in_cluster(n, m) || !health_node_works(n, m) || !m->further)
         snprintf(out, room, "%s is not ready", m->name);
-    else if (!m->further)
-        snprintf(out, room, "%s has an older kpeer", m->name);
     else if (m->profile.role == ROLE_WORKER)
         snprintf(out, room, "%s has role: worker", m->name);
     else if (!check_fit_for_master(&m->profile))

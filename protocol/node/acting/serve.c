@@ -93,12 +93,11 @@ static void serve_ticket(struct node *n, struct member *m)
         refuse_ticket(m, "a member of this name is in the cluster already; give this host another name");
         return;
     }
-    enum network_support support = node_has_joined(n, m) ? NETWORK_SUPPORTED : network_support_of(n, m);
-    if (support == NETWORK_TOO_OLD) {
-        refuse_ticket(m, TEXTF("this cluster does not use Flannel, which needs a newer kpeer on %.63s",
-                               m->profile.name));
+    if (!node_has_joined(n, m) && m->is_too_old) {
+        refuse_ticket(m, rpc_too_old(n, m).text);
+        return;
     }
-    if (support != NETWORK_SUPPORTED)
+    if (!node_has_joined(n, m) && !network_has_answered(n, m))
         return;
     /* A member's kubelet needs another certificate for the Node that it is. */
     if (!node_has_joined(n, m) && !j->stale_gone && name_was_used(n, m)) {
@@ -467,6 +466,8 @@ void serve_kubeconfig_reply(struct node *n, struct member *m, uint64_t number, c
     } else if (code == KPEER_EREFUSED) {
         out_reply(n, request, code, "this host is not allowed to have the admin kubeconfig",
                   "add this host on a master: `sudo kpeer config set roles.console=NAME,NAME`");
+    } else if (code == KPEER_EVERSION) {
+        out_reply(n, request, code, reply->text, reply->hint);
     } else if (code) {
         out_reply(n, request, code, "the master could not provide its admin kubeconfig", "");
     } else {

@@ -158,14 +158,6 @@ static uint32_t current_move(const struct node *n)
     return schema_decode(&migration_schema, p->data, p->data_bytes, &m, NULL) == 0 ? m.id : 0;
 }
 
-static bool can_name_readers(const struct node *n)
-{
-    for (const EACH_MEMBER(m, n))
-        if (!m->self && !m->evicted && masters_has(n, &m->id) && member_lacks(m, CAN_NAME_READERS))
-            return false;
-    return true;
-}
-
 /* Hosts beyond what fits have no part in it; their names and addresses are short as a rule. */
 static void begin_look(struct node *n)
 {
@@ -176,7 +168,7 @@ static void begin_look(struct node *n)
     for (size_t i = 0; i < n->member_count; i++)
         count += is_served(n, n->member[i]);
     pack_writer_init(&w, STEP_BLOB_MAX);
-    pack_put_array(&w, 6);
+    pack_put_array(&w, 5);
     pack_put_bool(&w, a->waited);
     pack_put_array(&w, count);
     for (EACH_MEMBER(m, n)) {
@@ -197,7 +189,6 @@ static void begin_look(struct node *n)
     }
     put_missed(n, &w);
     pack_put_uint(&w, current_move(n));
-    pack_put_bool(&w, can_name_readers(n));
     pack_put_bool(&w, a->limited);
     /* A look without some reports asks no host anything: the next one does. */
     a->look_ms = n->now_ms + (!a->waited ? REST_MS : a->changed ? SOON_MS : AGAIN_MS);
@@ -266,7 +257,7 @@ static void give_orders(struct node *n, const struct step_result *r)
         struct apps_host h;
         apps_read_host(&in, &h);
         struct member *m = pack_bad(&in) || !h.note ? NULL : find_host(n, &h);
-        if (m && (m->self || net_reachable(m)))
+        if (m && (m->self || net_reachable(m)) && !m->is_too_old)
             give_order(n, m, &h);
         else if (m)
             m->apps->awaited = a->number; /* it counts as a host that does not answer */
@@ -363,9 +354,9 @@ static void await_reports(struct node *n)
 /* ---- the step that watches ---- */
 
 /* Something changed in the cluster. */
-static void apps_progress(struct node *n, uint32_t step, const char *text)
+static void apps_progress(struct node *n, const struct step_progress *p, const char *text)
 {
-    (void)step;
+    (void)p;
     (void)text;
     n->apps->rounds = 0;
     n->apps->changed = true;

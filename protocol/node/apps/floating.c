@@ -55,11 +55,11 @@ static void take_field(const char *text, const char *phase, char *field, size_t 
         mem_clip_text(field, room, text + length + strspn(text + length, ": "));
 }
 
-static void floating_progress(struct node *n, uint32_t step, const char *text)
+static void floating_progress(struct node *n, const struct step_progress *p, const char *text)
 {
     struct floating_status *s = &n->floating->status;
 
-    (void)step;
+    (void)p;
     take_field(text, FLOATING_PHASE_VIRTUAL_IP, s->virtual_ip, sizeof s->virtual_ip);
     take_field(text, FLOATING_PHASE_HELD, s->held, sizeof s->held);
     take_field(text, FLOATING_PHASE_PROBLEM, s->problem, sizeof s->problem);

@@ -1,4 +1,3 @@
-#include "protocol/base/phrases.h"
 #include "protocol/node/backup/backup_state.h"
 
 #define STORED_MAX ((size_t)STEP_BLOB_MAX + 2048)
@@ -23,7 +22,6 @@ void repository_load(struct node *n, const struct stored *s)
     r->status = (struct repository_status){0};
     if (r->stored)
         (void)schema_decode(&status_schema, r->stored, r->stored_bytes, &r->status, NULL);
-    r->status.reason = r->status.reason ? r->status.reason : released_reason(r->status.error).kind;
 }
 
 struct repository_status node_repository(const struct node *n)

@@ -278,7 +278,7 @@ void unseal_reply(struct node *n, struct member *m, uint64_t number, const struc
                 code == KPEER_EREFUSED   ? "sees the master"
                 : code == KPEER_ETIMEOUT ? "saw the master a moment ago"
                 : code == KPEER_ESTATE   ? "helps another member that restores the cluster"
-                : code == KPEER_EVERSION ? "does not answer"
+                : code == KPEER_EVERSION ? "has a kpeer that is too old"
                                          : "has no share of its key any more");
 }
 

@@ -25,7 +25,7 @@ bool masters_ever_had(const struct node *n, const struct peer_id *id);
 bool node_is_master(const struct node *n); /* this host is one of them */
 /* Whether this host may act for the cluster, if it is the one that was elected. */
 bool masters_act(const struct node *n, uint64_t now_ms);
-/* What this host grants is told apart from what older agents read: they know the founder's word alone. */
+/* This host is not the founder, so its grants are further statements. */
 bool masters_speak_apart(const struct node *n);
 size_t masters_alive(const struct node *n); /* so many of them are heard, this host included */
 bool masters_live(const struct node *n);    /* … and that is a majority */

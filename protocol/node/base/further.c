@@ -1,11 +1,8 @@
 /*
- * Further statements: what members tell each other that agents of 0.1.0 cannot read.
+ * Further statements: the kinds from STATEMENT_FURTHER on, which have a message and a digest of their own.
  *
- * Those refuse a push or a summary with a kind of statement that they do not know, so further statements have
- * a message and a digest of their own. Who does not know that message drops it; it is sent three within a
- * minute, and then one in ten minutes. Whoever has sent one knows it, and is told what is new at once; what
- * got lost is found by comparing digests, often while something changes and seldom at rest. Where nobody has
- * such a statement nothing is said.
+ * Members are told what is new at once. What got lost is found by comparing digests, often while something
+ * changes and seldom at rest. Where nobody has such a statement nothing is sent.
  *
  * So that the next version can say more again: a statement of a kind that is not known here is kept and
  * passed on, and what follows the known fields of a payload, or of the message, is passed over.
@@ -14,21 +11,14 @@
 #include "protocol/base/mem.h"
 #include "protocol/node/base/state.h"
 
-#define TRY_AGAIN_MS ((uint64_t)10 * 60 * 1000)
-
 bool further_exist(const struct node *n)
 {
     return n->further.gossip.count > 0 || n->masters.list.number > 0;
 }
 
-/* With one start of a member that has not shown that it knows the message. Whatever is said over a connection
- * whose other end is gone is lost for some 15 s. */
-static const uint32_t pause_ms[] = {0, 5000, 30000}; /* before each of the first ones */
-
-bool further_may_send(const struct node *n, const struct member *m)
+bool further_may_send(const struct member *m)
 {
-    uint64_t pause = m->further_tries < COUNT_OF(pause_ms) ? pause_ms[m->further_tries] : TRY_AGAIN_MS;
-    return (m->further || n->now_ms >= m->further_ms + pause) && m->kept && net_reachable(m) && !m->evicted;
+    return m->kept && net_reachable(m) && !m->evicted;
 }
 
 /* The lists of masters go along to whoever has fewer. */
@@ -60,9 +50,6 @@ void further_send(struct node *n, struct member *to, const struct gossip_item *c
         pack_put_nil(&w);
     put_lists(n, &w, to);
     net_post(n, &w, to);
-    to->further_ms = n->now_ms;
-    if (!to->further && to->further_tries < COUNT_OF(pause_ms))
-        to->further_tries++;
 }
 
 void further_note_change(struct node *n)
@@ -79,7 +66,7 @@ void further_spread(struct node *n, const struct gossip_item *item, const struct
     size_t from = node_random(n) % n->member_count, told = 0;
     for (size_t i = 0; i < n->member_count && told < most; i++) {
         struct member *m = n->member[(from + i) % n->member_count];
-        if (m == except || !further_may_send(n, m))
+        if (m == except || !further_may_send(m))
             continue;
         further_send(n, m, &item, 1, false);
         told++;
@@ -119,12 +106,12 @@ void further_push(struct node *n)
 {
     further_note_change(n);
     for (EACH_MEMBER(m, n))
-        if (further_may_send(n, m))
+        if (further_may_send(m))
             further_send(n, m, NULL, 0, false);
 }
 
 void further_introduce(struct node *n, struct member *m)
 {
-    if (further_exist(n) && further_may_send(n, m))
+    if (further_exist(n) && further_may_send(m))
         further_send(n, m, NULL, 0, false);
 }

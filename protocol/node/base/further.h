@@ -1,4 +1,4 @@
-/* Statements that agents of 0.1.0 do not know. */
+/* Statements of the kinds from STATEMENT_FURTHER on. */
 #ifndef KPEER_NODE_FURTHER_H
 #define KPEER_NODE_FURTHER_H
 
@@ -7,7 +7,6 @@
 #include "protocol/node/base/net.h"
 #include "protocol/node/base/part.h"
 
-/* What members tell each other beside what agents of 0.1.0 know: further.c. */
 struct further {
     struct gossip gossip;
     uint64_t moved_ms;   /* when something was new last */
@@ -34,7 +33,7 @@ void further_introduce(struct node *n, struct member *m);
 #define FURTHER_FIELDS 5
 
 bool further_exist(const struct node *n);
-bool further_may_send(const struct node *n, const struct member *m);
+bool further_may_send(const struct member *m);
 void further_send(struct node *n, struct member *to, const struct gossip_item *const *item, size_t count,
                   bool summary);
 void further_spread(struct node *n, const struct gossip_item *item, const struct member *except, size_t most);

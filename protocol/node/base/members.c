@@ -112,6 +112,15 @@ bool node_in_cluster(const struct node *n, const struct member *m)
     return node_has_joined(n, m) && !m->evicted && m->state != STATE_LEFT;
 }
 
+int node_refuse_too_old(const struct node *n, const struct member *m, struct err *err)
+{
+    const char *version = m->has_profile ? m->profile.version : "0.7.0 or earlier";
+
+    err_set(err, KPEER_EVERSION, "%s has kpeer %s, which is too old for the other hosts", m->name, version);
+    return err_hint(err, "install kpeer %s on %s; then on that host: `sudo systemctl restart kpeer`",
+                    n->self->profile.version, m->name);
+}
+
 /* The version that this host would found or join with; empty: no kubeadm was found and none was asked for. */
 const char *node_kubernetes_version(const struct node *n)
 {
@@ -163,7 +172,6 @@ static void new_instance(struct member *m, uint64_t boot, uint64_t instance)
     m->every_ms = 0;
     m->message_counter = m->message_window = 0;
     m->further = false;
-    m->further_tries = 0;
 }
 
 bool net_of_this_start(struct member *m, uint64_t boot, uint64_t instance)

@@ -35,6 +35,7 @@ struct member {
     bool kept; /* its link is always to be connected */
     bool has_profile;
     bool is_adopted; /* by its latest beacon; unlike a capability, this outlasts its restart */
+    bool is_too_old; /* likewise: it lacks CAPABILITIES_REQUIRED */
     bool evicted;
     bool forgotten;       /* … since it is gone for good: nobody wants to hear of it */
     bool entitled;        /* it was a member when we took the newest key: may still speak under an open one */
@@ -81,18 +82,13 @@ struct member {
     uint64_t profile_boot;  /* the start in which it was told */
     struct profile profile; /* whoever writes to it calls node_profile_taken */
     uint64_t phase_since_ms;
-    struct released released[RPC_KINDS];
     char reached[STEP_ADDRESS_BYTES];    /* on the master: its probe pod, which has answered */
     uint64_t backup_s;                   /* the newest backup that it keeps a copy of: when that was made */
-    enum task_kind released_task;        /* the last one that it got in the released form */
-    bool further;                        /* this start of it knows further statements */
-    uint8_t further_tries;               /* how often it was sent some before it showed that */
-    uint64_t further_ms;                 /* … and when that was last */
+    bool further;                        /* this start of it has sent MSG_FURTHER */
     uint64_t compared_ms;                /* when it was last asked for them */
     uint64_t masters_row;                /* how far its lists of masters go, as it said */
     struct master_ballot *master_ballot; /* NULL: not known */
     uint8_t masters_wanted;              /* as it is configured; 0: it is not, or not told */
-    bool plane_moved;                    /* its control plane is at an address that it has no more */
     bool is_unlisted;                    /* its promotion has begun, and it is not a master yet */
     uint64_t etcd_up_ms;     /* when its etcd was last found healthy while its agent was silent … */
     uint64_t etcd_down_ms;   /* … or not */
@@ -128,28 +124,17 @@ static inline bool net_reachable(const struct member *m)
 
 /*
  * What an agent can do. A beacon cannot get another field, so an agent announces these as the top bits of its
- * beacon counter. Older agents count from zero, and only require that a counter rises.
+ * beacon counter.
  */
 enum capability {
-    CAN_RPC = 1 << 0,
-    CAN_OPERATE = 1 << 1, /* it stores plans, and can drive them */
-    CAN_PROVISION = 1 << 2,
-    CAN_LOAD_IMAGES = 1 << 3,
-    CAN_RESTORE_PARTS = 1 << 4,
-    CAN_COMPARE_DIGESTS = 1 << 5,
-    CAN_FOLLOW_SETTINGS = 1 << 6,
     STATES_SETTINGS = 1 << 7, /* set while it runs, with its first STATEMENT_SETTINGS */
-    CAN_NAME_READERS = 1 << 8,
-    CAN_UPGRADE_ADDONS = 1 << 9,
-    IS_ADOPTED = 1 << 10,      /* its Node was there before kpeer */
-    CAN_NAME_FAULTS = 1 << 11, /* findings have hosts, conditions have reasons, and a new-pod call may last */
-    CAN_ALL = CAN_RPC | CAN_OPERATE | CAN_PROVISION | CAN_LOAD_IMAGES | CAN_RESTORE_PARTS |
-              CAN_COMPARE_DIGESTS | CAN_FOLLOW_SETTINGS | CAN_NAME_READERS | CAN_UPGRADE_ADDONS |
-              CAN_NAME_FAULTS,
+    IS_ADOPTED = 1 << 10,     /* its Node was there before kpeer */
+    /* Bits 0 to 6, 8, 9 and 11, which every agent since 0.8.0 announces. 0.8.0 still tests each of them. */
+    CAPABILITIES_REQUIRED = 0xb7f,
 };
 #define CAPABILITY_SHIFT 40
 
-/* A beacon of its latest known start has arrived. Until then member_can and member_lacks are both false. */
+/* A beacon of its latest known start has arrived. Until then member_can is false. */
 static inline bool member_has_announced(const struct member *m)
 {
     return m->self || m->hello_counter != 0;
@@ -158,11 +143,6 @@ static inline bool member_has_announced(const struct member *m)
 static inline bool member_can(const struct member *m, enum capability capability)
 {
     return (m->hello_counter >> CAPABILITY_SHIFT & capability) == capability;
-}
-
-static inline bool member_lacks(const struct member *m, enum capability capability)
-{
-    return member_has_announced(m) && !member_can(m, capability);
 }
 
 uint64_t node_random(struct node *n);
@@ -178,6 +158,8 @@ void node_profile_taken(struct node *n, struct member *m);
 bool node_has_joined(const struct node *n, const struct member *m);
 /* … and it has neither left nor been evicted. */
 bool node_in_cluster(const struct node *n, const struct member *m);
+/* Describes a member that is too old, and the cure. Returns KPEER_EVERSION. */
+int node_refuse_too_old(const struct node *n, const struct member *m, struct err *err);
 /* A pause of `ms` in a group of 32, in proportion for others: the more there are the more each one hears. */
 uint64_t node_pause_ms(const struct node *n, uint64_t ms);
 const char *node_kubernetes_version(const struct node *n);

@@ -12,6 +12,7 @@ struct node;
 struct running;
 struct statement;
 struct step;
+struct step_progress;
 struct step_result;
 
 struct part {
@@ -20,7 +21,7 @@ struct part {
     bool evicted;                     /* it goes on on a host that was evicted */
     void (*free)(struct node *n);     /* NULL: it holds no memory */
     /* How an executor's step goes that it began, and how that ended. NULL: it begins none. */
-    void (*progress)(struct node *n, uint32_t step, const char *text);
+    void (*progress)(struct node *n, const struct step_progress *p, const char *text);
     void (*result)(struct node *n, const struct running *run, const struct step_result *r);
     /* The answer to a request that it made to another part, under the number from out_request. */
     void (*reply)(struct node *n, int code, const char *text, const char *hint);

@@ -32,12 +32,19 @@ struct rpc_reply rpc_done(int code, const char *text, const char *hint)
     return reply;
 }
 
-static struct rpc_reply report_too_old(const struct member *m, bool silent)
+struct rpc_reply rpc_too_old(const struct node *n, const struct member *m)
+{
+    struct err err = {0};
+    node_refuse_too_old(n, m, &err);
+    return rpc_done(err.code, err.text, err.hint);
+}
+
+static struct rpc_reply report_unknown_call(const struct node *n)
 {
     struct rpc_reply reply =
-        rpc_done(KPEER_EVERSION, "", "install this version of kpeer there, then repeat this command");
-    text_format(reply.text, sizeof reply.text, "%.64s has an older kpeer, which does not %s", m->name,
-                silent ? "answer this request" : "support this");
+        rpc_done(KPEER_EVERSION, "", "`sudo kpeer upgrade --kpeer`; then repeat this command");
+    text_format(reply.text, sizeof reply.text, "%.64s has an older kpeer, which does not support this",
+                n->self->name);
     return reply;
 }
 
@@ -57,18 +64,6 @@ static void post_value(struct node *n, const struct member *to, enum message typ
     net_post(n, &w, to);
 }
 
-/* Returns false if the member is too old for the call. */
-static bool released_send(struct node *n, struct member *to, const struct rpc *rpc)
-{
-    const struct rpc_method *method = &n->methods[rpc->kind];
-    struct released *last = &to->released[rpc->kind];
-    if (last->number != rpc->number || !rpc->number)
-        *last = (struct released){.number = rpc->number, .since_ms = n->now_ms, .called = last->called};
-    if (!last->answered && n->now_ms > last->since_ms + RELEASED_SILENCE_MS)
-        return false;
-    return method->released_send && method->released_send(n, to, rpc);
-}
-
 void rpc_send(struct node *n, struct member *to, const struct rpc *rpc)
 {
     const struct rpc_method *method = &n->methods[rpc->kind];
@@ -76,12 +71,14 @@ void rpc_send(struct node *n, struct member *to, const struct rpc *rpc)
         return;
     if (to->self) {
         method->serve(n, to, rpc);
-    } else if (!net_reachable(to) || !member_has_announced(to)) {
-        to->released[rpc->kind].since_ms = n->now_ms;
-    } else if (member_can(to, CAN_RPC) && member_can(n->self, CAN_RPC)) {
+        return;
+    }
+    if (!net_reachable(to) || !member_has_announced(to))
+        return;
+    if (!to->is_too_old) {
         post_value(n, to, MSG_RPC, rpc->kind, rpc->number, &method->arguments, rpc);
-    } else if (!released_send(n, to, rpc) && method->reply) {
-        struct rpc_reply reply = report_too_old(to, to->released[rpc->kind].since_ms != n->now_ms);
+    } else if (method->reply) {
+        struct rpc_reply reply = rpc_too_old(n, to);
         method->reply(n, to, rpc->number, &reply);
     }
 }
@@ -94,10 +91,8 @@ void rpc_answer(struct node *n, struct member *to, enum rpc_kind kind, uint64_t 
         return;
     if (to->self)
         method->reply(n, to, number, reply);
-    else if (!to->released[kind].called && !member_lacks(to, CAN_RPC))
+    else
         post_value(n, to, MSG_RPC_REPLY, kind, number, &reply_schema, reply);
-    else if (method->released_answer)
-        method->released_answer(n, to, number, reply);
 }
 
 void rpc_finish(struct node *n, struct member *to, const struct rpc *rpc, int code, const char *text,
@@ -123,13 +118,12 @@ void rpc_on_call(struct node *n, struct member *m, enum message type, struct pac
         schema_read(r, &n->methods[rpc.kind].arguments, &rpc);
     if (pack_bad(r))
         return;
-    if (is_known(n, rpc.kind)) {
-        m->released[rpc.kind].called = false;
+    if (is_known(n, rpc.kind) && !m->is_too_old) {
         n->methods[rpc.kind].serve(n, m, &rpc);
-    } else {
-        struct rpc_reply reply = report_too_old(n->self, false);
-        post_value(n, m, MSG_RPC_REPLY, rpc.kind, rpc.number, &reply_schema, &reply);
+        return;
     }
+    struct rpc_reply refusal = m->is_too_old ? rpc_too_old(n, m) : report_unknown_call(n);
+    post_value(n, m, MSG_RPC_REPLY, rpc.kind, rpc.number, &reply_schema, &refusal);
 }
 
 void rpc_on_reply(struct node *n, struct member *m, enum message type, struct pack_reader *r)

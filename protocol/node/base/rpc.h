@@ -85,40 +85,25 @@ struct rpc_reply {
     struct reason reason;
 };
 
-/* The earliest agents drop messages that they do not know. A call that is ignored this long is one of those.
- */
-#define RELEASED_SILENCE_MS 20000
-
-/* For each member and kind of call. */
-struct released {
-    uint64_t number;   /* of our latest call to it */
-    uint64_t since_ms; /* since when it could have answered that */
-    bool answered;
-    bool called; /* its latest call came in the released form, so replies go in that form */
-};
-
 struct rpc_method {
     struct schema arguments; /* members of struct rpc */
     void (*serve)(struct node *n, struct member *from, const struct rpc *rpc);
     /* NULL: the call is not answered, and its number is 0. */
     void (*reply)(struct node *n, struct member *from, uint64_t number, const struct rpc_reply *reply);
-    /* For members without CAN_RPC: see released.h. If released_send is NULL or returns false, they have no
-     * such call, and it fails with KPEER_EVERSION. */
-    bool (*released_send)(struct node *n, struct member *to, const struct rpc *rpc);
-    void (*released_answer)(struct node *n, struct member *to, uint64_t number,
-                            const struct rpc_reply *reply);
 };
 
 extern const struct rpc_method rpc_methods[RPC_KINDS];
 
 /* Both send once. `to` may be NULL, and a call to an unreachable member is dropped. If `to` is this host, or
- * is too old for the call, the serve or reply function runs before they return. */
+ * is too old, the serve or reply function runs before they return. */
 void rpc_send(struct node *n, struct member *to, const struct rpc *rpc);
 void rpc_answer(struct node *n, struct member *to, enum rpc_kind kind, uint64_t number,
                 const struct rpc_reply *reply);
 
 struct rpc_reply rpc_done(int code, const char *text, const char *hint);
 struct rpc_reply rpc_progress(const char *text);
+/* The final reply of a call that fails because `m` is too old. */
+struct rpc_reply rpc_too_old(const struct node *n, const struct member *m);
 /* Answers `rpc` with rpc_done. */
 void rpc_finish(struct node *n, struct member *to, const struct rpc *rpc, int code, const char *text,
                 const char *hint);

@@ -255,7 +255,7 @@ static bool awaits_skipped(struct node *n, const struct step_result *r)
                       (probe_is(f->check, PROBE_SERVICE) ||
                        (probe_is(f->check, PROBE_MTU) && (!node_is_master(n) || health_has_working_peer(n))));
     h->skipped_ms = !is_skipped || h->passed ? 0 : h->skipped_ms ? h->skipped_ms : n->now_ms;
-    return h->skipped_ms && master && !member_lacks(master, CAN_NAME_READERS) &&
+    return h->skipped_ms && master && !master->is_too_old &&
            n->now_ms < h->skipped_ms + (uint64_t)FAILING_TIMES * n->cfg.health_ms;
 }
 
@@ -455,7 +455,7 @@ static void health_result(struct node *n, const struct running *run, const struc
     h->judged_ms = h->began_ms;
     new_pod_note(n, r);
     bool has_new_warning = warnings_note(n, r);
-    disk_note(n, &r->health.disk);
+    n->disk->usage = r->health.disk;
     images_note(n, r);
     publish_fault(n);
     if (h->damage.count)

@@ -48,15 +48,6 @@ void recheck_note(struct node *n, const struct step_result *r);
 /* EV_RECHECK. Answered after a new run, or at once if the checks cannot run now. */
 void recheck_request(struct node *n, uint64_t request);
 
-/* ---- disk.c. Filling disks: each member publishes its warning, so that `kpeer status` shows it on every
- * host. */
-
-/* Takes the result of this host's health check. */
-void disk_note(struct node *n, const struct disk_usage *usage);
-
-/* Empty if the member has no warning, or does not run. */
-void disk_warning_of(const struct node *n, const struct member *m, char out[static DISK_WARNING_BYTES]);
-
 /* ---- upkeep.c. Certificates that last. */
 
 extern const struct part part_upkeep;

@@ -132,6 +132,7 @@ bool unmanaged_is_outdated(const struct node *n);
 
 struct manifests {
     bool is_pending, is_canceled;
+    bool is_retrying; /* the running step has failed with `text`, and tries again */
     uint32_t step, failures;
     uint64_t retry_ms, ended_ms;
     uint64_t network_ms; /* Until then, the applied objects may still bring a pod network. */

@@ -29,8 +29,7 @@ static void run_sync(struct node *n, const uint8_t *kubeconfig, size_t size)
 void images_announce(struct node *n, uint64_t request)
 {
     for (EACH_MEMBER(m, n))
-        if (member_can(m, CAN_LOAD_IMAGES))
-            rpc_send(n, m, &(struct rpc){.kind = RPC_IMAGES});
+        rpc_send(n, m, &(struct rpc){.kind = RPC_IMAGES});
     out_reply(n, request, 0, "", "");
 }
 

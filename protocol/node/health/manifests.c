@@ -71,6 +71,7 @@ static void manifests_result(struct node *n, const struct running *run, const st
     m->is_canceled = false;
     if (is_outdated)
         return;
+    m->is_retrying = false;
     m->code = r->code;
     mem_clip_words(m->text, sizeof m->text, r->text);
     m->retry_ms = n->now_ms + ((uint64_t)RETRY_MS << m->failures);
@@ -80,11 +81,15 @@ static void manifests_result(struct node *n, const struct running *run, const st
     m->network_ms = r->text[0] || !r->manifests ? 0 : n->now_ms + NETWORK_MS;
 }
 
-static void manifests_progress(struct node *n, uint32_t step, const char *text)
+static void manifests_progress(struct node *n, const struct step_progress *p, const char *text)
 {
-    (void)step;
-    if (!n->manifests->code)
-        mem_clip_words(n->manifests->text, sizeof n->manifests->text, text);
+    struct manifests *m = n->manifests;
+
+    (void)text;
+    if (m->code)
+        return;
+    m->is_retrying = p->reason == REASON_RETRYING;
+    mem_clip_words(m->text, sizeof m->text, p->line);
 }
 
 void manifests_show(const struct node *n, struct node_status *out)
@@ -97,10 +102,9 @@ void manifests_show(const struct node *n, struct node_status *out)
                          ? "add this host to roles.console on a master, " THEN_UP
                          : "kpeer keeps retrying; if a file is wrong, correct it, " THEN_UP,
                      "%s", m->text);
-    else if (m->is_pending && strstr(m->text, STEP_RETRYING)) /* Not an error, so that `up` keeps waiting. */
+    else if (m->is_pending && m->is_retrying) /* Not an error, so that `up` keeps waiting. */
         conditions_add(out->conditions, probe_condition(PROBE_MANIFESTS),
-                       "kpeer keeps retrying; if a file is wrong, correct it, " THEN_UP, "%s",
-                       strstr(m->text, STEP_RETRYING) + strlen(STEP_RETRYING));
+                       "kpeer keeps retrying; if a file is wrong, correct it, " THEN_UP, "%s", m->text);
     else if (m->ended_ms && m->text[0] && n->now_ms < m->ended_ms + NOTICE_MS)
         conditions_add(out->conditions, probe_condition(PROBE_MANIFESTS_SKIPPED),
                        "to use kubectl, on a master: `sudo kpeer kubeconfig --install`", "%s", m->text);

@@ -10,7 +10,7 @@
 enum {
     BEGIN_MS = 15000,   /* the master replies at once that verify has begun, or why it does not begin */
     OVERDUE_MS = 30000, /* what verify may take beyond its timeout */
-    REPLY_MS = 20000,   /* since the master has last said that the test runs; an older one never does */
+    REPLY_MS = 20000,   /* since the master has last said that the test runs */
     DOUBLINGS_MAX = 2   /* of the pause between failed tests */
 };
 
@@ -82,25 +82,14 @@ static void begin_automatic_call(struct node *n)
 
 /* ---- its end ---- */
 
-/* An older master starts the text of a host's finding with its name. */
-static void released_name_host(struct node *n, struct finding *f)
-{
-    for (EACH_MEMBER(m, n))
-        if (released_is_about(f->detail, m->profile.name))
-            memcpy(f->host, m->profile.name, sizeof f->host);
-}
-
 /* The findings are the answer, if there are any. */
 static void answer_user(struct node *n, uint64_t request, const struct rpc_reply *reply)
 {
     struct finding *findings = out_alloc(n, STEP_FINDINGS_MAX * sizeof *findings);
-    const struct member *master = node_member(n, &n->acting.id);
     struct verify_report report = {.finding = findings};
     struct pack_reader r = {.code = 0};
     if (findings && reply->blob && pack_open(&r, reply->blob, reply->blob_bytes, 2, NULL) == 0)
         report.count = step_read_findings(&r, findings);
-    for (size_t i = 0; master && member_lacks(master, CAN_NAME_FAULTS) && i < report.count; i++)
-        released_name_host(n, &findings[i]);
     if (pack_bad(&r))
         out_reply(n, request, KPEER_EINVAL, "the master sent an invalid result", "");
     else if (report.count)

@@ -27,13 +27,10 @@ static void send_findings(struct node *n, struct member *caller, enum rpc_kind k
 {
     if (!caller)
         return;
-    bool is_whole = caller->self || kind != RPC_VERIFY;
     struct rpc_reply reply = rpc_done(r->code, r->text, r->hint);
-    size_t most = is_whole ? STEP_FINDINGS_MAX : STEP_FINDINGS_SENT;
     struct pack_writer w;
     pack_writer_init(&w, RPC_BLOB_MAX);
-    step_put_findings(&w, r->findings, r->finding_count < most ? r->finding_count : most, is_whole,
-                      caller->self || member_can(caller, CAN_NAME_FAULTS));
+    step_put_findings(&w, r->findings, r->finding_count);
     n->no_memory |= w.code == KPEER_ENOMEM;
     reply.blob = w.bytes;
     reply.blob_bytes = w.used;
@@ -76,11 +73,11 @@ static struct member *find_caller(const struct node *n)
     return m && m->instance == n->verify->caller_instance ? m : NULL;
 }
 
-static void send_progress(struct node *n, uint32_t step, const char *text)
+static void send_progress(struct node *n, const struct step_progress *p, const char *text)
 {
     struct rpc_reply reply = rpc_progress(text);
 
-    if (step == n->verify->step)
+    if (p->id == n->verify->step)
         rpc_answer(n, find_caller(n), RPC_VERIFY, n->verify->number, &reply);
 }
 
@@ -103,7 +100,7 @@ static struct rpc_reply check_caller(struct node *n, const struct member *caller
         return rpc_done(KPEER_ESTATE, "the master is not ready yet",
                         "to see the progress: `sudo kpeer members`");
     if (network_is_awaited(n))
-        return rpc_done(KPEER_ESTATE, PHRASE_NO_NETWORK, PROBE_INSTALL_NETWORK);
+        return rpc_done(KPEER_ESTATE, PROBE_NO_NETWORK, PROBE_INSTALL_NETWORK);
     if (!caller->self && caller->verified_ms && n->now_ms < caller->verified_ms + GAP_MS)
         return rpc_done(KPEER_ESTATE, "this host was verified a moment ago",
                         "run the command again in a second");
@@ -143,8 +140,7 @@ static bool is_latest_call(const struct node *n, const struct member *from, cons
     return find_caller(n) == from && n->verify->number == rpc->number;
 }
 
-/* While a stopped run deletes its objects, the next caller repeats its call. An older one would stop that at
- * any reply. */
+/* While a stopped run deletes its objects, the next caller repeats its call. */
 void verify_serve(struct node *n, struct member *from, const struct rpc *rpc)
 {
     static const struct rpc_reply not_yet = {.code = KPEER_ESTATE,
@@ -157,13 +153,12 @@ void verify_serve(struct node *n, struct member *from, const struct rpc *rpc)
         if (is_latest_call(n, from, rpc))
             stop_verify(n);
     } else if (v->step && v->is_stopped) {
-        if (member_can(from, CAN_NAME_FAULTS))
-            rpc_answer(n, from, RPC_VERIFY, rpc->number, &not_yet);
+        rpc_answer(n, from, RPC_VERIFY, rpc->number, &not_yet);
     } else {
         if (!is_latest_call(n, from, rpc))
             start_verify(n, from, rpc);
         if (v->step && is_latest_call(n, from, rpc))
-            send_progress(n, v->step, "begins");
+            rpc_answer(n, from, RPC_VERIFY, rpc->number, &(struct rpc_reply){.text = "begins"});
     }
 }
 
@@ -209,18 +204,15 @@ static void start_new_pod(struct node *n, struct member *caller, const struct rp
         return;
     }
     list_hosts(n, caller, rpc, names, sizeof names);
-    bool can_wait = member_can(caller, CAN_NAME_FAULTS);
     struct step s = {.kind = STEP_NEW_POD,
                      .timeout_ms = 2 * PROBE_LONGEST_POD_MS,
-                     .force = rpc->new_pod.phase == NEW_POD_CONFIRM ||
-                              (rpc->new_pod.phase == NEW_POD_WHY && can_wait),
+                     .force = rpc->new_pod.phase == NEW_POD_CONFIRM || rpc->new_pod.phase == NEW_POD_WHY,
                      .blob = (const uint8_t *)names,
                      .blob_bytes = strlen(names)};
     if (!is_known && (running >= AT_ONCE || !out_run(n, &part_test_pods, &s, &caller->id, rpc->number)))
         return;
     tell_hosts(n, names, NEW_POD_PROBE);
-    if (can_wait) /* an older caller would take this for the result */
-        rpc_answer(n, caller, RPC_NEW_POD, rpc->number, &(struct rpc_reply){.done = false});
+    rpc_answer(n, caller, RPC_NEW_POD, rpc->number, &(struct rpc_reply){.done = false});
 }
 
 void new_pod_serve(struct node *n, struct member *from, const struct rpc *rpc)

@@ -145,7 +145,7 @@ void warnings_list(const struct node *n, struct conditions *list)
     if (network_is_awaited(n))
         conditions_add(list,
                        HOST_CONDITION("pod-network", CONDITION_HEALTH, SEVERITY_WARNING, REASON_NO_NETWORK),
-                       PROBE_INSTALL_NETWORK, PHRASE_NO_NETWORK);
+                       PROBE_INSTALL_NETWORK, PROBE_NO_NETWORK);
     for (size_t i = 0; i < n->health->warnings.count; i++) {
         const struct finding *f = &n->health->warnings.item[i].finding;
         enum severity severity = probe_find(f->check)->flags & PROBE_NOTE ? SEVERITY_INFO : SEVERITY_WARNING;
@@ -155,5 +155,8 @@ void warnings_list(const struct node *n, struct conditions *list)
             conditions_add(list, HOST_CONDITION(f->check, CONDITION_HEALTH, severity, f->reason), f->next,
                            "%s", f->detail);
     }
-    disk_list_warning(list, n->disk->usage.warning);
+    if (n->disk->usage.warning[0])
+        conditions_add(list, probe_condition(PROBE_VOLUME_DISK),
+                       "free up space before pods are evicted or cannot write; see `sudo kpeer volumes`",
+                       "%s", n->disk->usage.warning);
 }

@@ -43,7 +43,7 @@ struct formation_input node_formation_input(struct node *n)
                                     .expect = n->expected,
                                     .lone = n->cfg.pinned || n->cfg.expect == 1,
                                     .checks_green = n->work->blocked[0] == '\0',
-                                    .abstains = n->network->unanswered,
+                                    .abstains = n->network->unanswered || work_find_too_old(n),
                                     .unknown_until_ms = unknown_until_ms,
                                     .settle_ms = n->cfg.settle_ms,
                                     .lease_ms = n->cfg.lease_ms};

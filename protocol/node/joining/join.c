@@ -4,6 +4,7 @@
 
 #include "protocol/base/fault.h"
 #include "protocol/check/check.h"
+#include "protocol/check/probe.h"
 #include "protocol/node/base/namesake.h"
 #include "protocol/node/joining/joining_state.h"
 
@@ -18,6 +19,35 @@ static bool comes_before(const struct node *n, const struct member *m)
 {
     bool theirs = may_found(m->ballot), mine = may_found(&n->formation.mine);
     return theirs != mine ? theirs : peer_id_compare(&m->id, &n->me->id) < 0;
+}
+
+bool work_depends_on(const struct node *n, const struct member *m)
+{
+    return node_lives(m) && m->has_profile && (!n->committed || peer_id_equal(&m->id, &n->acting.id));
+}
+
+const struct member *work_find_too_old(const struct node *n)
+{
+    for (const EACH_MEMBER(m, n))
+        if (m->is_too_old && work_depends_on(n, m))
+            return m;
+    return NULL;
+}
+
+bool work_check_versions(const struct node *n, struct check_fault *fault)
+{
+    const struct member *old = work_find_too_old(n);
+    struct err why = {0};
+
+    if (!old)
+        return true;
+    node_refuse_too_old(n, old, &why);
+    *fault = (struct check_fault){.level = FINDING_RED};
+    mem_copy_text(fault->check, sizeof fault->check, probes[PROBE_TOO_OLD].check);
+    text_format(fault->text, sizeof fault->text, "cannot %s: %s",
+                n->committed ? "join" : "create the cluster", why.text);
+    mem_clip_words(fault->hint, sizeof fault->hint, why.hint);
+    return false;
 }
 
 /* False: it is no news. */
@@ -73,7 +103,7 @@ static bool may_join(struct node *n)
             host[count++] = (struct check_host){&m->profile, m->clock_offset_ms, m->heard,
                                                 peer_id_equal(&m->id, &n->acting.id)};
     }
-    bool green = check_newcomer(host, count, &n->record, &fault) && network_check(n, &fault);
+    bool green = check_newcomer(host, count, &n->record, &fault) && work_check_versions(n, &fault);
     if (work_block(n, &fault, green)) {
         n->work->blocked_host[0] = n->me->id;
         n->work->blocked_count = 1;

@@ -87,8 +87,7 @@ void version_show(const struct node *n, char *minor, size_t minor_bytes, char *w
 /* ---- network.c. Whether the cluster's pod network is kpeer's Flannel, as the group knows it. The executor
  * sees which network a Node has. A host that is no Node yet learns it from the others: before there is a
  * cluster, from any host with `cni: none`; afterwards, from the acting master. An agent answers such a
- * statement with its own, so one that stays silent is too old for it. In a Flannel cluster nothing is sent.
- */
+ * statement with its own. In a Flannel cluster nothing is sent. */
 
 extern const struct part part_network;
 /* kpeer is to neither install Flannel nor prepare this host for it. */
@@ -109,12 +108,7 @@ void network_promise(struct node *n, bool is_promised);
 /* Returns a member that has promised the pod network which this host awaits, or NULL. */
 const struct member *network_find_promise(const struct node *n);
 
-enum network_support { NETWORK_SUPPORTED, NETWORK_UNANSWERED, NETWORK_TOO_OLD };
-
-/* Whether a member's kpeer can work in this cluster. */
-enum network_support network_support_of(const struct node *n, const struct member *m);
-
-/* False, with a fault that names them, if members are too old: the master, or before there is one, any. */
-bool network_check(const struct node *n, struct check_fault *fault);
+/* Whether a member has shown that it knows of the cluster's own pod network, if there is one. */
+bool network_has_answered(const struct node *n, const struct member *m);
 
 #endif

@@ -10,8 +10,7 @@
 struct pod_network {
     enum step_network seen; /* on this host's Node */
     uint64_t listen_ms;     /* until then the group may say that this host's CNI files are to stay */
-    size_t old_count;       /* living members that are too old for `cni: none` */
-    bool unanswered;        /* a living member has not answered it, perhaps only not yet */
+    bool unanswered;        /* a living member has not answered `cni: none` yet */
     bool is_promised;       /* see network_promise */
 };
 

@@ -1,4 +1,3 @@
-#include <stdio.h>
 #include <string.h>
 
 #include "protocol/base/mem.h"
@@ -6,7 +5,6 @@
 #include "protocol/node/joining/joining_state.h"
 
 #define LISTEN_MS  3000
-#define ANSWER_MS  10000 /* after a member was discovered */
 #define FIELDS_MAX 32    /* a newer kpeer may send more */
 
 enum stated { STATED_NOTHING = 0, STATED_DEFAULT = 1, STATED_OTHER = 2, STATED_PROMISE = 4 };
@@ -83,36 +81,9 @@ const struct member *network_find_promise(const struct node *n)
     return NULL;
 }
 
-enum network_support network_support_of(const struct node *n, const struct member *m)
+bool network_has_answered(const struct node *n, const struct member *m)
 {
-    if (m->self || !network_is_other(n) || stated_by(n, &m->id) != STATED_NOTHING)
-        return NETWORK_SUPPORTED;
-    return n->now_ms < m->discovered_ms + ANSWER_MS ? NETWORK_UNANSWERED : NETWORK_TOO_OLD;
-}
-
-static bool has_to_support(const struct node *n, const struct member *m)
-{
-    return node_lives(m) && m->has_profile && (!n->committed || peer_id_equal(&m->id, &n->acting.id));
-}
-
-bool network_check(const struct node *n, struct check_fault *fault)
-{
-    char names[128] = "";
-    size_t used = 0;
-
-    for (size_t i = 0; n->network->old_count && i < n->member_count && used < sizeof names; i++)
-        if (has_to_support(n, n->member[i]) && network_support_of(n, n->member[i]) == NETWORK_TOO_OLD)
-            used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "",
-                                     n->member[i]->profile.name);
-    if (!used)
-        return true;
-    memset(fault, 0, sizeof *fault);
-    text_format(fault->text, sizeof fault->text, "cni: none needs a newer kpeer on %s", names);
-    mem_clip_words(fault->hint, sizeof fault->hint,
-                   n->committed
-                       ? "upgrade the cluster's hosts: `sudo kpeer upgrade --kpeer`; or remove cni: none"
-                       : "install this version of kpeer there, then: `sudo kpeer up`");
-    return false;
+    return m->self || !network_is_other(n) || stated_by(n, &m->id) != STATED_NOTHING;
 }
 
 /* After a restart a member's earlier statement stands until it has seen its Node again. */
@@ -140,23 +111,15 @@ static void network_tick(struct node *n)
 {
     struct pod_network *p = n->network;
     bool asks = !n->work->joined[0] && network_is_other(n), unanswered = false;
-    size_t old_count = 0;
 
     if (n->stopped)
         return;
     publish_network(n);
-    for (size_t i = 0; asks && i < n->member_count; i++) {
-        enum network_support support =
-            has_to_support(n, n->member[i]) ? network_support_of(n, n->member[i]) : NETWORK_SUPPORTED;
-
-        unanswered |= support != NETWORK_SUPPORTED;
-        old_count += support == NETWORK_TOO_OLD;
-    }
-    if (unanswered == p->unanswered && old_count == p->old_count)
+    for (size_t i = 0; asks && i < n->member_count; i++)
+        unanswered |= work_depends_on(n, n->member[i]) && !network_has_answered(n, n->member[i]);
+    if (unanswered == p->unanswered)
         return;
     p->unanswered = unanswered;
-    p->old_count = old_count;
-    n->group_checked = false;
     n->formation_stale = true;
 }
 
@@ -165,8 +128,6 @@ static uint64_t network_wake(struct node *n)
     uint64_t at = UINT64_MAX;
 
     wake_at(&at, n->network->listen_ms, n->now_ms);
-    for (size_t i = 0; network_is_other(n) && i < n->member_count; i++)
-        wake_at(&at, n->member[i]->discovered_ms + ANSWER_MS, n->now_ms);
     return at;
 }
 

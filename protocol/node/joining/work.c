@@ -2,7 +2,6 @@
 
 #include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 #include "protocol/base/wake.h"
 #include "protocol/check/check.h"
 #include "protocol/node/base/note.h"
@@ -341,10 +340,11 @@ static void check_ready(struct node *n)
     w->ready_told = true;
     struct action *a = out_event(n, EVENT_NODE_READY, &n->me->id);
     a->took_ms = (uint32_t)(n->now_ms - n->start_ms);
+    a->reason = network_is_awaited(n) ? REASON_NO_NETWORK : REASON_NONE;
     if (n->cfg.dry_run)
         out_text(a, "nothing was started on this host");
     else if (network_is_awaited(n))
-        out_text(a, "verified: identity and address; " PHRASE_JOINED_ONLY " is installed yet");
+        out_text(a, "verified: identity and address; no pod network is installed yet");
     else
         out_text(a, "verified: identity, address, pod network%s",
                  node_is_master(n) ? "" : ", and a pod here answers from another host");

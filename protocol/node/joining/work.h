@@ -52,6 +52,12 @@ void work_members_changed(struct node *n);
 void work_take_host(struct node *n, const struct node_event *ev);
 /* A host that is no Node yet has other settings. No main step may be running. */
 void work_prepare_again(struct node *n);
+/* Whether this host needs that member to become a Node: the master, or any before there is a cluster. */
+bool work_depends_on(const struct node *n, const struct member *m);
+/* Such a member that is too old, or NULL. */
+const struct member *work_find_too_old(const struct node *n);
+/* False, with a fault that names it, if there is one. */
+bool work_check_versions(const struct node *n, struct check_fault *fault);
 /* Takes the result of the group's check, and reports it unless it is `green`. `fault` indexes `hosts`. */
 void work_take_group_check(struct node *n, const struct check_fault *fault, bool green,
                            const struct peer_id *const *hosts, uint32_t config_digest);

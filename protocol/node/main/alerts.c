@@ -70,7 +70,7 @@ static void take_statement(struct node *n, const struct statement *s)
         store_log(n);
 }
 
-/* An older kpeer states nothing, so no member waits for it. */
+/* No member waits for one that has stated nothing. */
 static enum channel_state read_state(const struct node *n, const struct member *m, enum channel_kind kind)
 {
     const struct gossip_item *item = further_current(n, m, STATEMENT_ALERTS);

@@ -22,41 +22,33 @@ static bool read_published(const struct node *n, const struct peer_id *id, struc
     return item && schema_decode(&conditions_schema, item->payload, item->payload_bytes, out, NULL) == 0;
 }
 
-/* Whether a member's note is an error that this host reports for the whole cluster. Any other error of a
- * current member would be in its list. */
-static bool is_of_cluster(const struct conditions *own, const char *note, bool is_older)
+static bool has_cluster_error(const struct conditions *own)
 {
     for (const struct condition *c = own->item; c < own->item + own->count; c++)
-        if (c->of_cluster && (is_older ? text_continues(c->cause, note) : c->severity == SEVERITY_ERROR))
+        if (c->of_cluster && c->severity == SEVERITY_ERROR)
             return true;
     return false;
 }
 
-/* An early kpeer sends no list, only its first error and the state of its disk. Neither does a host whose
- * only errors are those of the cluster. */
-static void derive_list(const struct member_view *m, const struct conditions *own, bool is_older,
-                        struct conditions *out)
+/* For a member whose list has not arrived yet. One whose only errors are those of the cluster sends none. */
+static void list_first_error(const struct member_view *m, const struct conditions *own,
+                             struct conditions *out)
 {
     if (m->fault.check[0] && m->phase == PHASE_FAILED)
         conditions_add(out, HOST_CONDITION(m->fault.check, CONDITION_HEALTH, SEVERITY_ERROR, REASON_NONE),
                        m->fault.next, "%s", m->fault.cause[0] ? m->fault.cause : m->fault.text);
-    else if (m->note[0] && !is_of_cluster(own, m->note, is_older))
+    else if (m->note[0] && !has_cluster_error(own))
         conditions_add(out, probe_condition(PROBE_UNHEALTHY), "`sudo kpeer why`", "%s", m->note);
-    disk_list_warning(out, m->disk_warning);
+    if (out->count)
+        out->item[0].is_primary = true;
 }
 
-/* Derives the fields that an older member does not send from its texts. */
-static void convert_older_conditions(const struct member_view *m, struct conditions *list)
+static void list_too_old(const struct node *n, const struct member *m, struct conditions *out)
 {
-    bool has_primary = !m->note[0];
+    struct err why = {0};
 
-    for (struct condition *c = list->item; c < list->item + list->count; c++) {
-        bool is_reported = strcmp(c->name, m->fault.check) == 0 && text_continues(m->fault.text, m->note);
-
-        c->reason = released_condition_reason(c->cause);
-        c->is_primary = !has_primary && (is_reported || text_continues(c->cause, m->note));
-        has_primary |= c->is_primary;
-    }
+    node_refuse_too_old(n, m, &why);
+    conditions_add(out, probe_condition(PROBE_TOO_OLD), why.hint, "%s", why.text);
 }
 
 /* Only the master can list the Nodes, and a restore needs their names when the master is lost. */
@@ -77,7 +69,8 @@ const struct conditions *node_member_conditions(const struct node *node, const s
 {
     bool is_lost = m->state == STATE_FAILED;
     bool is_master = node_acting(node) && peer_id_equal(&node_acting(node)->id, &m->id);
-    bool is_older = !member_can(node_member(node, &m->id), CAN_NAME_FAULTS), has_times = false;
+    const struct member *member = node_member(node, &m->id);
+    bool has_times = false;
 
     if (m->self)
         return own;
@@ -95,12 +88,12 @@ const struct conditions *node_member_conditions(const struct node *node, const s
         conditions_add(out, probe_condition(PROBE_UNREACHABLE),
                        "on that host, once it is on and connected: `sudo kpeer why`",
                        "off or disconnected, or its agent has exited");
+    else if (m->state != STATE_LEFT && member->is_too_old && !member->evicted)
+        list_too_old(node, member, out);
     else if (m->state != STATE_LEFT && !read_published(node, &m->id, out))
-        derive_list(m, own, is_older, out);
+        list_first_error(m, own, out);
     else
         has_times = true;
-    if (is_older || !has_times)
-        convert_older_conditions(m, out);
     if (is_master && is_lost)
         keep_unmanaged_nodes(node, &m->id, out);
     for (size_t i = 0; !has_times && i < out->count; i++)

@@ -145,7 +145,7 @@ static struct member *next_to_tell(struct node *n)
     struct member *found = NULL;
     for (size_t i = 0; i < n->member_count; i++) {
         struct member *m = n->member[(from + i) % n->member_count];
-        if (further_may_send(n, m) && (!found || (found->further && !m->further)))
+        if (further_may_send(m) && (!found || (found->further && !m->further)))
             found = m;
     }
     return found;

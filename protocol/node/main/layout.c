@@ -5,7 +5,6 @@
 #include "protocol/node/apps/apps_state.h"
 #include "protocol/node/backup/backup_state.h"
 #include "protocol/node/base/state.h"
-#include "protocol/node/compat/compat_state.h"
 #include "protocol/node/health/health_state.h"
 #include "protocol/node/joining/joining_state.h"
 #include "protocol/node/main/main_state.h"

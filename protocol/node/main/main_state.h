@@ -7,7 +7,6 @@
 #include "protocol/node/backup/backup.h"
 #include "protocol/node/backup/repository.h"
 #include "protocol/node/base/state.h"
-#include "protocol/node/compat/released.h"
 #include "protocol/node/health/health.h"
 #include "protocol/node/joining/joining.h"
 #include "protocol/node/joining/work.h"

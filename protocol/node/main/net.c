@@ -5,6 +5,7 @@
 
 /* What this host is, for what it takes from others. */
 enum mode { FORMING = 1, MEMBER = 2, LEAVING = 4, ALWAYS = FORMING | MEMBER | LEAVING };
+enum { CURRENT = 8 }; /* see messages.def */
 
 #define CONFLICT_MS 60000
 
@@ -199,7 +200,8 @@ void net_message(struct node *n, const struct node_event *ev, struct member *m)
     if (!m)
         return;
     key_heard(m, epoch);
-    if (!(messages[type].modes & current_mode(n))) {
+    bool is_refused = m->is_too_old && messages[type].modes & CURRENT;
+    if (is_refused || !(messages[type].modes & current_mode(n))) {
         n->dropped[DROP_STATE]++;
         return;
     }

@@ -52,14 +52,13 @@ static const struct part *const parts[] = {
     &part_masters_order,   /* this host as a new or former master */
     &part_masters_word,    /* why masters are missing */
     &part_masters_way,     /* the way to a master that lives: after all that changes who is one */
-    &part_further,         /* statements that older agents do not know */
+    &part_further,         /* further statements */
     &part_operation_order, /* the user's order for an upgrade, a reboot and the like */
     &part_operation_run,   /* its steps, on the driver */
     &part_repository,      /* scheduled backups of volumes */
     &part_operation_sync,  /* its plan, on all members */
     &part_task,            /* this host's part in it */
     &part_images,          /* loaded images: after all whose steps go first */
-    &part_released_task,   /* whether a member is too old for a setting */
     &part_key,             /* the group's keys */
     &part_home,            /* whether this identity is ours */
     &part_former,          /* the one that this host gave up */
@@ -108,7 +107,8 @@ static int node_init(struct node *n, const struct node_config *cfg, const struct
         return err_set(err, KPEER_ENOMEM, "out of memory");
     n->self = self;
     self->self = self->keyed = self->heard = true;
-    self->hello_counter = n->hello_counter = (uint64_t)(CAN_ALL & ~cfg->withheld) << CAPABILITY_SHIFT;
+    self->hello_counter = n->hello_counter = (uint64_t)(CAPABILITIES_REQUIRED & ~cfg->withheld)
+                                             << CAPABILITY_SHIFT;
     node_set_state(n, self, STATE_ALIVE);
     memcpy(self->sign_pk, identity->sign_pk, sizeof self->sign_pk);
     memcpy(self->box_pk, identity->box_pk, sizeof self->box_pk);
@@ -235,11 +235,14 @@ static void take_progress(struct node *n, const struct step_progress *p)
     if (!run)
         return;
     text_format(text, sizeof text, "%s%s%s", p->phase, p->phase[0] && p->line[0] ? ": " : "", p->line);
-    if (run->kind != STEP_APPS_WATCH) /* that one tells of the cluster, not of itself */
-        out_progress(n, step_word(run->kind), text)->took_ms = (uint32_t)(n->now_ms - run->started_ms);
+    if (run->kind != STEP_APPS_WATCH) { /* that one tells of the cluster, not of itself */
+        struct action *event = out_progress(n, step_word(run->kind), text);
+        event->took_ms = (uint32_t)(n->now_ms - run->started_ms);
+        event->reason = p->reason;
+    }
     work_progress(n, p, text);
     if (run->by->progress && strcmp(p->phase, STEP_PHASE_OUTPUT) != 0)
-        run->by->progress(n, p->id, text);
+        run->by->progress(n, p, text);
 }
 
 static void take_result(struct node *n, const struct step_result *r)
@@ -357,9 +360,6 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         break;
     case EV_OPERATE:
         operation_request(n, ev->request, ev->operation);
-        break;
-    case EV_PROBE:
-        released_probe(n, ev->request, ev->who);
         break;
     case EV_MASTERS:
         masters_request(n, ev->request, ev->masters);

@@ -7,7 +7,6 @@
     {                                                                                                        \
         .fields_max = 32                                                                                     \
     }
-#define RELEASED(feature) released_send_##feature, released_answer_##feature
 
 static const struct schema_field task[] = {SCHEMA_FIELD(rpc, task, .schema = &task_order_schema)};
 static const struct schema_field operation[] = {
@@ -29,22 +28,22 @@ static const struct schema_field promote[] = {
 };
 
 const struct rpc_method rpc_methods[RPC_KINDS] = {
-    [RPC_TASK] = {ARGUMENTS(task), task_serve, operation_task_reply, RELEASED(task)},
-    [RPC_OPERATION] = {ARGUMENTS(operation), operation_serve, operation_reply, NULL, NULL},
-    [RPC_VOLUMES] = {ARGUMENTS(volumes), volumes_serve, volumes_reply, RELEASED(volumes)},
-    [RPC_KUBECONFIG] = {NO_ARGUMENTS, serve_kubeconfig_call, serve_kubeconfig_reply, RELEASED(kubeconfig)},
-    [RPC_VERIFY] = {ARGUMENTS(timeout), verify_serve, test_calls_reply, RELEASED(verify)},
-    [RPC_VERIFY_HOST] = {ARGUMENTS(timeout), verify_serve_host, NULL, RELEASED(verify)},
-    [RPC_SHARE] = {ARGUMENTS(share), unseal_serve, unseal_reply, RELEASED(share)},
-    [RPC_MASTERS] = {ARGUMENTS(masters), masters_serve_wanted, forward_reply, RELEASED(masters)},
-    [RPC_PROMOTE] = {ARGUMENTS(promote), masters_serve_promote, masters_plan_reply, RELEASED(masters)},
-    [RPC_MASTERS_MISSING] = {NO_ARGUMENTS, masters_word_serve, masters_word_reply, RELEASED(masters)},
-    [RPC_ROTATE] = {NO_ARGUMENTS, masters_errand_serve, forward_reply, RELEASED(masters)},
-    [RPC_EVICT] = {ARGUMENTS(member), masters_errand_serve, forward_reply, RELEASED(masters)},
-    [RPC_FORGET] = {ARGUMENTS(member), masters_errand_serve, forward_reply, RELEASED(masters)},
+    [RPC_TASK] = {ARGUMENTS(task), task_serve, operation_task_reply},
+    [RPC_OPERATION] = {ARGUMENTS(operation), operation_serve, operation_reply},
+    [RPC_VOLUMES] = {ARGUMENTS(volumes), volumes_serve, volumes_reply},
+    [RPC_KUBECONFIG] = {NO_ARGUMENTS, serve_kubeconfig_call, serve_kubeconfig_reply},
+    [RPC_VERIFY] = {ARGUMENTS(timeout), verify_serve, test_calls_reply},
+    [RPC_VERIFY_HOST] = {ARGUMENTS(timeout), verify_serve_host, NULL},
+    [RPC_SHARE] = {ARGUMENTS(share), unseal_serve, unseal_reply},
+    [RPC_MASTERS] = {ARGUMENTS(masters), masters_serve_wanted, forward_reply},
+    [RPC_PROMOTE] = {ARGUMENTS(promote), masters_serve_promote, masters_plan_reply},
+    [RPC_MASTERS_MISSING] = {NO_ARGUMENTS, masters_word_serve, masters_word_reply},
+    [RPC_ROTATE] = {NO_ARGUMENTS, masters_errand_serve, forward_reply},
+    [RPC_EVICT] = {ARGUMENTS(member), masters_errand_serve, forward_reply},
+    [RPC_FORGET] = {ARGUMENTS(member), masters_errand_serve, forward_reply},
     [RPC_BACKUP] = {SCHEMA(rpc, backup, .fields_min = -1, .fields_max = 32), masters_errand_serve,
-                    repository_take_reply, RELEASED(masters)},
-    [RPC_IMAGES] = {NO_ARGUMENTS, images_serve, NULL, NULL, NULL},
-    [RPC_SETTINGS] = {ARGUMENTS(edits), settings_serve, settings_reply, NULL, NULL},
-    [RPC_NEW_POD] = {ARGUMENTS(new_pod), new_pod_serve, test_calls_reply, NULL, NULL},
+                    repository_take_reply},
+    [RPC_IMAGES] = {NO_ARGUMENTS, images_serve, NULL},
+    [RPC_SETTINGS] = {ARGUMENTS(edits), settings_serve, settings_reply},
+    [RPC_NEW_POD] = {ARGUMENTS(new_pod), new_pod_serve, test_calls_reply},
 };

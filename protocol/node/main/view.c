@@ -95,16 +95,12 @@ void view_member(const struct node *n, const struct member *m, uint64_t now_ms, 
     out->phase_ms = now_ms > m->phase_since_ms ? now_ms - m->phase_since_ms : 0;
     memcpy(out->cluster, m->profile.cluster_id, sizeof out->cluster);
     out->heard = m->self || m->heard_ms;
-    out->follows_settings = !member_lacks(m, CAN_FOLLOW_SETTINGS);
-    out->is_outdated = member_lacks(m, CAN_NAME_READERS);
-    out->loads_images = !member_lacks(m, CAN_LOAD_IMAGES);
     out->expect = m->self ? n->cfg.expect : m->outline.expect;
     note_read(m->profile.note, &note);
     memcpy(out->note, note.text, sizeof out->note);
     out->step = note.step;
     out->code = note.code;
     health_report_of(n, m, &out->fault);
-    disk_warning_of(n, m, out->disk_warning);
     if (m->evicted)
         mem_copy_text(out->note, sizeof out->note, "evicted");
 }

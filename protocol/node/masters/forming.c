@@ -28,7 +28,7 @@ static void node_check_group(struct node *n)
         id[count] = &m->id;
         host[count++] = (struct check_host){&m->profile, m->clock_offset_ms, m->self || m->heard, false};
     }
-    bool green = check_group(host, count, n->formation.constituted, &fault) && network_check(n, &fault);
+    bool green = work_check_versions(n, &fault) && check_group(host, count, n->formation.constituted, &fault);
     work_take_group_check(n, &fault, green || settings_may_resolve(n, &fault), id,
                           check_config_digest(host, count));
 }

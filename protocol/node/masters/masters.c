@@ -205,7 +205,7 @@ bool masters_plane_moved(const struct node *n)
 
 struct wish {
     uint8_t wanted;
-    bool moved; /* set only by older agents */
+    bool moved; /* unused: it keeps its place on the wire */
     bool is_unlisted;
 };
 static const struct schema_field wish_fields[] = {
@@ -223,7 +223,6 @@ static void masters_wish_told(struct node *n, const struct statement *s)
     if (!owner || schema_decode(&wish_schema, s->payload, s->payload_bytes, &wish, NULL) != 0)
         return;
     owner->masters_wanted = wish.wanted;
-    owner->plane_moved = wish.moved;
     owner->is_unlisted = wish.is_unlisted;
 }
 

@@ -64,8 +64,7 @@ static void forward_tick(struct node *n)
             continue;
         out_reply(n, rpc_end(&n->forward->pending[i]), KPEER_ETIMEOUT,
                   TEXTF("the master %s does not answer", n->acting.name),
-                  "check whether it is alive: `sudo kpeer members`; if it has an older kpeer, run the same "
-                  "command there");
+                  "check whether it is alive: `sudo kpeer members`");
     }
 }
 

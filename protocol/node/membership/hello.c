@@ -34,6 +34,19 @@ static bool id_fits(const struct hello *h, const struct member *m)
     return peer_id_equal(&id, &h->id);
 }
 
+static void take_capabilities(struct node *n, struct member *m)
+{
+    bool is_adopted = member_can(m, IS_ADOPTED);
+    bool is_too_old = !member_can(m, CAPABILITIES_REQUIRED);
+
+    if (m->is_adopted != is_adopted || m->is_too_old != is_too_old)
+        n->group_checked = false;
+    if (m->is_too_old != is_too_old)
+        n->formation_stale = true;
+    m->is_adopted = is_adopted;
+    m->is_too_old = is_too_old;
+}
+
 void net_hello(struct node *n, const struct node_event *ev, struct member *m)
 {
     const struct hello *h = ev->hello;
@@ -71,9 +84,7 @@ void net_hello(struct node *n, const struct node_event *ev, struct member *m)
     }
     bool was_gone = m->state == STATE_FAILED || m->state == STATE_LEFT;
     m->hello_counter = h->counter;
-    if (m->is_adopted != member_can(m, IS_ADOPTED))
-        n->group_checked = false;
-    m->is_adopted = member_can(m, IS_ADOPTED);
+    take_capabilities(n, m);
     m->claim = h->age_ms;
     m->heard_epoch = h->epoch;
     key_heard(m, h->epoch);

@@ -221,15 +221,6 @@ void key_told(struct node *n, const struct peer_id *subject, const struct rekey 
 
 /* ---- the master rotates ---- */
 
-/* Alive, and has not shown that it knows of several masters. */
-static const struct member *older_agent(const struct node *n)
-{
-    for (const EACH_MEMBER(m, n))
-        if (!m->self && node_lives(m) && !m->further && !m->evicted)
-            return m;
-    return NULL;
-}
-
 /* Only the master speaks for the group, and others ask it to. */
 static bool is_for_master(const struct node *n)
 {
@@ -242,12 +233,7 @@ static bool may_lead(struct node *n, uint64_t request)
         out_reply(n, request, KPEER_ESTATE,
                   "there is no cluster yet, so no host is allowed to rotate the key or to evict a host",
                   "to see what it is waiting for: `sudo kpeer status`");
-    else if (masters_speak_apart(n) && older_agent(n)) {
-        out_reply(n, request, KPEER_ESTATE,
-                  "a member has an older kpeer, which accepts a new key only from the first master",
-                  TEXTF("install this kpeer on %s, or start %s again and run the command there",
-                        older_agent(n)->name, node_name_of(n, &n->masters.base.master)));
-    } else if (work_leaving(n) != LEAVE_NONE)
+    else if (work_leaving(n) != LEAVE_NONE)
         out_reply(n, request, KPEER_ESTATE, "this host is leaving", "");
     else
         return true;

@@ -100,7 +100,7 @@ bool settings_may_resolve(struct node *n, const struct check_fault *fault)
 }
 
 /* Replaces a default range that overlaps a host's network. All hosts come to the same result. As a setting of
- * the cluster it also reaches late hosts, older agents and backups. */
+ * the cluster it also reaches late hosts and backups. */
 static void add_free_range(const struct node *n, const char *key, const char *usual, const char *other,
                            char out[static SETTINGS_BYTES])
 {
@@ -398,7 +398,7 @@ static void submit_edits(struct node *n)
     for (size_t i = 0; i < n->masters.list.count && !serial_of(n, s->stored); i++) {
         const struct member *m = node_member(n, &n->masters.list.member[i]);
 
-        if (!m || !member_can(m, CAN_FOLLOW_SETTINGS) || is_silent(n, m))
+        if (!m || !member_has_announced(m) || m->is_too_old || is_silent(n, m))
             return;
     }
     s->edits[0] = '\0';

@@ -139,7 +139,7 @@ void net_take(struct node *n, const uint8_t *wire, size_t bytes, bool stored)
 {
     struct statement s;
     int rc = statement_decode(wire, bytes, n->group_id, false, &s, NULL);
-    if (rc || s.kind >= STATEMENT_FURTHER) { /* an older agent would refuse all that comes with it */
+    if (rc || s.kind >= STATEMENT_FURTHER) { /* those have their own message */
         net_drop_statement(n, rc ? rc : KPEER_EINVAL);
         return;
     }

@@ -60,12 +60,10 @@ void operation_reply(struct node *n, struct member *from, uint64_t number, const
 bool task_has(enum task_kind kind, enum task_flag flag);
 void task_serve(struct node *n, struct member *from, const struct rpc *rpc);
 
-enum task_kind task_current(const struct node *n);
 const struct peer_id *task_source(const struct node *n); /* the member that has the files for it */
 
 /* ---- for the other parts ---- */
 
-const char *operation_last_progress(const struct node *n);
 /* status_own_error, with the error of a stopped upgrade. */
 void operation_show_errors(const struct node *n, struct node_status *out);
 void operation_leave_when_drained(struct node *n);

@@ -7,7 +7,6 @@
  */
 #include <stdio.h>
 
-#include "protocol/base/phrases.h"
 #include "protocol/node/operations/operations_state.h"
 
 #define TIMEOUT_MS 60000
@@ -56,23 +55,11 @@ static int choose_hosts(const struct step_context *c, const struct rpc_reply *re
     for (size_t i = 0; i < c->plan->host_count; i++) {
         const struct step_context host = {c->n, c->plan, &c->plan->host[i]};
         host.host->skipped = !strstr((const char *)c->plan->data, TEXTF("\"%s\"", host.host->name));
-        const char *obstacle = !operation_is_alive(&host) ? "it is down"
-                               : member_lacks(node_member(c->n, &host.host->id), CAN_OPERATE)
-                                   ? "its kpeer is too old"
-                                   : NULL;
-        struct rpc_reply failure = rpc_done(KPEER_ESTATE, obstacle ? obstacle : "", "");
-        if (obstacle && !host.host->skipped)
+        struct rpc_reply failure = rpc_done(KPEER_ESTATE, "it is down", "");
+        if (!host.host->skipped && !operation_is_alive(&host))
             keep_results(&host, &failure, err);
     }
     return 0;
-}
-
-static int admit_host(const struct step_context *c, struct err *err)
-{
-    if (node_is_acting(c->n))
-        return 0;
-    err_set(err, KPEER_EVERSION, "the master has a kpeer that cannot back up volumes");
-    return err_hint(err, "`sudo kpeer upgrade --kpeer`");
 }
 
 static bool has_no_report(const struct step_context *c)
@@ -92,7 +79,7 @@ static int keep_verdict(const struct step_context *c, const struct rpc_reply *re
     operation_add_notes(c, (const char *)reply->blob, reply->blob_bytes);
     if (reply->code || !reply->text[0])
         return reply->code;
-    err_set(err, KPEER_EIO, PHRASE_DAMAGED "%s", reply->text);
+    err_set(err, KPEER_EIO, "the repository is damaged: %s", reply->text);
     err_reason(err, REASON_DAMAGED, "");
     return err_hint(err, REPOSITORY_DAMAGE_HINT);
 }
@@ -107,8 +94,8 @@ static const struct operation_step steps[] = {
     {FOR_CLUSTER, TASK_SAVE_PRUNE, .applies = is_on, .judge = keep_verdict},
 };
 
-const struct operation_type operation_backup = {
-    steps, .step_count = COUNT_OF(steps), .timeout_ms = TIMEOUT_MS, .expires = true, .admit = admit_host};
+const struct operation_type operation_backup = {steps, .step_count = COUNT_OF(steps),
+                                                .timeout_ms = TIMEOUT_MS, .expires = true};
 
 static const struct operation_step check_steps[] = {
     {FOR_CLUSTER, TASK_RESTIC_ON_MASTER, .doing = "opening the repository"},
@@ -116,5 +103,4 @@ static const struct operation_step check_steps[] = {
 };
 
 const struct operation_type operation_check_backups = {check_steps, .step_count = COUNT_OF(check_steps),
-                                                       .timeout_ms = TIMEOUT_MS, .expires = true,
-                                                       .admit = admit_host};
+                                                       .timeout_ms = TIMEOUT_MS, .expires = true};

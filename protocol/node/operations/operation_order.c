@@ -29,7 +29,8 @@ static int list_hosts(struct node *n, struct operation_plan *p, struct err *err)
         struct operation_host *h = &p->host[p->host_count++];
         *h = (struct operation_host){.id = m->id, .master = masters_has(n, &m->id)};
         memcpy(h->name, m->profile.name, sizeof h->name);
-        if (operation_type_of(p->kind)->admit(&(struct step_context){n, p, h}, err))
+        const struct operation_type *type = operation_type_of(p->kind);
+        if (type->admit && type->admit(&(struct step_context){n, p, h}, err))
             return err->code;
     }
     qsort(p->host, p->host_count, sizeof p->host[0], compare_hosts);
@@ -105,12 +106,24 @@ static void change_plan(struct node *n, const struct member *from, const struct 
     }
 }
 
+/* Such a master stores no plan, so it could not take over from the driver. */
+static const struct member *find_too_old_master(const struct node *n)
+{
+    for (const EACH_MEMBER(m, n))
+        if (m->is_too_old && node_lives(m) && masters_has(n, &m->id))
+            return m;
+    return NULL;
+}
+
 struct rpc_reply operation_take_order(struct node *n, const struct member *from,
                                       const struct operation_order *order)
 {
     const struct operation_plan *p = n->operation->plan;
     const struct operation_type *type = operation_type_of(order->kind);
+    const struct member *old_master = find_too_old_master(n);
     struct err err = {0};
+    if (old_master && order->verb == ORDER_START)
+        return rpc_too_old(n, old_master);
     n->operation->wanted = true;
     if (!n->operation->term || !node_in_cluster(n, from))
         return rpc_progress("");

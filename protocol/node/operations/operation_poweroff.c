@@ -18,18 +18,6 @@ static int admit_host(const struct step_context *c, struct err *err)
     return 0;
 }
 
-/* An older kpeer stops all of its pods in one task. */
-static bool has_stages(const struct step_context *c)
-{
-    const struct member *m = node_member(c->n, &c->host->id);
-    return !m || !member_lacks(m, CAN_OPERATE);
-}
-
-static bool is_older_worker(const struct step_context *c)
-{
-    return !c->host->master && !has_stages(c);
-}
-
 static bool goes_last(const struct step_context *c)
 {
     return c->host->master || peer_id_equal(&c->host->id, &c->n->me->id);
@@ -64,9 +52,9 @@ static const struct operation_step steps[] = {
 
     {FOR_CLUSTER, TASK_BACKUP, "taking a backup", .confirms = true, .optional = true, .judge = note_failure},
     {FOR_EACH, TASK_POWER_HOLD, "extending the tolerations of its pods", .makes = HELD},
-    {FOR_ALL, TASK_POWER_STOP_APPLICATIONS, "stopping its pods", .makes = STOPPED, .applies = has_stages},
-    {FOR_ALL, TASK_POWER_STOP, "stopping its pods", .makes = STOPPED, .applies = is_older_worker},
-    {FOR_ALL, TASK_POWER_STOP_SERVICES, "stopping storage, DNS and network", .applies = has_stages},
+    {FOR_ALL, TASK_POWER_STOP_APPLICATIONS, "stopping its pods", .makes = STOPPED},
+    OPERATION_RETIRED_STEP,
+    {FOR_ALL, TASK_POWER_STOP_SERVICES, .doing = "stopping storage, DNS and network"},
     {FOR_ALL, TASK_POWER_STOP, "stopping Kubernetes", .makes = STOPPED},
     {SWITCH_OFF(goes_first)},
     {SWITCH_OFF(goes_last)},

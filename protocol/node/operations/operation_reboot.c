@@ -2,7 +2,7 @@
  * kpeer reboot: each host is drained and rebooted, and has its workloads back before the next one.
  *
  * The plan's data is empty, or has the names or IDs of the hosts to reboot, each ended by a NUL. The other
- * hosts are marked as skipped when the plan starts, so an older driver that takes over leaves them out too.
+ * hosts are marked as skipped when the plan starts.
  */
 #include "protocol/node/operations/operations_state.h"
 
@@ -33,7 +33,6 @@ static int skip_unnamed(const struct step_context *c, struct err *err)
             return err_hint(err, "use a full ID from `sudo kpeer members -o wide`");
         }
         if (!node_lives(m)) {
-            /* The command would take PHRASE_SILENT for the refusal of a master that cannot skip hosts. */
             err_set(err, KPEER_EREFUSED, "kpeer on %s is unreachable, and a named host is never skipped",
                     m->profile.name);
             return err_hint(err, "switch it on, or on %s: `sudo kpeer up`", m->profile.name);

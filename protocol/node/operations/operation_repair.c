@@ -36,7 +36,7 @@ static void add_note(const struct step_context *c, const char *text)
     operation_add_notes(c, text, strlen(text));
 }
 
-/* An older command prints only the notes. */
+/* The notes repeat it, for the command's field "message". */
 static void add_action(const struct step_context *c, struct repair_order *order,
                        const struct repair_action *action)
 {
@@ -212,7 +212,7 @@ static int take_answer(const struct step_context *c, const struct rpc_reply *rep
     return 0;
 }
 
-/* A worker that is broken too, or has an older kpeer, must not keep the API down. */
+/* A worker that is broken too must not keep the API down. */
 static int note_failure(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
 {
     (void)err;
@@ -221,7 +221,7 @@ static int note_failure(const struct step_context *c, const struct rpc_reply *re
     return 0;
 }
 
-/* With this verdict, the cleanup leaves its control plane stopped, also under an older agent. */
+/* With this verdict, the cleanup leaves its control plane stopped. */
 static int retire_data(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
 {
     struct repair_order order = load_order(c);
@@ -331,9 +331,8 @@ static int choose_remedy(const struct step_context *c, const struct rpc_reply *r
     }
     add_action(c, &order, &action);
     if (!c->plan->checked && c->n->masters.list.count < c->n->masters.list.wanted)
-        add_note(c,
-                 "a host that was becoming a master may have newer data, and is not checked if it is off or "
-                 "has an older kpeer: it keeps that data for a week in /var/lib/etcd/kept-*");
+        add_note(c, "a host that was becoming a master may have newer data, and is not checked if it is off: "
+                    "it keeps that data for a week in /var/lib/etcd/kept-*");
     return 0;
 }
 

@@ -30,10 +30,7 @@ static int admit_host(const struct step_context *c, struct err *err)
     if (operation_need_host(c, KPEER_EREFUSED, err))
         return c->host->master ? err->code
                                : err_hint(err, "switch it on, or add --force if you are sure that it is off");
-    if (!member_lacks(node_member(c->n, &c->host->id), CAN_OPERATE))
-        return 0;
-    err_set(err, KPEER_EVERSION, "%s has a kpeer that cannot roll back", c->host->name);
-    return err_hint(err, "`sudo kpeer upgrade --kpeer`");
+    return 0;
 }
 
 static size_t name_bytes(const struct operation_plan *p)

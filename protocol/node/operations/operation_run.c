@@ -1,7 +1,6 @@
 /* The driver: it stores the next step, sends that step's tasks once the plan is committed, and waits. */
 
 #include "protocol/base/fault.h"
-#include "protocol/base/phrases.h"
 #include "protocol/node/operations/operations_state.h"
 
 #define TAKEOVER_MS     3000 /* for members other than the masters to report a newer plan */
@@ -220,7 +219,7 @@ static void finish_task(struct node *n, const struct operation_step *s, struct o
     if (reply->code) {
         err_set(&err, reply->code, "%s: %s", h->name[0] ? h->name : n->acting.name, reply->text);
         err_hint(&err, "%s", reply->hint);
-        err.reason = reply->reason.kind ? reply->reason : released_reason(reply->text);
+        err.reason = reply->reason;
     }
     bool in_time = n->now_ms < n->operation->step_ms + p->timeout_ms;
     bool interrupted = reply->code == KPEER_ECANCELED; /* its agent stopped, or lost its lease */
@@ -296,7 +295,8 @@ static void drive_task(struct node *n, const struct operation_step *s, struct op
         h->answered = false;
         finish_task(n, s, h, &silence);
     } else if (runner && (runner->self || node_lives(runner))) {
-        if (operation_is_committed(n) && operation_is_synced(n, runner))
+        /* One that is too old gets no plan, and its task fails at once. */
+        if (operation_is_committed(n) && (operation_is_synced(n, runner) || runner->is_too_old))
             send_task(n, s, h);
     } else if (n->now_ms - h->heard_ms > LATE_MS) {
         say_once(n, h, "waiting for the host to respond");
@@ -362,8 +362,7 @@ static void run_tick(struct node *n)
 {
     struct operation *o = n->operation;
     struct operation_plan *p = o->plan;
-    if ((!p && !o->wanted) || n->stopped || n->evicted || operation_driver(n) != n->self ||
-        (peer_id_equal(&n->acting.id, &n->me->id) && !node_is_acting(n))) {
+    if ((!p && !o->wanted) || n->stopped || n->evicted || !node_is_acting(n)) {
         o->driver_ms = o->term = 0;
         return;
     }

@@ -10,22 +10,15 @@ static struct plan_version own_version(const struct node *n)
     return n->operation->plan ? n->operation->plan->at : (struct plan_version){0};
 }
 
-/* An older master cannot drive. Then the member that started the plan does. */
 struct member *operation_driver(const struct node *n)
 {
-    const struct operation_plan *p = n->operation->plan;
-    struct member *master = n->committed ? node_member(n, &n->acting.id) : NULL;
-    if (!master || !member_lacks(master, CAN_OPERATE))
-        return master;
-    struct member *last = p && p->state != OPERATION_ENDED ? node_member(n, &p->driver) : NULL;
-    return last && node_in_cluster(n, last) && !member_lacks(last, CAN_OPERATE) ? last : n->self;
+    return n->committed ? node_member(n, &n->acting.id) : NULL;
 }
 
 bool operation_is_synced(const struct node *n, const struct member *m)
 {
-    return m->self || member_lacks(m, CAN_OPERATE) ||
-           (m->plan->instance && m->plan->instance == m->instance &&
-            plan_version_compare(m->plan->at, own_version(n)) == 0);
+    return m->self || (m->plan->instance && m->plan->instance == m->instance &&
+                       plan_version_compare(m->plan->at, own_version(n)) == 0);
 }
 
 bool operation_is_committed(const struct node *n)
@@ -64,13 +57,9 @@ void operation_store(struct node *n)
     keep_bytes(n, bytes, size);
 }
 
-/* A worker drives only under an older master, and hands over when it has upgraded that master's kpeer. */
 static bool may_provide(const struct node *n, const struct member *from, const struct operation_plan *p)
 {
-    const struct member *master = node_member(n, &n->acting.id);
-    return p->at.term <= INT64_MAX &&
-           (masters_has(n, &from->id) || (master && member_lacks(master, CAN_OPERATE)) ||
-            p->kind == OPERATION_PROGRAM || p->state == OPERATION_ENDED);
+    return p->at.term <= INT64_MAX && (masters_has(n, &from->id) || p->state == OPERATION_ENDED);
 }
 
 /* `from` NULL: from the disk. schema_decode would write to all of the plan's pages, most of which are unused.
@@ -123,7 +112,7 @@ static void send_plan(struct node *n, const struct member *to, bool wants_reply)
 
 static bool takes_part(const struct node *n, const struct member *m)
 {
-    return net_reachable(m) && member_can(m, CAN_OPERATE) && node_in_cluster(n, m);
+    return net_reachable(m) && member_has_announced(m) && !m->is_too_old && node_in_cluster(n, m);
 }
 
 void operation_on_plan(struct node *n, struct member *m, enum message type, struct pack_reader *r)
@@ -181,7 +170,6 @@ const struct part part_operation_sync = {.tick = sync_tick, .wake = sync_wake, .
 /* Scripts know these events under the step "upgrade", whatever the operation. */
 static void show_progress(struct node *n, const struct peer_id *host, const char *line)
 {
-    mem_clip_text(n->operation->line, sizeof n->operation->line, line);
     out_progress(n, "upgrade", line)->peer = *host;
 }
 
@@ -228,11 +216,6 @@ bool operation_refuses(struct node *n, uint64_t request)
     struct rpc_reply refusal = operation_refusal(p);
     out_reply(n, request, refusal.code, refusal.text, refusal.hint);
     return true;
-}
-
-const char *operation_last_progress(const struct node *n)
-{
-    return n->operation->line;
 }
 
 void operation_show_errors(const struct node *n, struct node_status *out)

@@ -1,9 +1,14 @@
 #include <stdio.h>
 
-#include "protocol/base/phrases.h"
 #include "protocol/node/operations/operations_state.h"
 
 #define DETAILED_HOSTS 200 /* keeps a plan below OPERATION_PLAN_MAX */
+
+bool operation_never_applies(const struct step_context *c)
+{
+    (void)c;
+    return false;
+}
 
 bool operation_is_master(const struct step_context *c)
 {
@@ -27,9 +32,9 @@ int operation_need_host(const struct step_context *c, int code, struct err *err)
         operation_add_notes(c, skipped, strlen(skipped));
         return 0;
     }
-    err_set(err, code, "%s" PHRASE_SILENT, c->host->name);
+    err_set(err, code, "%s does not respond", c->host->name);
     return err_hint(err, "switch it on, or remove it: `sudo kpeer evict HOST`; " OPERATION_REPEAT "%s",
-                    c->host->master ? ". " PHRASE_UNSKIPPABLE : ". Or add --skip-unreachable");
+                    c->host->master ? ". A master cannot be skipped" : ". Or add --skip-unreachable");
 }
 
 void operation_record_missed(const struct step_context *c, bool absent_have_missed)
@@ -83,17 +88,11 @@ int operation_keep_power_check(const struct step_context *c, const struct rpc_re
     return operation_keep_result(c, reply, err);
 }
 
-/* An older master cannot check a drain, and fails in the drain itself. */
 int operation_keep_notes(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
 {
-    static const char unchecked[] = "its pods were not checked, because the master has an older kpeer";
     (void)err;
-    if (reply->code != KPEER_EVERSION) {
-        operation_add_notes(c, (const char *)reply->blob, reply->blob_bytes);
-        return reply->code;
-    }
-    operation_add_notes(c, unchecked, strlen(unchecked));
-    return 0;
+    operation_add_notes(c, (const char *)reply->blob, reply->blob_bytes);
+    return reply->code;
 }
 
 int operation_ignore_failure(const struct step_context *c, const struct rpc_reply *reply, struct err *err)

@@ -4,7 +4,6 @@
 
 #include "protocol/base/wanted.h"
 #include "protocol/check/upgrade.h"
-#include "protocol/base/phrases.h"
 #include "protocol/node/operations/operations_state.h"
 
 #define WAIT_MS 600000
@@ -50,29 +49,6 @@ static int admit_host(const struct step_context *c, struct err *err)
     return operation_need_host(c, KPEER_ETIMEOUT, err);
 }
 
-/* ---- an older master runs it without the engine ---- */
-
-static bool delegates_plan(const struct step_context *c)
-{
-    return !node_is_acting(c->n) && c->plan->options & OPTION_DRY_RUN;
-}
-
-static bool delegates_upgrade(const struct step_context *c)
-{
-    return !node_is_acting(c->n) && !delegates_plan(c);
-}
-
-static int end_delegation(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
-{
-    (void)err;
-    if (reply->code || !reply->blob_bytes)
-        return reply->code;
-    write_nodes(c->plan, reply->blob, reply->blob_bytes);
-    operation_add_notes(c, reply->text, strlen(reply->text));
-    c->plan->step = (uint32_t)operation_upgrade.step_count;
-    return 0;
-}
-
 /* ---- checks ---- */
 
 static int note_health(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
@@ -91,6 +67,7 @@ static int check_absent(const struct node_at *node, const char *target, const ch
     err_set(err, KPEER_EREFUSED,
             "%s cannot be skipped: with %s, it would be more than one minor version behind", node->name,
             node->version);
+    err_reason(err, REASON_OWN_COMMAND, "");
     return err_hint(err, "%s, or go only this far: `sudo kpeer upgrade %u.%u --skip-unreachable`", cure,
                     has.major, has.minor + 1);
 }
@@ -146,12 +123,11 @@ static void plan_addons(const struct step_context *c, const char *outdated, bool
         text_format(note, sizeof note, "these add-ons are not upgraded until every Node has kpeer: %s",
                     outdated);
     for (const struct operation_host *h = c->plan->host; h < c->plan->host + c->plan->host_count; h++) {
-        const struct member *m = node_member(c->n, &h->id);
-        if (!h->absent && m && member_can(m, CAN_UPGRADE_ADDONS))
+        if (!h->absent)
             continue;
         c->host->checked.can_align = false;
-        text_format(note, sizeof note, "these add-ons are not upgraded until %s %s: %s", h->name,
-                    h->absent ? "is back" : "has a newer kpeer (`sudo kpeer upgrade --kpeer`)", outdated);
+        text_format(note, sizeof note, "these add-ons are not upgraded until %s is back: %s", h->name,
+                    outdated);
     }
     operation_add_notes(c, note, strlen(note));
 }
@@ -274,13 +250,10 @@ static void advise_resuming(const struct step_context *c)
 {
     struct operation_plan *p = c->plan;
     char first[ERR_HINT_BYTES - STEP_VERSION_BYTES - 80];
-    char *resume = released_resume_hint(p->hint);
-    if (resume)
-        *resume = '\0';
     if (!p->code || p->code == KPEER_ECANCELED)
         return;
     mem_clip_text(first, sizeof first, p->hint[0] ? p->hint : "fix the cause");
-    if (!strstr(p->hint, "kpeer upgrade") && !strstr(p->hint, "--force"))
+    if (p->reason.kind != REASON_OWN_COMMAND)
         text_format(p->hint, sizeof p->hint, "%s; then: `sudo kpeer upgrade%s%s%s%s%s`", first,
                     p->wanted[0] ? " " : "", p->wanted, p->options & OPTION_DRY_RUN ? " --dry-run" : "",
                     p->options & OPTION_FORCE ? " --force" : "",
@@ -296,8 +269,8 @@ static void end_upgrade(const struct step_context *c)
 }
 
 static const struct operation_step steps[] = {
-    {FOR_CLUSTER, TASK_UPGRADE_PLAN, .applies = delegates_plan, .judge = end_delegation},
-    {FOR_CLUSTER, TASK_UPGRADE_CLUSTER, .applies = delegates_upgrade, .judge = end_delegation},
+    OPERATION_RETIRED_STEP,
+    OPERATION_RETIRED_STEP,
     {FOR_ALL, TASK_UPGRADE_CHECK, .judge = note_health},
     {FOR_CLUSTER, TASK_UPGRADE_LOOK, "checking which versions are available", .judge = check_nodes},
     {FOR_EACH, TASK_DRAIN_CHECK, .tolerant = true, .applies = lacks_version, .judge = operation_keep_notes},

@@ -46,7 +46,6 @@ struct operation {
     uint32_t dismissed;   /* … and of one that the user has canceled while it had no driver */
     uint64_t repaired_ms; /* when this host's last task of a repair ended */
     bool repeats_check;   /* after a repair: the first one may pass with a stale Service proxy */
-    char line[OPERATION_TEXT_BYTES];
 
     /* On the driver. */
     uint64_t driver_ms; /* since when this host is it; 0: it is not */

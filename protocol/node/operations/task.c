@@ -72,9 +72,9 @@ static struct rpc_reply check_repaired(struct node *n)
 /* Done with code 0: the task may start. Not done: it has to wait. */
 static struct rpc_reply check_start(const struct node *n, const struct task_order *order)
 {
-    const struct operation_plan *p = order->at.term ? n->operation->plan : NULL;
-    const struct operation_type *type = p ? operation_type_of(p->kind) : NULL;
-    bool checks = p ? !p->checked : order->kind != TASK_PROGRAM_TAKE;
+    const struct operation_plan *p = n->operation->plan;
+    const struct operation_type *type = operation_type_of(p->kind);
+    bool checks = !p->checked;
     bool starting = n->now_ms < n->start_ms + (checks ? START_MS : READY_MS);
     struct rpc_reply verdict =
         task_has(order->kind, TASK_NEEDS_HEALTH) ? check_health(n) : rpc_done(0, "", "");
@@ -83,11 +83,11 @@ static struct rpc_reply check_start(const struct node *n, const struct task_orde
         return rpc_done(KPEER_EVERSION, "its kpeer is too old", "`sudo kpeer upgrade --kpeer`");
     if (type && type->expires && p->state == OPERATION_RUNNING && n->operation->expired == p->id)
         return rpc_done(KPEER_ETIMEOUT, OPERATION_EXPIRED, "");
-    if (p && p->kind == OPERATION_REBOOT && checks && !order->force && health_boot_obstacle(n))
+    if (p->kind == OPERATION_REBOOT && checks && !order->force && health_boot_obstacle(n))
         return rpc_done(KPEER_EREFUSED, health_boot_obstacle(n), "on that host: " PROBE_REPAIR);
     if (!work_is_member(n))
         return rpc_done(KPEER_ESTATE, "it is not part of the cluster", "on that host: `sudo kpeer why`");
-    const struct member *source = p && order->kind == TASK_PROGRAM_TAKE ? node_member(n, &p->origin) : NULL;
+    const struct member *source = order->kind == TASK_PROGRAM_TAKE ? node_member(n, &p->origin) : NULL;
     if (source && !node_lives(source)) /* a new agent that reaches no other host must not keep itself */
         return starting ? rpc_progress("waiting for the other hosts")
                         : rpc_done(KPEER_ETIMEOUT, "the host with the new kpeer does not respond", "");
@@ -189,7 +189,7 @@ void task_serve(struct node *n, struct member *from, const struct rpc *rpc)
     swap_parked(n->operation);
     bool repeated = t->number == rpc->number && peer_id_equal(&t->caller, &from->id);
 
-    if (order->at.term && (!p || plan_version_compare(p->at, order->at) != 0 || from != operation_driver(n)))
+    if (!p || plan_version_compare(p->at, order->at) != 0 || from != operation_driver(n))
         return;
     if (t->busy && !repeated) {
         struct rpc_reply busy = rpc_progress("finishing the previous step");
@@ -202,9 +202,9 @@ void task_serve(struct node *n, struct member *from, const struct rpc *rpc)
                                    rpc->number,
                                    order->kind,
                                    order->at.term,
-                                   .state = p ? p->state : OPERATION_ENDED,
-                                   .plan = p ? p->id : 0,
-                                   .yields = p && operation_yields(p)};
+                                   .state = p->state,
+                                   .plan = p->id,
+                                   .yields = operation_yields(p)};
         start_task(n, order);
     }
     send_reply(n);
@@ -228,9 +228,9 @@ static void task_tick(struct node *n)
     cancel_outdated(n, &n->operation->parked_task);
 }
 
-static void task_progress(struct node *n, uint32_t step, const char *text)
+static void task_progress(struct node *n, const struct step_progress *p, const char *text)
 {
-    if (step == n->operation->parked_task.step)
+    if (p->id == n->operation->parked_task.step)
         return;
     n->operation->task.reply = rpc_progress(text);
     send_reply(n);
@@ -278,12 +278,7 @@ const struct peer_id *task_source(const struct node *n)
     const struct running_task *t = &n->operation->task;
     if (t->kind != TASK_PROGRAM_TAKE || t->reply.done)
         return &n->acting.id;
-    return t->term ? &n->operation->plan->origin : &t->caller;
-}
-
-enum task_kind task_current(const struct node *n)
-{
-    return n->operation->task.kind;
+    return &n->operation->plan->origin;
 }
 
 const struct part part_task = {.tick = task_tick,

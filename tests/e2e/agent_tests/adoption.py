@@ -6,10 +6,10 @@ from collections.abc import Callable
 from agent_tests.conditions import listed
 from agent_tests.why import stop
 from agent_tests.writes import cut_power
-from harness import by_hand, released, standin_packages
+from harness import by_hand, standin_packages
 from harness.agree import all_ready, nodes_of
 from harness.hold import At, Hold
-from harness.lab import KEY, STATE, Host, Job, Lab, wait_until, write_program
+from harness.lab import KEY, STATE, Host, Job, Lab, wait_until
 from harness.run import Trial, seldom
 
 SECONDS = 90
@@ -269,19 +269,3 @@ def test_only_remove_node_resets_an_adopted_host(trial: Trial) -> None:
     worker.kpeer("leave", "--remove-node", seconds=SECONDS).expect(0)
     assert worker.ran("kubeadm reset") and not worker.has("/etc/kubernetes/kubelet.conf") and not worker.has(PLAN)
     await_nodes(master, [master])
-
-
-@seldom
-def test_an_older_kpeer_does_not_reset_an_adopted_host(trial: Trial) -> None:
-    site = Site(trial)
-    adopt(*site.lab.hosts)
-    for host in site.lab.hosts:
-        stop(host)
-        host.remove("/usr/bin/kpeer")
-        write_program(host.path("/usr/bin/kpeer"), released.released(released.BEFORE_ADOPTION).read_bytes())
-        assert host.kpeer("up", "--timeout", "20s").status != 0
-        assert not host.agents()
-        site.check_intact()
-        host.kpeer("leave")
-        host.kpeer("leave", "--force")
-        site.check_intact()

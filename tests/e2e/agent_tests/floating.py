@@ -8,9 +8,8 @@ import time
 from typing import Any, Callable
 
 from harness.agree import all_ready, master_of
-from harness.lab import Host, wait_until, write_program
+from harness.lab import Host, wait_until
 from harness.outside import Outside
-from harness.released import released
 from harness.run import seldom
 
 from .apps import serve
@@ -18,7 +17,6 @@ from .apps import serve
 PROGRAMS = pathlib.Path(__file__).resolve().parents[1] / "harness/floating_programs.py"
 FIRST = 100
 ARP_LIMIT = 15
-WITHOUT_SUMMARIES = "f4a77e29"
 TABLE = "/run/kpeer-floating/table.json"
 UNHEALTHY = "/run/kube-proxy-unhealthy"
 # A Service's port leads to the server on its holder, so a connection breaks when the address moves.
@@ -219,22 +217,3 @@ def test_other_programs_that_answer_arp_are_reported(trial: Any) -> None:
     second.run("ip", "address", "add", f"{address}/32", "dev", "eth1").expect(0)
     wait_until("both hosts name it", lambda: "on this host's interface eth1" in problem_of(second)
                and mac_of(second) in problem_of(first), 20)
-
-
-@seldom
-def test_older_agents_leave_the_addresses_alone(trial: Any) -> None:
-    older = released(WITHOUT_SUMMARIES).read_bytes()
-    net = Network(trial, 3, 12)
-    low, holder, high = net.by_mac()
-    net.gather_on(holder)
-    ask = net.connect()
-    for host in low, high:
-        host.signal_agent(signal.SIGTERM)
-        wait_until("the agent has exited", lambda: not host.agents(), 20)
-        host.remove("/usr/bin/kpeer")
-        write_program(host.path("/usr/bin/kpeer"), older)
-        host.up().wait().expect(0)
-    assert ask(50) == [holder.name] * 12
-    for host in high, low:
-        cut_and_heal(net, host)
-    assert all(len(net.outside.who_answers(address)) == 1 for address in net.addresses)

@@ -8,7 +8,6 @@ from agent_tests.odd_hosts import drop_at_the_wire
 from agent_tests.why import opened, shut
 from harness.agree import master_of, worker_of
 from harness.lab import Host, wait_until
-from harness.released import BEFORE_ADOPTION, BEFORE_MEMBERS_ONLY, install_release
 from harness.run import Trial, seldom
 
 CONFIG = "/var/lib/kubelet/config.yaml"
@@ -59,35 +58,6 @@ def test_a_slow_pod_is_no_fault(trial: Trial) -> None:
     worker.orders()
     assert "not tested" not in why.wait(MINUTE).expect(0, f"{worker.name} is ready").text
     assert "kpeer/failed" not in master.kubectl("get", "nodes", "-o", "json").expect(0).out
-
-
-def check_mixed_versions(trial: Trial, older: int) -> None:
-    lab = trial.lab(2)
-    master, worker = lab.hosts
-    worker.put("/etc/kpeer/kpeer.yaml", "role: worker\n")
-    install_release(lab.hosts[older], BEFORE_ADOPTION)
-    lab.form("--expect", "2")
-    for host in lab.hosts:
-        await_why(host, 0, "is ready")
-    worker.sh(f"sed -i s/10.96.0.10/10.96.0.99/ {CONFIG} && systemctl restart kubelet").expect(0)
-    for host in (master, worker):
-        cause = host.ask("why", seconds=90).expect(1).json()["cause"]
-        assert [each["name"] for each in cause["hosts"]] == [worker.name] and "10.96.0.99" in cause["text"], cause
-    wait_until("it is a condition", lambda: listed(master, "new-pod"), 3 * MINUTE)
-    answer = lab.hosts[1 - older].ask("why", seconds=90).expect(1).json()
-    assert answer["cause"].get("name") == "new-pod" and not answer["also"], answer
-    assert "new-pod" not in [note["kind"] for note in answer["notes"]], answer
-    lab.hosts[older].kpeer("why", seconds=90).expect(1, "10.96.0.99", r"\[new-pod, ")
-
-
-@seldom
-def test_an_older_master_gives_the_same_cause(trial: Trial) -> None:
-    check_mixed_versions(trial, 0)
-
-
-@seldom
-def test_an_older_worker_gives_the_same_cause(trial: Trial) -> None:
-    check_mixed_versions(trial, 1)
 
 
 def turn_off_fixes(host: Host) -> None:
@@ -232,14 +202,3 @@ def test_an_idle_cluster_starts_no_pod(trial: Trial) -> None:
     wait_until("several health checks have run", lambda: has_waited(5), 2 * MINUTE)
     assert not seen
     assert stamps == [host.sh("stat -c %Y /var/lib/kubelet/pods").expect(0).out for host in lab.hosts]
-
-
-@seldom
-def test_why_says_what_it_did_not_test(trial: Trial) -> None:
-    lab = trial.lab(1)
-    master = lab.hosts[0]
-    install_release(master, BEFORE_MEMBERS_ONLY)
-    lab.form("--expect", "1")
-    worker = lab.add()
-    worker.up().wait(120).expect(0)
-    worker.kpeer("why", seconds=90).expect(0, "is ready", f"not tested: new pods: {master.name} has an older kpeer")

@@ -6,7 +6,6 @@ from harness import standin_packages
 from harness.cluster import Cluster, Object, operation_of
 from harness.lab import STATE, Host, Lab, wait_until
 from harness.operations import ConfigApply, Poweroff, Reboot, Upgrade
-from harness.released import BEFORE_ADOPTION, install_release
 from harness.run import Trial, seldom
 from harness.screen import Screen
 
@@ -104,20 +103,7 @@ def test_named_hosts_reboot(trial: Trial) -> None:
     second.lab.tool("stop", second.name)
     wait_until("it is missed", lambda: any(each["name"] == second.name and each["state"] != "alive"
                                            for each in master.members()["members"]), SECONDS)
-    refused = first.kpeer("reboot", second.name, "--skip-unreachable", "--dry-run").expect(6, "switch it on")
-    assert "too old" not in refused.text, refused
-
-
-@seldom
-def test_named_hosts_are_refused_under_an_older_master(trial: Trial) -> None:
-    lab = trial.lab(2)
-    master, worker = lab.hosts
-    install_release(master, BEFORE_ADOPTION)
-    cluster = form(lab)
-    before = web_pods(cluster)
-    worker.kpeer("reboot", worker.name, "--yes").expect(1, "too old to reboot only the named hosts")
-    wait_until("the plan is canceled", lambda: not operation_of(master), SECONDS)
-    assert web_pods(cluster) == before and not cluster.firmware.halts
+    first.kpeer("reboot", second.name, "--skip-unreachable", "--dry-run").expect(6, "switch it on")
 
 
 @seldom

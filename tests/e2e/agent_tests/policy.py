@@ -10,7 +10,7 @@ FLAGS = ("--expect", "1", "--interface", "eth1")
 DENY_ALL = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
             "metadata": {"name": "deny-all", "namespace": "default"},
             "spec": {"podSelector": {}, "policyTypes": ["Ingress"]}}
-UNLABELED_NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "older"}}
+UNLABELED_NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "bare"}}
 
 
 def create(host, document):
@@ -47,7 +47,7 @@ def test_setting_and_warnings(trial):
 
     create(host, UNLABELED_NODE)
     switch(host, "true")
-    wait_until("status names the host", lambda: "needs a newer kpeer on older" in warning(host), 90)
+    wait_until("status names the host", lambda: "needs a running kpeer on bare" in warning(host), 90)
     assert not is_installed(host)
-    host.kubectl("delete", "node", "older").expect(0)
+    host.kubectl("delete", "node", "bare").expect(0)
     wait_until("the controller is installed", lambda: is_installed(host), 90)

@@ -3,16 +3,14 @@
 import signal
 
 from harness.agree import all_ready, all_seen, one_cluster
-from harness.lab import wait_until
+from harness.lab import Host, wait_until
 from harness.operations import ConfigApply, Reboot, UpgradeKpeer, install
 from harness.package import ids_of
-from harness.released import BEFORE_MOVES, LATEST, install_release
+from harness.released import BEFORE_ADOPTION, LATEST, install_release
 from harness.run import Trial, seldom
 
-from .apps import claim_volume, serve, service, set_phase, volumes
 from .newer import restart
 from .operations import form, upgrade_to_patch, web_pods, with_packages
-from .volumes import await_state
 
 
 def upgrade_the_release(trial: Trial, typed_on: int) -> None:
@@ -67,89 +65,6 @@ def test_mixed_commands_on_an_old_worker(trial: Trial) -> None:
     operate_mixed(trial, old=1, typed_on=1)
 
 
-def write_to_a_volume(master, host, spare):
-    """Returns the path of the file."""
-    if spare:
-        _, volume = min(wait_until(f"{host.name} has volumes", lambda: volumes(master, host), 30).items())
-    else:
-        volume = claim_volume(master, host, "data-db-0")
-    set_phase(master, volume["metadata"]["name"], "Bound")
-    path = volume["spec"]["local"]["path"] + "/file"
-    host.put(path, "kept")
-    return path
-
-
-@seldom
-def test_a_released_worker_gets_a_volume_for_each_claim(trial: Trial) -> None:
-    lab = trial.lab(2)
-    master, old = lab.hosts
-    install_release(old, BEFORE_MOVES)
-    lab.form("--expect", "1", "--interface", "eth1", hosts=[master])
-    lab.form(hosts=[old])
-    paths = {claim_volume(master, old, f"data-{number}")["spec"]["local"]["path"] for number in range(5)}
-    await_state(master, "default/data-4", "bound")
-    assert len(paths) == 5 and all(old.has(path) for path in paths), paths
-
-
-def mix_and_upgrade(trial, old_master):
-    """The first worker runs the release, the second this build."""
-    lab = trial.lab(3)
-    master, old, new = lab.hosts
-    outdated = [master, old] if old_master else [old]
-    for host in outdated:
-        install_release(host)
-    lab.form("--expect", "1", "--interface", "eth1", hosts=[master])
-    lab.form(hosts=[old, new])
-    all_ready(lab.hosts)
-    addresses = {host.address for host in lab.hosts}
-    serve(master, "web", 8080)
-    wait_until("the Service has all addresses", lambda: service(master, "web")[0] == addresses, 30)
-    if old_master:
-        wait_until("the new worker has volumes", lambda: volumes(master, new), 30)
-    path = write_to_a_volume(master, old, spare=old_master)
-    for host in lab.hosts:
-        host.kpeer("status").expect(0)
-        host.kpeer("verify").expect(0)
-    for host in outdated:
-        install(host)
-        restart(host)
-    all_ready(lab.hosts)
-    assert await_state(new, "default/data-db-0", "bound")["host"] == old.name
-    assert old.get(path) == "kept"
-    wait_until("the spare volumes are gone", lambda: not volumes(master, new), 60)
-    claim_volume(master, old, "later")
-    wait_until("the Service has all addresses", lambda: service(master, "web")[0] == addresses, 30)
-    new.kpeer("verify").expect(0)
-
-
-@seldom
-def test_an_old_master(trial):
-    mix_and_upgrade(trial, old_master=True)
-
-
-@seldom
-def test_an_old_worker(trial):
-    mix_and_upgrade(trial, old_master=False)
-
-
-@seldom
-def test_new_settings_wait_for_old_members(trial):
-    lab = trial.lab(2)
-    master, old = lab.hosts
-    install_release(old)
-    lab.form("--expect", "1", "--interface", "eth1", hosts=[master])
-    lab.form(hosts=[old])
-    master.configure("labels: {disk: ssd}\n")
-    refused = master.kpeer("up", seconds=120)
-    assert refused.status != 0 and f"labels: an older kpeer runs on {old.name}" in refused.text, refused
-    assert "disk" not in master.kubectl("get", "node", master.name, "-o", "json").json()["metadata"]["labels"]
-    install(old)
-    restart(old)
-    all_ready(lab.hosts)
-    master.kpeer("up", seconds=120).expect(0)
-    assert master.kubectl("get", "node", master.name, "-o", "json").json()["metadata"]["labels"]["disk"] == "ssd"
-
-
 def call_other_version(trial: Trial, old_caller: bool) -> None:
     """One worker runs another version than the master and the second worker."""
     lab = trial.lab(3)
@@ -182,3 +97,57 @@ def test_calls_to_old_members(trial: Trial) -> None:
 @seldom
 def test_calls_from_an_old_member(trial: Trial) -> None:
     call_other_version(trial, old_caller=True)
+
+
+def too_old(host: Host) -> dict[str, str]:
+    """The next step for each member that the host reports as too old."""
+    return {each["host"]: each["next"] for each in host.status()["conditions"] if each["name"] == "kpeer-too-old"}
+
+
+def install_by_hand(host: Host) -> None:
+    install(host)
+    restart(host)
+
+
+def check_no_cluster_beside(old: Host, new: list[Host]) -> None:
+    """The new hosts are a majority, and would create a cluster."""
+    waiting = [host.up("--expect", "3") for host in (old, *new)]
+    for up in waiting[1:]:
+        wait_until("it is reported", lambda: f"cannot create the cluster: {old.name} has kpeer 0.7.0" in up.text(), 60)
+    assert not any(host.ran("kubeadm init") for host in (old, *new))
+
+
+@seldom
+def test_a_kpeer_that_is_too_old(trial: Trial) -> None:
+    lab = trial.lab(3)
+    for host in lab.hosts:
+        install_release(host, BEFORE_ADOPTION)
+    cluster = form(lab, systemd=False)
+    master, first, last = lab.hosts
+    before = one_cluster(lab.hosts), ids_of(master), web_pods(cluster)
+
+    install_by_hand(first)
+    wait_until("both are reported", lambda: set(too_old(first)) == {master.name, last.name}, 60)
+    first.kpeer("upgrade", "--kpeer", seconds=60).expect(1, f"{master.name} has kpeer 0.7.0, which is too old")
+    install_by_hand(master)
+    wait_until("the last is reported", lambda: set(too_old(master)) == {last.name}, 60)
+    assert f"on {last.name}" in too_old(master)[last.name]
+    master.kpeer("why", seconds=90).expect(1, f"{last.name} has kpeer 0.7.0, which is too old")
+    last.kpeer("kubeconfig").expect(1)
+    all_seen(lab.hosts)
+    assert [host.status()["phase"] for host in lab.hosts] == ["ready"] * 3
+
+    install_by_hand(last)
+    all_ready(lab.hosts)
+    wait_until("none is reported", lambda: not any(too_old(host) for host in lab.hosts), 60)
+    last.kpeer("verify", seconds=200).expect(0)
+    assert (one_cluster(lab.hosts), ids_of(master), web_pods(cluster)) == before
+    assert not any(host.ran("kubeadm reset") for host in lab.hosts)
+
+    lab = trial.lab(3)
+    old, *new = lab.hosts
+    install_release(old, BEFORE_ADOPTION)
+    check_no_cluster_beside(old, new)
+    install_by_hand(old)
+    all_ready(lab.hosts)
+    one_cluster(lab.hosts)

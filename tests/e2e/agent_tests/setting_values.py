@@ -281,13 +281,9 @@ def follow_hint_for_one_cpu(host: Host, seconds: int) -> None:
 def test_one_cpu_is_enough_if_its_check_is_ignored(trial: Trial) -> None:
     lab = trial.lab(1, cpus="1")
     follow_hint_for_one_cpu(lab.hosts[0], 120)
-    older = lab.add()
-    install_release(older, BEFORE_REPAIR)
-    lab.form(hosts=[older])
-    for status, command in ((0, "config set ignore_preflight=Swap"), (1, "users add ann --role view"),
-                            (1, "config set notify.url=http://192.168.56.1/topic")):
-        lab.hosts[0].kpeer(*command.split()).expect(status, f"{older.name}:? has an older kpeer")
-    lab.hosts[0].kpeer("config", "set", f"virtual_ip={older.address}").expect(2, f"address of {older.name}")
+    other = lab.add()
+    lab.form(hosts=[other])
+    lab.hosts[0].kpeer("config", "set", f"virtual_ip={other.address}").expect(2, f"address of {other.name}")
     lab.hosts[0].sh("seq 8 | xargs -P 8 -I N kpeer config set backup.keep=N").expect(0)
 
 

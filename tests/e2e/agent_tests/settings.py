@@ -5,7 +5,7 @@ import signal
 from harness.agree import all_ready, all_seen, master_of, one_cluster
 from harness.lab import Host, wait_until
 from harness.operations import install
-from harness.released import BEFORE_REPAIR, WITH_REPOSITORY, install_release
+from harness.released import WITH_REPOSITORY, install_release
 from harness.run import Trial, seldom
 from harness.stick import Stick
 
@@ -124,14 +124,8 @@ def test_only_members_may_read_the_registries(trial: Trial) -> None:
 
     lab = trial.lab(1)
     master, = lab.hosts
-    install_release(master, BEFORE_REPAIR)
     master.configure("registries: {registry.test: {insecure: true}}\n")
     lab.form("--expect", "1", "--interface", "eth1")
-    await_readers("nodes")
-    install(master)
-    master.signal_agent(signal.SIGTERM)
-    wait_until("the agent has ended", lambda: not master.agents(), 20)
-    master.kpeer("up", "--interface", "eth1").expect(0)
     await_readers(master.name)
     worker = lab.add()
     worker.kpeer("up", seconds=120).expect(0)

@@ -253,20 +253,6 @@ def test_secrets_encrypted_by_hand(trial):
     check_secret_and_flag(heir, "aescbc")
 
 
-def test_older_agents_join_but_are_not_promoted(trial):
-    lab = trial.full(3)
-    master, *workers = lab.hosts
-    customize(master)
-    for host in workers:
-        install_release(host)
-    lab.form("--expect", "1", "--interface", "eth1", hosts=[master], seconds=upgrade.UP_SECONDS)
-    lab.form(hosts=workers, seconds=upgrade.UP_SECONDS)
-    master.kpeer("config", "apply", seconds=120).expect(1, "node[23] has an older kpeer")
-    master.kpeer("masters", "3", seconds=PROMOTE_SECONDS).expect(1, "node[23] could not .* too old")
-    assert not any(host.has(MANIFEST) for host in workers)
-    all_ready(lab.hosts, 60)
-
-
 def test_printed_defaults_and_an_old_backup(trial):
     """kubeadm's complete output with two lines changed. Then a backup of the latest release, on a new host."""
     lab = trial.full(2)

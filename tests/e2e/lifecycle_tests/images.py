@@ -7,10 +7,10 @@ import subprocess
 import tempfile
 
 from harness import debian
-from harness.agree import all_ready, master_of
+from harness.agree import master_of
 from harness.full import CACHE, CTR
 from harness.lab import Host, wait_until
-from harness.released import BEFORE_MOVES, TOP, give_newer, install_release
+from harness.released import TOP
 from harness.run import Trial
 
 from .masters import FORM_SECONDS
@@ -101,18 +101,15 @@ def test_loaded_images_reach_every_host(trial: Trial) -> None:
     assert "pinned" not in late.run(*CTR, "images", "list", "name==docker.io/library/app:1").expect(0, "app:1").out
 
 
-def test_loaded_images_with_an_older_master_and_garbage_collection(trial: Trial) -> None:
+def test_loaded_images_survive_garbage_collection(trial: Trial) -> None:
     lab = trial.full(2)
-    old, new = lab.hosts
-    install_release(old, BEFORE_MOVES)
-    old.configure("role: master\n")
+    master, worker = lab.hosts
+    master.configure("role: master\n")
     lab.form("--expect", "2", seconds=FORM_SECONDS)
-    make_archive(new, "/root/app.tar", "app:1")
-    new.kpeer("images", "load", "/root/app.tar").expect(1, "1/2", f"{old.name}: its kpeer is too old")
-    give_newer(old)
-    all_ready(lab.hosts, 180)
-    wait_until("the upgraded host has the image", lambda: has_image(old, "app:1"), 120)
-    check_garbage_collection(trial, new, "app:1")
+    make_archive(worker, "/root/app.tar", "app:1")
+    worker.kpeer("images", "load", "/root/app.tar").expect(0)
+    assert has_image(master, "app:1")
+    check_garbage_collection(trial, worker, "app:1")
 
 
 def test_docker_save_with_each_compression(trial: Trial) -> None:

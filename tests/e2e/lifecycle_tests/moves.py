@@ -6,9 +6,8 @@ import time
 from typing import Any
 
 from harness import debian
-from harness.agree import all_ready, master_of
+from harness.agree import master_of
 from harness.lab import Host, Job, wait_until
-from harness.released import BEFORE_MOVES, give_newer, install_release
 from harness.workload import DATABASES, NAMESPACE, Object, Workload, on_disk
 
 from .masters import BACK_SECONDS, FORM_SECONDS
@@ -134,18 +133,11 @@ def assert_refusals(databases: Databases, source: Host, target: Host) -> None:
     databases.kubectl("delete", "pdb", "one")
 
 
-def test_a_host_leaves_with_volumes_of_an_older_release(trial: Any) -> None:
+def test_a_host_leaves_with_its_volumes(trial: Any) -> None:
     lab = trial.full(3)
-    for host in lab.hosts:
-        install_release(host, BEFORE_MOVES)
     master, source, target = form(lab)
     with Databases(master, source) as databases:
         databases.fill(16)
-        for host in (master, source, target):
-            give_newer(host)
-            all_ready(lab.hosts, BACK_SECONDS)
-            if host is source:
-                start_move(master, target).wait().expect(1, f"{target.name} has a kpeer that cannot move")
         began, claims = time.time(), databases.claims()
         assert_refusals(databases, source, target)
 

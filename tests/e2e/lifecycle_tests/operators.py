@@ -6,7 +6,6 @@ from typing import Any
 import yaml
 
 from harness.lab import Host, wait_until
-from harness.released import BEFORE_REPAIR, install_release
 from harness.workload import NAMESPACE, Object
 
 from .floating import POOL, deployment, service
@@ -127,7 +126,6 @@ def check_registries(master: Host, worker: Host) -> None:
 def test_addresses_and_finished_tasks_are_kept(trial: Any) -> None:
     lab = trial.full(2)
     master, worker = lab.hosts
-    install_release(worker, BEFORE_REPAIR)
     master.configure(f"role: master\nencrypt_secrets: true\nload_balancer_ips: {POOL[0]}-{POOL[-1]}\n"
                      f"registries: {json.dumps({'registry.test': {'insecure': True}})}\n")
     lab.form("--expect", "2", seconds=FORM_SECONDS)

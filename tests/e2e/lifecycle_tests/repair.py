@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from harness.lab import Host, Lab, Skip, wait_until, write_program
 from harness.probe import CONTROL_PLANE, MANIFESTS, Probe
-from harness.released import BEFORE_REPAIR, WITH_REPAIR, install_release, released
+from harness.released import BEFORE_REPAIR, released
 from harness.run import Trial
 from harness.user import NOTHING, REPAIR_SECONDS, User
 from harness.workload import BUILT, DATABASES, PROGRAM, RECORDS
@@ -285,22 +285,6 @@ def wrong_pod_path(bed: Bed) -> None:
     assert "# mine" in bed.master.get(manifest)
 
 
-def mixed_versions(bed: Bed, older: Host) -> None:
-    """Each repair is typed on the other host, so both versions are command, driver and executor."""
-    config, manifest = "/var/lib/kubelet/config.yaml", f"{MANIFESTS}/kube-scheduler.yaml"
-    before = bed.worker.get(config), bed.master.get(manifest)
-    install_release(older, WITH_REPAIR)
-    older.run("systemctl", "restart", "kpeer").expect(0)
-    checks.check_health(bed)
-    bed.worker.sh(f"echo 'podPidsLimit: many' >> {config}; systemctl restart kubelet").expect(0)
-    bed.user.type(bed.master, f"{REPAIR} {bed.worker.name}").expect(0, f"revert the edit of {config}")
-    bed.master.run("rm", manifest).expect(0)
-    bed.user.type(bed.worker, f"{REPAIR} {bed.master.name}").expect(0, f"{manifest} is missing")
-    assert (bed.worker.get(config), bed.master.get(manifest)) == before
-    corrupt_etcd(bed)
-    bed.upgrade_kpeer()
-
-
 def no_space(bed: Bed) -> None:
     with full_disk(bed.master):
         bed.write_until_refused()
@@ -372,8 +356,6 @@ def damaged_after_upgrade(bed: Bed) -> None:
 
 ONE_MASTER: dict[str, Case] = {
     "healthy": healthy,
-    "older-master": lambda bed: mixed_versions(bed, bed.master),
-    "older-worker": lambda bed: mixed_versions(bed, bed.worker),
     "corrupt-etcd": corrupt_etcd,
     "emptied-etcd": emptied_etcd,
     "emptied-live-etcd": emptied_live_etcd,

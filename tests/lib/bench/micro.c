@@ -270,7 +270,6 @@ static struct {
     {"step, lease-grant", EV_MESSAGE, MSG_LEASE_GRANT},
     {"step, probe", EV_MESSAGE, MSG_PROBE},
     {"step, probe-ack", EV_MESSAGE, MSG_PROBE_ACK},
-    {"step, config-ask", EV_MESSAGE, MSG_CONFIG_ASK},
     {"step, survey-tell", EV_MESSAGE, MSG_SURVEY_TELL},
     {"step, link-down", EV_LINK_DOWN, 0},
     {"step, step-done", EV_STEP_DONE, 0},

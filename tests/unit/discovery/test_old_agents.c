@@ -1,6 +1,6 @@
 /*
- * Agents of 0.1.0 work side by side with this one: what they write is read here, and what is written here has
- * the same bytes. data/old_agents.txt is what they wrote of the same values, a name and hex digits a line.
+ * Beacons and gossip have kept their form since 0.1.0, so that a member that is too old is seen, and creates
+ * no second cluster. data/old_agents.txt is what they wrote of the same values, a name and hex digits a line.
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -106,6 +106,7 @@ int plan_advise(const struct drain_view *view, struct err *err)
                                 ? view->override_hint
                                 : "or repeat this command with --force to stop such pods anyway";
 
+    err_reason(err, REASON_OWN_COMMAND, "");
     err_hint(err, "resolve that, %s", otherwise);
     json_each (pod, view->tied) {
         struct budget_use use;

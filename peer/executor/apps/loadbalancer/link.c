@@ -190,7 +190,6 @@ static void decode_summary(const uint8_t *at, struct holder_summary *out)
 
     if ((mark & ~SUMMARY_OWES) != SUMMARY_MARK)
         return;
-    out->present = true;
     out->owes = mark & SUMMARY_OWES;
     out->held = take_number(&at, HOLDER_BLOCK / 8);
     out->changed = take_number(&at, HOLDER_BLOCK / 8);
@@ -217,8 +216,7 @@ void link_encode(const struct floating_link *link, const struct holder_frame *fr
     arp->arp_tha[0] = (uint8_t)(WORD_BASE + frame->word);
     memcpy(arp->arp_tha + 1, link->tag, LINK_TAG_BYTES);
     (void)put_number(arp->arp_tha + 1 + LINK_TAG_BYTES, 2, frame->epoch);
-    if (frame->summary.present)
-        encode_summary(&frame->summary, out->summary);
+    encode_summary(&frame->summary, out->summary);
 }
 
 static bool is_word(const struct ether_arp *packet)

@@ -179,7 +179,6 @@ enum answer {
     ANSWER_FREE,
     ANSWER_USED,
     ANSWER_NONE,
-    ANSWER_TOO_MANY, /* an older kpeer checks only the ports that fit into an order */
 };
 
 static enum answer read_answer(const struct apps_node *node, const struct service *s,
@@ -198,7 +197,7 @@ static enum answer read_answer(const struct apps_node *node, const struct servic
             return ANSWER_USED;
         }
         if (!apps_has_port(&report->asked, port) && !apps_has_port(&report->asked, APPS_ALL_PORTS_LISTED))
-            answer = apps_has_port(&report->asked, APPS_LIST_ALL_PORTS) ? ANSWER_TOO_MANY : ANSWER_NONE;
+            answer = ANSWER_NONE;
     }
     return answer;
 }
@@ -253,8 +252,7 @@ static void choose_addresses(const struct apps_look *l, struct service *s, bool 
             return;
         }
         bool adds = answer == ANSWER_FREE && (running || !awaited);
-        bool keeps = listed && answer != ANSWER_USED &&
-                     (awaited || s->standing == SERVICE_CHECKED || (running && answer == ANSWER_TOO_MANY));
+        bool keeps = listed && answer != ANSWER_USED && (awaited || s->standing == SERVICE_CHECKED);
         if (adds || keeps)
             text_append(s->wanted, sizeof s->wanted, ",", "%s", node->host.address);
         else if (!left_out[0] || answer == ANSWER_USED)
@@ -289,8 +287,8 @@ static bool decide_service(const struct apps_look *l, const struct service *all,
     return awaited;
 }
 
-/* A report is used once, so all hosts are asked about all ports together. Older agents answer only for the
- * ports that are named: those of new Services come first. */
+/* A report is used once, so all hosts are asked about all ports together. If those do not fit into an
+ * order, the hosts list every port in use. */
 static void ask_hosts(struct apps_look *l, const struct service *all, size_t count)
 {
     struct apps_ports ports = {.count = 0};

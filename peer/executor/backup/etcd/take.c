@@ -143,8 +143,7 @@ static void store_policy(struct exec_ctx *ctx, struct sealed_head *head)
     const struct retention_policy policy = keep_policy(ctx);
     head->keep_last = (uint8_t)policy.keep[KEEP_LAST];
     head->keep_days = (uint16_t)policy.keep[KEEP_DAILY];
-    if (ctx->cfg->backup_keep_daily == EXECUTOR_AUTO && head->keep_days < WEEK_DAYS &&
-        api_get(ctx, API_ONCE, API_SYSTEM "/configmaps/" DAILY_MARKER, NULL, NULL) == 0)
+    if (ctx->cfg->backup_keep_daily == EXECUTOR_AUTO && head->keep_days < WEEK_DAYS)
         head->keep_days = WEEK_DAYS;
 }
 

@@ -10,7 +10,6 @@
 #include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/backup/move/restore.h"
 #include "peer/executor/backup/restic/settings.h"
-#include "protocol/base/phrases.h"
 
 #define SPARSE_MINOR 15
 #define RESUME_MINOR 17 /* it downloads only what the target lacks */
@@ -58,11 +57,11 @@ static int keep_salvaged(struct exec_ctx *ctx, const char *partial, const char *
     mem_clip_text(record.claim, sizeof record.claim, claim);
     if (take_restored(partial, claim, exec_at(ctx, VOLUMES_DIR "/" SALVAGED), &why) ||
         host_volumes_open(ctx, &store, &why) || volumes_move(&store, SALVAGED, &record, &why))
-        return err_wrap(err, "%s" PHRASE_UNREADABLE "nothing is readable", claim);
+        return err_wrap(err, "%s was not restored: nothing is readable", claim);
     const char *log = RESTIC_STATE(ctx, TEXTF("unreadable-%s", record.id));
     (void)file_put_text(log, errors, S_IRUSR, NULL);
     err_set(err, KPEER_EIO,
-            "%s" PHRASE_UNREADABLE
+            "%s was not restored: "
             "the repository cannot supply all files, such as %s. The others are kept as volume " VOLUME_PREFIX
             "%s",
             claim, name, record.id);

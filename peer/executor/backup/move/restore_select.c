@@ -10,7 +10,6 @@
 #include "peer/executor/apps/drain/placement.h"
 #include "peer/executor/backup/move/restore.h"
 #include "peer/executor/backup/restic/catalog.h"
-#include "protocol/base/phrases.h"
 #include "peer/executor/backup/restic/history.h"
 
 #define NOTE(s, ...) json_array_append_new((s)->notes, json_sprintf(__VA_ARGS__))
@@ -46,7 +45,7 @@ static char *new_volume_id(const struct migration *m, const char *claim, char ou
 
 static int refuse_together(const struct migration *m, const char *claim, struct err *err)
 {
-    err_set(err, KPEER_EREFUSED, "claim %s" PHRASE_APART "%s", claim, m->claim);
+    err_set(err, KPEER_EREFUSED, "claim %s cannot be restored together with %s", claim, m->claim);
     err_reason(err, REASON_APART, "");
     return err_hint(err, "restore one claim at a time, with --only");
 }

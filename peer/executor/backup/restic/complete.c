@@ -18,7 +18,6 @@
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/manifest.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define FRESH_S 900 /* an older backup of the cluster does not name the volumes' */
 
@@ -53,6 +52,12 @@ static void copy_data_fields(json_t *claim, const json_t *from)
         json_object_set(claim, names[i], json_object_get(from, names[i]));
 }
 
+/* A host with kpeer 0.8.0 sends no field "full": only its error says that the repository or a disk is. */
+static bool is_full_as_of_0_8(const json_t *result)
+{
+    return !json_object_get(result, "full") && strstr(jpath_text(result, "error"), " full");
+}
+
 size_t catalog_add_results(json_t *claims, const char *results, uint64_t made_s)
 {
     size_t lacking = 0;
@@ -78,9 +83,10 @@ size_t catalog_add_results(json_t *claims, const char *results, uint64_t made_s)
         json_t *error = json_sprintf("%s: %.*s", host, (int)strcspn(line, "\n"), line);
         json_object_set_new(claim, "error", error ? error : json_string(host));
         json_object_set(claim, "uploading", json_object_get(own, "uploading"));
-        if (jpath_number(own, "reason") == REASON_UPLOADING ||
-            released_is_uploading(jpath_text(own, "error")))
+        if (jpath_number(own, "reason") == REASON_UPLOADING)
             json_object_set_new(claim, "continues", json_true());
+        if (jpath_flag(own, "full") || is_full_as_of_0_8(own))
+            json_object_set_new(claim, "full", json_true());
         lacking++;
     }
     return lacking;
@@ -119,21 +125,19 @@ static json_t *find_signed(const struct history *h, const char *relation)
     return NULL;
 }
 
-static int choose_policy(struct exec_ctx *ctx, const json_t *settings, const json_t *ledger,
-                         const json_t *previous, struct retention_policy *out, struct err *err)
+static struct retention_policy choose_policy(struct exec_ctx *ctx, const json_t *settings,
+                                             const json_t *ledger, const json_t *previous)
 {
-    json_auto_t *marker = NULL,
-                *noted = json_pack("{s:o}", "policy", json_loads(jpath_text(ledger, "policy"), 0, NULL));
+    json_auto_t *noted = json_pack("{s:o}", "policy", json_loads(jpath_text(ledger, "policy"), 0, NULL));
+    struct retention_policy policy;
 
-    if (!catalog_policy(previous, out) && !catalog_policy(noted, out)) {
-        if (api_get(ctx, API_OPTIONAL, API_SYSTEM "/configmaps/" MONTHLY_MARKER, &marker, err))
-            return err->code;
-        *out = (struct retention_policy){{5, 7, marker ? 4 : 0, marker ? 6 : 0}};
+    if (!catalog_policy(previous, &policy) && !catalog_policy(noted, &policy)) {
+        policy = (struct retention_policy){{5, 7, 4, 6}};
         (void)sscanf(jpath_text(settings, "pruned"), "%*d --keep-last=%u --keep-daily=%u",
-                     &out->keep[KEEP_LAST], &out->keep[KEEP_DAILY]); /* of kpeer 0.3 */
+                     &policy.keep[KEEP_LAST], &policy.keep[KEEP_DAILY]); /* of kpeer 0.3 */
     }
-    keep_apply_settings(ctx->cfg, out);
-    return 0;
+    keep_apply_settings(ctx->cfg, &policy);
+    return policy;
 }
 
 /* The repository is not listed if this master has written the previous backup, and all claims have data. */
@@ -144,15 +148,13 @@ static int inherit_fields(struct exec_ctx *ctx, const json_t *settings, const js
     json_auto_t *previous = last ? catalog_load_cached(ctx, last) : NULL;
     json_t *claims = json_object_get(catalog, "claims");
     cleanup_history struct history h = {0};
-    struct retention_policy policy = {0};
 
     if ((!previous || catalog_count(claims, "error")) && history_open(&h, ctx, settings, err))
         return err->code;
     add_earlier_data(&h, claims);
     previous = previous ? previous : find_signed(&h, "own");
     previous = previous ? previous : find_signed(&h, "ancestor");
-    if (choose_policy(ctx, settings, ledger, previous, &policy, err))
-        return err->code;
+    const struct retention_policy policy = choose_policy(ctx, settings, ledger, previous);
     const struct retention_time time =
         retention_next_time(catalog_time(previous), catalog_time(catalog).made_s, ctx->cfg->backup_ms / 1000);
     return json_object_update_new(catalog, json_pack("{s:I,s:I,s:o}", "order", (json_int_t)time.order,

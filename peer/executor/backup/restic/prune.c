@@ -118,9 +118,8 @@ static bool should_await_upload(const struct pruning *p)
 {
     const json_t *claims = json_object_get(p->newest, "claims");
 
-    json_each (claim, claims)
-        if (strstr(jpath_text(claim, "error"), RESTIC_FULL))
-            return false;
+    if (catalog_count(claims, "full"))
+        return false;
     return catalog_count(claims, "uploading") && !json_object_get(p->history->ledger, "began");
 }
 

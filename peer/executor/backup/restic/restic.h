@@ -12,7 +12,6 @@
 #define RESTIC_ARGS_MAX         4096
 #define RESTIC_VOLUMES          "/run/kpeer-backup" /* in a snapshot, a volume is below this, as NAMESPACE/CLAIM */
 #define RESTIC_VOLUME_TAG       "kpeer-volume"
-#define RESTIC_FULL             " full" /* in the errors about a full repository or disk */
 #define RESTIC_CLUSTER_TAG      "kpeer-cluster"
 
 /* This file exists while kpeer's restic runs with that process ID, and after it has failed. */

@@ -438,8 +438,9 @@ static void store_claims(struct exec_ctx *ctx, const json_t *order, json_t *clai
         for (size_t i = 0; failure && i < g.count; i++) {
             const json_t *claim = json_array_get(members, i);
             report_failure(results, claim, why.text, upload_load(ctx, order, claim).unfinished);
-            json_object_set_new(json_object_get(results, jpath_text(claim, "id")), "reason",
-                                json_integer(why.reason.kind));
+            json_t *result = json_object_get(results, jpath_text(claim, "id"));
+            json_object_set_new(result, "reason", json_integer(why.reason.kind));
+            json_object_set_new(result, "full", json_boolean(failure == KPEER_ENOSPC));
         }
     }
     if (repository_works(failure))

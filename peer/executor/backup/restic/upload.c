@@ -9,7 +9,6 @@
 
 #include "peer/base/file.h"
 #include "protocol/base/mem.h"
-#include "protocol/base/phrases.h"
 
 #define FIRST_PART_MS 10000 /* of sending; each further part is as long as all before it */
 #define LEAST_MS      30000 /* each run gets this, and a tenth of the interval */
@@ -17,6 +16,7 @@
 #define INDEXED_MS    1500000 /* restic saves its index every 10 minutes, and loses what it sent after that */
 #define SENDING_BYTES 16384   /* in one SPAWN_LOOK_MS */
 #define RESEND_FACTOR 4       /* twice the volume: restic writes all data to a temporary file first */
+#define UPLOADING     "its upload continues with the next backup"
 
 /* Older C libraries lack these. */
 #define CALL_MOUNT_SETATTR 442
@@ -58,7 +58,7 @@ static int write_record(const char *path, const char *text, struct err *err)
     return text ? file_put_text(path, text, S_IRUSR, err) : file_remove(path, err);
 }
 
-/* An older kpeer reads the file "verified" too. */
+/* After a rollback, 0.8.0 reads the file "verified" too. */
 int upload_store(const struct upload *u, struct err *err)
 {
     json_auto_t *record = json_pack(FIELDS(VALUE));
@@ -94,8 +94,7 @@ static int watch_time(void *arg, uint64_t written_bytes, struct err *err)
     if (!run->unmounted && (late_ms || run->sending_ms >= run->part_ms))
         run->unmounted = umount2(run->view, MNT_DETACH) == 0;
     run->call->lacks_files |= run->unmounted;
-    return late_ms > OVERTIME_MS && run->sending_ms > INDEXED_MS &&
-                   err_set(err, KPEER_ETIMEOUT, PHRASE_UPLOADING)
+    return late_ms > OVERTIME_MS && run->sending_ms > INDEXED_MS && err_set(err, KPEER_ETIMEOUT, UPLOADING)
                ? err_reason(err, REASON_UPLOADING, "")
                : 0;
 }
@@ -121,7 +120,7 @@ static int record_checkpoint(struct upload *u, const json_t *summary, uint64_t t
 
     u->needed_ms = bytes <= u->checkpoint_bytes ? 2 * (json_int_t)took_ms : 0;
     u->checkpoint_bytes = MAX(bytes, u->checkpoint_bytes);
-    err_set(err, KPEER_ETIMEOUT, PHRASE_UPLOADING "; %s of %s is stored", TEXT_SIZE(bytes),
+    err_set(err, KPEER_ETIMEOUT, UPLOADING "; %s of %s is stored", TEXT_SIZE(bytes),
             TEXT_SIZE(MAX(u->disk_bytes, (uint64_t)bytes)));
     return err_reason(err, REASON_UPLOADING, "");
 }

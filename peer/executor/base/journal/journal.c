@@ -25,8 +25,6 @@
 #define NO_OWNER        ((uid_t)-1)
 /* A newer kpeer may have more kinds of steps, changes and deeds. They are kept as numbers. */
 #define KIND_MAX UINT16_MAX
-/* Older kpeers take a journal with a later kind of step for a damaged one. */
-#define OLD_KIND_MAX STEP_PROGRAM_TAKE
 
 void journal_store_hash(const void *bytes, size_t n, uint8_t out[static JOURNAL_HASH_BYTES])
 {
@@ -114,19 +112,7 @@ static void get_folders(struct pack_reader *r, struct journal_content *c)
     }
 }
 
-/* While a new kpeer is on trial, the one before it may have to read the journal again (upgrade/program.sh).
- */
-static bool is_on_trial(const struct journal *j)
-{
-    return access(TEXTF("%s/program/trial", j->dir), F_OK) == 0;
-}
-
-static void put_step_kind(struct pack_writer *w, enum step_kind kind, bool trial)
-{
-    pack_put_uint(w, trial && kind > OLD_KIND_MAX ? STEP_NONE : (uint64_t)kind);
-}
-
-static void put_content(struct pack_writer *w, const struct journal_content *c, bool trial)
+static void put_content(struct pack_writer *w, const struct journal_content *c)
 {
     pack_put_array(w, 9);
     pack_put_bool(w, c->state.init_begun);
@@ -134,14 +120,14 @@ static void put_content(struct pack_writer *w, const struct journal_content *c, 
     pack_put_bool(w, c->state.join_begun);
     pack_put_bool(w, c->state.join_done);
     pack_put_str(w, c->state.cluster_id);
-    put_step_kind(w, c->state.unfinished, trial);
+    pack_put_uint(w, (uint64_t)c->state.unfinished);
     pack_put_array(w, c->state.changes);
     for (size_t i = 0; i < c->state.changes; i++)
         put_change(w, &c->changes[i]);
     pack_put_array(w, c->step_count);
     for (size_t i = 0; i < c->step_count; i++) {
         pack_put_array(w, 4);
-        put_step_kind(w, c->steps[i].kind, trial);
+        pack_put_uint(w, (uint64_t)c->steps[i].kind);
         pack_put_uint(w, c->steps[i].begun_s);
         pack_put_uint(w, c->steps[i].ended_s);
         pack_put_int(w, c->steps[i].code);
@@ -267,7 +253,7 @@ int journal_store_save(struct journal *j, struct err *err)
     if (!j->dir[0])
         return 0;
     pack_writer_init(&w, JOURNAL_MAX - HEAD_BYTES - JOURNAL_HASH_BYTES);
-    put_content(&w, &j->c, is_on_trial(j));
+    put_content(&w, &j->c);
     code = pack_writer_take(&w, &body, &n, err);
     pack_writer_fini(&w);
     if (code)
@@ -428,8 +414,7 @@ int journal_end(struct journal *j, enum step_kind kind, int step_code, struct er
         return code;
     clock_gettime(CLOCK_REALTIME, &t);
     for (size_t i = j->c.step_count; i-- > 0;) {
-        enum step_kind noted = j->c.steps[i].kind;
-        if (j->c.steps[i].ended_s || (noted != kind && (noted != STEP_NONE || kind <= OLD_KIND_MAX)))
+        if (j->c.steps[i].ended_s || j->c.steps[i].kind != kind)
             continue;
         j->c.steps[i].ended_s = (uint64_t)t.tv_sec;
         j->c.steps[i].code = step_code;

@@ -115,7 +115,7 @@ enum outcome canary_probe(struct probing *p)
     for (int round = 0; round < ROUNDS; round++) {
         json_auto_t *canary = round == 0 && p->canary ? json_deep_copy(p->canary) : api_read(p->ctx, CANARY);
 
-        if (!canary) /* the masters run an older kpeer */
+        if (!canary) /* the master has not created it yet */
             return OUTCOME_SKIPPED;
         mem_clip_text(address, sizeof address, jpath_text(canary, "spec.clusterIP"));
         cleanup_fd int fd = dial_tcp(&(struct dial){p->pod.netns, address, p->wait_ms * 2 / 3, 0},

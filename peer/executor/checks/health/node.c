@@ -96,7 +96,7 @@ bool health_read_node(struct health *h)
         health_fail(h, PROBE_ETCD, NULL, "this master's etcd has lost its data");
     } else if (h->node_missing) {
         health_fail(h, PROBE_NODE, "`sudo systemctl restart kubelet`  # it registers its Node when it starts",
-                    PHRASE_NO_NODE " %s%s", name,
+                    "the cluster has no Node %s%s", name,
                     maintenance_node_is_deleted(h->ctx) ? " any more: it was deleted" : "");
         h->result->findings[h->result->finding_count - 1].reason = REASON_NO_NODE;
     } else if (status == 401 || status == 403) {
@@ -120,7 +120,7 @@ bool health_node_ready(struct health *h)
     if (h->node.ready)
         return true;
     if (h->result->network == STEP_NETWORK_NONE)
-        return health_fail(h, PROBE_NODE, PROBE_INSTALL_NETWORK, PHRASE_NO_NETWORK);
+        return health_fail(h, PROBE_NODE, PROBE_INSTALL_NETWORK, PROBE_NO_NETWORK);
     if (strstr(reason, "NetworkPluginNotReady"))
         return health_fail(h, PROBE_NODE, NULL, "the Node is not Ready: %s does not run here yet",
                            cni_of(h->ctx)->name);

@@ -18,7 +18,7 @@
 #include "protocol/base/mem.h"
 
 #define NOT_ENFORCED "NetworkPolicy is not enforced on this host: "
-#define UPGRADE      "upgrade the cluster's hosts: `sudo kpeer upgrade --kpeer`"
+#define START_KPEER  "see `sudo kpeer members`; on a Node without kpeer: `sudo kpeer up --adopt`"
 #define DENIED_PORT  10
 #define ATTEMPT_MS   600
 #define START_MS     15000 /* for a controller that has just been scheduled */
@@ -124,7 +124,7 @@ enum outcome policy_judge(struct probing *p, const char *label, const json_t *ca
 }
 
 /* On a master. */
-static enum outcome judge_older_hosts(struct probing *p, const json_t *canary)
+static enum outcome judge_unlabeled_nodes(struct probing *p, const json_t *canary)
 {
     bool is_installed = policy_is_noted(canary, POLICY_INSTALLED);
     bool matters = is_installed ? policy_is_noted(canary, POLICY_IN_USE)
@@ -132,9 +132,9 @@ static enum outcome judge_older_hosts(struct probing *p, const json_t *canary)
     char names[POLICY_NAMES_BYTES];
 
     if (!matters || !cni_of(p->ctx)->needs_policy_controller || !files_exists(p->ctx, KUBE_ADMIN) ||
-        !policy_find_older(p->ctx, names) || !names[0])
+        !policy_find_unlabeled(p->ctx, names) || !names[0])
         return OUTCOME_PASSED;
-    return probes_report(p, OUTCOME_WARNED, UPGRADE, "%s needs a newer kpeer on %s",
+    return probes_report(p, OUTCOME_WARNED, START_KPEER, "%s needs a running kpeer on %s",
                          is_installed ? "NetworkPolicy" : "network_policy: true", names);
 }
 
@@ -150,7 +150,7 @@ void health_policy(struct health *h)
     if (strcmp(label, h->node.policy_label) != 0)
         set_label(h->ctx, h->step->node_name, label);
     const json_t *canary = cni_of(h->ctx)->needs_policy_controller ? h->canary : NULL;
-    enum outcome outcome = judge_older_hosts(&p, canary);
+    enum outcome outcome = judge_unlabeled_nodes(&p, canary);
     if (outcome == OUTCOME_PASSED && policy_is_noted(canary, POLICY_IN_USE))
         outcome = policy_judge(&p, label, canary, h->pods);
     if (outcome >= OUTCOME_WARNED)

@@ -48,6 +48,7 @@ const struct check check_selinux = {
     .name = "selinux",
     .why = "it can deny pods access to the host's files",
     .mend = "set SELinux to permissive, which turns off its protection until kpeer leave",
+    .weakens_host = true,
     .look = look_selinux,
     .fix = fix_selinux,
 };

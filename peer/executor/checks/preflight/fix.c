@@ -47,7 +47,8 @@ static bool mend_one(struct check_run *s, int32_t percent, struct err *e)
 {
     const struct check *c = s->check;
 
-    exec_say(s->ctx, "fix", percent, "%s: %s", c->name, c->mend);
+    exec_say_with_reason(s->ctx, c->weakens_host ? REASON_WEAKENS : REASON_NONE, "fix", percent,
+                         TEXTF("%s: %s", c->name, c->mend));
     if (c->fix(s, e) == 0)
         return true;
     exec_say(s->ctx, "fix", percent, "%s: %s", c->name, e->text);

@@ -304,12 +304,9 @@ static bool judge_running(struct host *h, const json_t *pod)
     if (level == FINDING_GREEN)
         h->found = (struct finding){0};
     else if (level == FINDING_WARN)
-        h->found =
-            probe_finding(PROBE_UNCHECKED, FINDING_GREEN,
-                          TEXTF("Services and DNS in a new pod on %s: its agent ran no probes there, and "
-                                "may be an older kpeer",
-                                h->name),
-                          "");
+        h->found = probe_finding(
+            PROBE_UNCHECKED, FINDING_GREEN,
+            TEXTF("Services and DNS in a new pod on %s: its agent ran no probes there", h->name), "");
     else
         h->found = test_pods_describe(h->name, true, detail, next && *next ? next : NULL);
     return rows ? *check != '\0' : clock_ms() >= h->running_ms + TEST_AGENT_MS;

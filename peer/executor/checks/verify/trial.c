@@ -10,9 +10,9 @@
 
 static struct finding *find_room(struct step_result *r, enum finding_level level)
 {
-    if (r->finding_count < STEP_FINDINGS_SENT)
+    if (r->finding_count < STEP_FINDINGS_MAX)
         return &r->findings[r->finding_count++];
-    for (size_t i = STEP_FINDINGS_SENT; level == FINDING_RED && i-- > 0;)
+    for (size_t i = STEP_FINDINGS_MAX; level == FINDING_RED && i-- > 0;)
         if (r->findings[i].level != FINDING_RED)
             return &r->findings[i];
     return NULL;

@@ -106,7 +106,7 @@ static void note_reached(struct trial *t, const struct host *h)
                    "%s does not start a pod: %s", h->name, h->pod.found ? h->pod.state : "it is not there");
     else if (!h->started)
         trial_note(t, FINDING_WARN, PROBE_REACHED, "to see its state and version: `sudo kpeer members`",
-                   "%s ran no checks inside its pod: its agent is stopped, or is an older kpeer", h->name);
+                   "%s ran no checks inside its pod: its agent is stopped, or too old", h->name);
 }
 
 /* Blames the probe that was running. */

@@ -44,9 +44,7 @@ static int create_objects(struct exec_ctx *ctx, struct err *err)
     int code = kube_probe_manifest(ctx, &probe, err);
     if (code)
         return code;
-    if (asprintf(&all,
-                 MARKER_YAML(ADOPTION_MARKER) MARKER_YAML(DAILY_MARKER) MARKER_YAML(MONTHLY_MARKER) "%s",
-                 probe) < 0)
+    if (asprintf(&all, MARKER_YAML(ADOPTION_MARKER) "%s", probe) < 0)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     code = api_apply_manifest(ctx, all, false, err);
     free(all);

@@ -205,7 +205,7 @@ static int apply_left(struct exec_ctx *ctx, json_t *left, struct err *err)
             if ((code == KPEER_EREFUSED && json_object_size(batch) == count) ||
                 clock_ms() > since_ms + WAIT_MS)
                 return err->code = KPEER_EIO;
-            exec_say(ctx, "manifests", -1, STEP_RETRYING "%s", err->text);
+            exec_say_with_reason(ctx, REASON_RETRYING, "manifests: retrying", -1, err->text);
             if (exec_pause(ctx, PAUSE_MS, NULL))
                 return spawn_canceled() ? err_set(err, KPEER_ECANCELED, "canceled") : code;
         }

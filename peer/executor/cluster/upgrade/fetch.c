@@ -22,6 +22,7 @@ static int refuse_host(struct exec_ctx *ctx, const char *version, struct err *er
     if (!rules->runs_docker && upgrade_kubelet_flag(ctx, "network-plugin", "cni")) { /* only set for Docker */
         err_set(err, KPEER_EPREFLIGHT, "the kubelet uses Docker, which Kubernetes %s does not support",
                 version);
+        err_reason(err, REASON_OWN_COMMAND, "");
         return err_hint(err,
                         "stay at 1.23 (`sudo kpeer upgrade 1.23`), or create the cluster with containerd");
     }

@@ -226,9 +226,7 @@ static int read_view(struct exec_ctx *ctx, const char *name, struct view *v, str
     if (code == 0)
         code = check_entries(v->shared, err);
     if (code == KPEER_EREFUSED)
-        err_hint(
-            err,
-            "the master's agent grants that: `sudo kpeer why`; if its kpeer is older, set registries again");
+        err_hint(err, "the master's agent grants that: `sudo kpeer why`");
     else if (code && code != KPEER_EIO)
         err_hint(err,
                  "`sudo kpeer config unset registries`; then set it again, unless a master's file has it");

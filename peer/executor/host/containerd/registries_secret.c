@@ -34,7 +34,6 @@ int registries_secret_read(struct exec_ctx *ctx, json_t **out, struct err *err)
     return 0;
 }
 
-/* An older master would not add new members once it acts. */
 int registries_secret_grant(struct apps_look *l, struct err *err)
 {
     json_auto_t *sign = NULL, *hosts = json_object();
@@ -44,8 +43,7 @@ int registries_secret_grant(struct apps_look *l, struct err *err)
         return code;
     for (size_t i = 0; i < l->nodes; i++)
         json_object_set_new(hosts, l->node[i].host.name, json_true());
-    return l->names_readers ? access_allow_hosts(l->ctx, API_ONCE, REGISTRIES_SECRET, hosts, err)
-                            : access_allow_kubelets(l->ctx, API_ONCE, "secrets", REGISTRIES_SECRET, err);
+    return access_allow_hosts(l->ctx, API_ONCE, REGISTRIES_SECRET, hosts, err);
 }
 
 int registries_secret_write(struct exec_ctx *ctx, const json_t *entries, struct err *err)

@@ -55,7 +55,7 @@ json_t *policy_annotations(const struct exec_ctx *ctx)
                      json_array_size(json_object_get(policies, "items")) ? "true" : "false");
 }
 
-bool policy_find_older(const struct exec_ctx *ctx, char names[static POLICY_NAMES_BYTES])
+bool policy_find_unlabeled(const struct exec_ctx *ctx, char names[static POLICY_NAMES_BYTES])
 {
     static const char more[] = ", ...";
     json_auto_t *nodes = api_read_as_admin(ctx, UNLABELED);
@@ -115,7 +115,7 @@ int policy_initial_manifest(const struct exec_ctx *ctx, char **out, struct err *
 static int install_controller(struct apps_look *l, struct err *err)
 {
     cleanup_text char *manifest = NULL;
-    char older[POLICY_NAMES_BYTES];
+    char unlabeled[POLICY_NAMES_BYTES];
     json_auto_t *found = NULL;
     bool deleted = false;
     int rc = api_get(l->ctx, API_OPTIONAL, POLICY_DAEMONSET, &found, err);
@@ -124,7 +124,7 @@ static int install_controller(struct apps_look *l, struct err *err)
         rc = created_before(l->ctx, "network-policy", "the DaemonSet " POLICY_NAME, &deleted, err);
     if (rc != 0 || found || deleted)
         return rc;
-    if (!policy_find_older(l->ctx, older) || older[0]) {
+    if (!policy_find_unlabeled(l->ctx, unlabeled) || unlabeled[0]) {
         l->again = true;
         return 0;
     }

@@ -12,7 +12,7 @@
 
 #define POLICY_NAME      "kpeer-network-policy"
 #define POLICY_DAEMONSET "/apis/apps/v1/namespaces/kube-system/daemonsets/" POLICY_NAME
-#define POLICY_LABEL     "kpeer/network-policy" /* of a Node; an older kpeer does not set it */
+#define POLICY_LABEL     "kpeer/network-policy" /* of a Node; its agent sets it */
 
 /* A kubelet may read neither DaemonSets nor policies, so the masters annotate the probes' Service. */
 #define POLICY_INSTALLED "kpeer/policy-controller"
@@ -47,7 +47,7 @@ json_t *policy_annotations(const struct exec_ctx *ctx);
 
 /* On a master: names the Nodes without POLICY_LABEL; empty if there is none. False: the request has failed.
  */
-bool policy_find_older(const struct exec_ctx *ctx, char names[static POLICY_NAMES_BYTES]);
+bool policy_find_unlabeled(const struct exec_ctx *ctx, char names[static POLICY_NAMES_BYTES]);
 
 /* On a master: creates the NetworkPolicies of kpeer's own pods, which exempt them from a default-deny policy.
  * The caller pods of `kpeer verify` accept only POLICY_ALLOWED_PORT. */
@@ -58,7 +58,7 @@ void policy_apply_for_probes(struct exec_ctx *ctx);
 int policy_initial_manifest(const struct exec_ctx *ctx, char **out, struct err *err);
 
 /* On the acting master: installs the controller for `network_policy: true`, and removes it for `false`.
- * It is not installed while a host has an older kpeer; the health check names those hosts. */
+ * It is not installed while a Node lacks POLICY_LABEL; the health check names those Nodes. */
 int policy_apply_setting(struct apps_look *l, struct err *err);
 
 #endif

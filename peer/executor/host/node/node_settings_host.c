@@ -104,7 +104,7 @@ void node_settings_check(struct exec_ctx *ctx, const char *name, json_t *node, s
         add_warning(result, why.text, "check whether an admission policy forbids changes of this Node");
     else if (is_pending(object))
         add_warning(result, "the master has not applied this host's labels and taints yet",
-                    "if the master runs an older kpeer, upgrade it: `sudo kpeer upgrade --kpeer`");
+                    "on the master: `sudo kpeer why`");
     else if (apps_annotation(object, NODE_SETTINGS_RESULT)[0] &&
              strcmp(apps_annotation(object, NODE_SETTINGS_RESULT), NODE_SETTINGS_APPLIED) != 0)
         add_warning(

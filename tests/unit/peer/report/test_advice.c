@@ -55,7 +55,7 @@ static void test_only_the_marks_make_a_command(void **state)
     assert_false(hint_has_command("`kpeer status`, before sudo kpeer up", "sudo kpeer up"));
 }
 
-static void test_hint_of_an_older_member(void **state)
+static void test_hint_without_marks(void **state)
 {
     static const char hint[] = "on the master: sudo kpeer why; kubectl get pods -A";
 
@@ -90,7 +90,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_command_on_a_line),        cmocka_unit_test(test_no_command_is_broken),
-        cmocka_unit_test(test_only_the_marks_make_a_command), cmocka_unit_test(test_hint_of_an_older_member),
+        cmocka_unit_test(test_only_the_marks_make_a_command), cmocka_unit_test(test_hint_without_marks),
         cmocka_unit_test(test_no_marks_without_a_terminal),   cmocka_unit_test(test_no_marks_in_json),
     };
 

@@ -133,7 +133,8 @@ static void test_a_pipe_gets_each_long_wait_once(void **state)
 
     progress_init(&p, &out);
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
-        json_auto_t *event = json_pack("{s:s,s:s}", "event", "step-progress", "text", lines[i]);
+        json_auto_t *event = json_pack("{s:s,s:s,s:s*}", "event", "step-progress", "text", lines[i], "reason",
+                                       lines[i] == wait ? "waiting" : NULL);
 
         progress_milestone(&p, event, NULL);
     }
@@ -145,7 +146,8 @@ static void test_a_pipe_gets_each_long_wait_once(void **state)
 static void test_a_node_without_a_pod_network_is_not_called_ready(void **state)
 {
     const char *verified = "verified: identity and address; no pod network is installed yet";
-    json_auto_t *event = json_pack("{s:s,s:s}", "event", "node-ready", "text", verified);
+    json_auto_t *event =
+        json_pack("{s:s,s:s,s:s}", "event", "node-ready", "text", verified, "reason", "no-network");
     char *text = NULL, line[200];
     size_t n = 0;
     struct writer out = {.to = open_memstream(&text, &n)};

@@ -29,7 +29,7 @@
 #define NOTE  "kpeer/load-balancer"
 #define HOSTS 2
 
-enum behavior { ANSWERS, SILENT, OFF, OLDER_AGENT };
+enum behavior { ANSWERS, SILENT, OFF };
 
 static enum behavior behavior[HOSTS];
 static json_t *services;
@@ -162,15 +162,8 @@ static void answer_order(size_t i, const struct apps_host *order, struct step_re
     host_cfg = cfg;
     host.cfg = &host_cfg;
     snprintf(host_cfg.root, sizeof host_cfg.root, "%s/node%zu", root, i + 1);
-    if (behavior[i] == ANSWERS) {
+    if (behavior[i] == ANSWERS)
         assert_int_equal(host_apps(&host, &step, report, &err), 0);
-    } else if (behavior[i] == OLDER_AGENT) {
-        struct apps_order read;
-        assert_int_equal(apps_order_decode(order->note, order->note_bytes, &read, NULL), 0);
-        assert_in_range(read.ports.count, 0, 32); /* it decodes no more */
-        const struct apps_report echo = {.asked = read.ports};
-        assert_int_equal(apps_report_encode(&echo, &report->blob, &report->blob_bytes, NULL), 0);
-    }
 }
 
 static void run_check(struct step_result reports[static HOSTS], bool waited, struct step_result *orders)
@@ -478,17 +471,6 @@ static void test_any_number_of_ports(void **state)
     assert_refused(many, "TCP port 9099 is used by the host node2");
 }
 
-static void test_an_older_agent_answers_for_named_ports_only(void **state)
-{
-    json_t *many = create_service("many", 9000), *web = create_service("web", 80);
-    for (int port = 9001; port < 9040; port++)
-        add_port(many, "TCP", port);
-    behavior[1] = OLDER_AGENT;
-    settle();
-    assert_string_equal(addresses_of(many), ONE);
-    assert_string_equal(addresses_of(web), BOTH);
-}
-
 static void test_switched_off_it_takes_back_what_it_gave(void **state)
 {
     json_t *web = publish_service("web", 80), *fresh = create_service("new", 81);
@@ -550,7 +532,6 @@ int main(void)
         TEST(test_no_annotation_spares_a_service_the_check),
         TEST(test_services_of_others_are_left_alone),
         TEST(test_any_number_of_ports),
-        TEST(test_an_older_agent_answers_for_named_ports_only),
         TEST(test_switched_off_it_takes_back_what_it_gave),
         TEST(test_a_port_is_withdrawn_without_the_endpoint_and_without_events),
         TEST(test_the_admission_policy_is_created_once),

@@ -45,7 +45,7 @@ static void watch(struct world *w, size_t who, const struct action *a)
     s->looks[who]++;
     s->look_ms = w->now_ms;
     assert_int_equal(pack_open(&r, a->step->blob, a->step->blob_bytes, 3, NULL), 0);
-    pack_array(&r, 6, 6);
+    pack_array(&r, 5, 5);
     pack_bool(&r);
     s->hosts = pack_array(&r, 1, WORLD_PEERS);
     s->reports = s->due = s->identified = s->proven = 0;
@@ -62,7 +62,6 @@ static void watch(struct world *w, size_t who, const struct action *a)
         pack_str(&r, address, sizeof address);
     }
     assert_int_equal(pack_uint(&r, UINT32_MAX), 0); /* no volume is moving */
-    assert_true(pack_bool(&r));
     s->limited = pack_bool(&r);
     assert_int_equal(pack_close(&r, NULL), 0);
 }

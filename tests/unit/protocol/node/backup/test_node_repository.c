@@ -143,21 +143,17 @@ static void test_every_member_remembers_damage(void **state)
 
 static void test_a_reason_reaches_every_member(void **state)
 {
-    const struct step_result results_of[] = {{.text = "reworded", .reason = {REASON_UNREADABLE, "shop/db"}},
-                                             {.text = "shop/db was not restored: as 0.4.0 words it"}};
+    struct step_result result = {
+        .code = KPEER_EIO, .text = "reworded", .reason = {REASON_UNREADABLE, "shop/db"}};
 
     world->slow = STEP_REPOSITORY_CHECK;
-    for (size_t i = 0; i < 2; i++) {
-        struct step_result result = results_of[i];
-        start_operation(OPERATION_CHECK_BACKUPS, 0);
-        result.id = world->slow_step;
-        result.kind = world->slow;
-        result.code = KPEER_EIO;
-        world_feed(world, 0, &(struct node_event){.kind = EV_STEP_DONE, .result = &result});
-        world_run(world, 4000);
-        assert_int_equal(world->peer[1].node->latest_plan->reason.kind, REASON_UNREADABLE);
-        assert_string_equal(world->peer[1].node->latest_plan->reason.subject, "shop/db");
-    }
+    start_operation(OPERATION_CHECK_BACKUPS, 0);
+    result.id = world->slow_step;
+    result.kind = world->slow;
+    world_feed(world, 0, &(struct node_event){.kind = EV_STEP_DONE, .result = &result});
+    world_run(world, 4000);
+    assert_int_equal(world->peer[1].node->latest_plan->reason.kind, REASON_UNREADABLE);
+    assert_string_equal(world->peer[1].node->latest_plan->reason.subject, "shop/db");
 }
 
 static void test_a_new_repository_waits_for_a_new_backup_of_etcd(void **state)

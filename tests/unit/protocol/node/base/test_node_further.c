@@ -1,5 +1,4 @@
-/* Further statements: they reach whoever knows them, cost an older agent three messages, and leave room for
- * the next version. */
+/* Further statements: they reach every member, and leave room for the next version. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,10 +20,10 @@
 static const uint8_t text[] = {0x92, 0x01, 0x02};
 static const struct peer_id nobody;
 
-/* Messages with further statements, by receiver; some are an older agent, which drops them. */
+/* Messages with further statements, by receiver. */
 struct seen {
     size_t told[WORLD_PEERS];
-    bool old[WORLD_PEERS];
+    bool cut[WORLD_PEERS]; /* what is sent to it is lost */
     bool deaf;
 };
 
@@ -41,13 +40,13 @@ static bool is_further(const struct world *w, const uint8_t *bytes, size_t n)
     return yes;
 }
 
-static void drop_old(struct world *w, const struct world_mail *m)
+static void count_and_drop(struct world *w, const struct world_mail *m)
 {
     struct seen *s = w->ctx;
     if (!m->bytes || m->handed || !is_further(w, m->bytes, m->n))
         return;
     s->told[m->to]++;
-    if (s->old[m->to] || s->deaf)
+    if (s->cut[m->to] || s->deaf)
         m->bytes[SEAL_OVERHEAD_BYTES] ^= 1; /* as good as not read */
 }
 
@@ -56,7 +55,7 @@ static struct world *formed(struct seen *s, size_t count)
     struct world *w = world_new(count, (uint32_t)count);
     memset(s, 0, sizeof *s);
     w->ctx = s;
-    w->on_message = drop_old;
+    w->on_message = count_and_drop;
     for (size_t i = 0; i < count; i++)
         world_start(w, i);
     assert_true(world_run_ready(w, READY_MS));
@@ -125,11 +124,11 @@ static void test_what_was_lost_at_once_is_told_soon(void **state)
 {
     struct seen s;
     struct world *w = formed(&s, 4);
-    s.old[3] = true;
+    s.cut[3] = true;
     for (size_t i = 0; i < 3; i++)
         state_at(w, i);
     world_run(w, 14000);
-    s.old[3] = false;
+    s.cut[3] = false;
     world_run(w, 60000);
     assert_true(has(w, 3, 0) && has(w, 3, 1) && has(w, 3, 2));
     world_free(w);
@@ -145,22 +144,6 @@ static void test_who_was_away_learns_of_it(void **state)
     world_start(w, 2);
     world_run(w, 5000);
     assert_true(has(w, 2, 0));
-    world_free(w);
-}
-
-static void test_an_older_agent_is_left_alone(void **state)
-{
-    struct seen s;
-    struct world *w = formed(&s, 4);
-    s.old[3] = true;
-    for (int i = 0; i < 20; i++)
-        state_at(w, 0);
-    world_run(w, 600000);
-    assert_true(has(w, 1, 0) && has(w, 2, 0));
-    assert_in_range(s.told[3], 1, 3 * 4); /* three of each of the others, and one after ten minutes */
-    struct node_status st;
-    node_status_view(w->peer[3].node, w->now_ms, &st);
-    assert_int_equal(st.phase, PHASE_READY);
     world_free(w);
 }
 
@@ -200,8 +183,7 @@ static void test_what_follows_known_fields_is_passed_over(void **state)
     world_free(w);
 }
 
-/* A push with a kind that an older agent does not know would be lost on it as a whole: nobody passes one on.
- */
+/* Further statements have a digest of their own, so nobody takes one from a push. */
 static void test_a_push_carries_none(void **state)
 {
     struct seen s;
@@ -243,7 +225,6 @@ int main(void)
         cmocka_unit_test(test_what_was_lost_is_found),
         cmocka_unit_test(test_what_was_lost_at_once_is_told_soon),
         cmocka_unit_test(test_who_was_away_learns_of_it),
-        cmocka_unit_test(test_an_older_agent_is_left_alone),
         cmocka_unit_test(test_what_follows_known_fields_is_passed_over),
         cmocka_unit_test(test_a_push_carries_none),
         cmocka_unit_test(test_a_full_store_does_not_stop_the_agent),

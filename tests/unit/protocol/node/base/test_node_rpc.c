@@ -1,4 +1,4 @@
-/* Calls between members: their bytes in both forms, capabilities, and members that do not know a call. */
+/* Calls between members: their bytes, capabilities, and members that do not know a call. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 #include "protocol/node/base/state.h"
 #include "tests/unit/node_world.h"
 
-enum { CALLER, NEWER, OLDER, HOSTS, READY_MS = 60000, NUMBER = 7 };
+enum { CALLER, SERVER, THIRD, HOSTS, READY_MS = 60000, NUMBER = 7 };
 
 static struct rpc_method methods[HOSTS][RPC_KINDS];
 static struct seen {
@@ -39,7 +39,6 @@ static void record_reply(struct node *n, struct member *from, uint64_t number, c
 static int form_cluster(void **state)
 {
     struct world *w = world_new(HOSTS, HOSTS);
-    w->peer[OLDER].cfg.withheld = CAN_ALL;
     for (size_t i = 0; i < HOSTS; i++)
         world_start(w, i);
     assert_true(world_run_ready(w, READY_MS));
@@ -105,7 +104,6 @@ static void send_reply(struct world *w, size_t from, size_t to, enum rpc_kind ki
 
 #define Z15         "000000000000000000000000000000"
 #define Z16         "00" Z15
-#define NO_BACKUP   "0000c420" Z16 Z16
 #define MEMBER      "c41009" Z15
 #define BOX         "c459090000000000000000" Z16 Z16 Z16 Z16 Z16
 #define PROMOTION   "0506c42009" Z15 Z16 "c4020102"
@@ -114,68 +112,61 @@ static void send_reply(struct world *w, size_t from, size_t to, enum rpc_kind ki
 /* Running agents depend on these bytes. */
 static const struct {
     struct rpc rpc;
-    const char *released, *current;
+    const char *bytes;
 } calls[] = {
-    {{NUMBER, RPC_VOLUMES, .recheck = true}, "1f07c3", "21030791c3"},
-    {{NUMBER, .kind = RPC_KUBECONFIG}, "0707", "21040790"},
-    {{NUMBER, RPC_VERIFY, .timeout_ms = 60000}, "0e07cdea60", "21050791cdea60"},
-    {{0, RPC_VERIFY_HOST, .timeout_ms = 60000}, "0e00cdea60", "21060091cdea60"},
-    {{NUMBER, RPC_SHARE, .box = {9}}, "1307" BOX, "21070791" BOX},
-    {{NUMBER, RPC_MASTERS, .wanted = 3}, "1a070103" NO_BACKUP "c400", "2108079103"},
+    {{NUMBER, RPC_VOLUMES, .recheck = true}, "21030791c3"},
+    {{NUMBER, .kind = RPC_KUBECONFIG}, "21040790"},
+    {{NUMBER, RPC_VERIFY, .timeout_ms = 60000}, "21050791cdea60"},
+    {{0, RPC_VERIFY_HOST, .timeout_ms = 60000}, "21060091cdea60"},
+    {{NUMBER, RPC_SHARE, .box = {9}}, "21070791" BOX},
+    {{NUMBER, RPC_MASTERS, .wanted = 3}, "2108079103"},
     {{NUMBER, RPC_PROMOTE, .promote = {{.made_s = 5, .bytes = 6, .digest = {9}}, {1, 2}, 2}},
-     "1a070200" PROMOTION,
      "21090794" PROMOTION},
-    {{NUMBER, .kind = RPC_MASTERS_MISSING}, "1a070300" NO_BACKUP "c400", "210a0790"},
-    {{NUMBER, .kind = RPC_ROTATE}, "1a070400" NO_BACKUP "c400", "210b0790"},
-    {{NUMBER, RPC_EVICT, .member = {{9}}}, "1a070500" NO_BACKUP MEMBER, "210c0791" MEMBER},
-    {{NUMBER, RPC_FORGET, .member = {{9}}}, "1a070600" NO_BACKUP MEMBER, "210d0791" MEMBER},
-    {{NUMBER, .kind = RPC_BACKUP}, "1a070700" NO_BACKUP "c400", "210e0790"},
+    {{NUMBER, .kind = RPC_MASTERS_MISSING}, "210a0790"},
+    {{NUMBER, .kind = RPC_ROTATE}, "210b0790"},
+    {{NUMBER, RPC_EVICT, .member = {{9}}}, "210c0791" MEMBER},
+    {{NUMBER, RPC_FORGET, .member = {{9}}}, "210d0791" MEMBER},
+    {{NUMBER, .kind = RPC_BACKUP}, "210e0790"},
 };
 
 static const struct {
     enum rpc_kind kind;
     struct rpc_reply reply;
-    const char *released, *current;
+    const char *bytes;
 } replies[] = {
-    {RPC_VOLUMES, {.done = false}, "2007c400", "22030795c200a0a0c0"},
-    {RPC_VOLUMES, {true, BLOB("v")}, "2007c40176", "22030795c300a0a0c40176"},
-    {RPC_KUBECONFIG, {true, KPEER_EREFUSED, BLOB("b")}, "0807f8c40162", "22040795c3f8a0a0c40162"},
-    {RPC_SHARE, {true, BLOB("b")}, "140700c40162", "22070795c300a0a0c40162"},
-    {RPC_VERIFY, {.text = "t"}, "0f07c200a174a090", "22050795c200a174a0c0"},
-    {RPC_VERIFY,
-     {true, BLOB("\x91\x94\x02\xa1x\xa0\xa0")},
-     "0f07c300a0a0919402a178a0a0",
-     "22050795c300a0a0c407919402a178a0a0"},
-    {RPC_PROMOTE, {true, KPEER_EIO, "t", .hint = "h"}, "1b07c3fda174a168", "22090795c3fda174a168c0"},
+    {RPC_VOLUMES, {.done = false}, "22030795c200a0a0c0"},
+    {RPC_VOLUMES, {true, BLOB("v")}, "22030795c300a0a0c40176"},
+    {RPC_KUBECONFIG, {true, KPEER_EREFUSED, BLOB("b")}, "22040795c3f8a0a0c40162"},
+    {RPC_SHARE, {true, BLOB("b")}, "22070795c300a0a0c40162"},
+    {RPC_VERIFY, {.text = "t"}, "22050795c200a174a0c0"},
+    {RPC_VERIFY, {true, BLOB("\x91\x94\x02\xa1x\xa0\xa0")}, "22050795c300a0a0c407919402a178a0a0"},
+    {RPC_PROMOTE, {true, KPEER_EIO, "t", .hint = "h"}, "22090795c3fda174a168c0"},
 };
 
 static const struct rpc backup = {NUMBER, .kind = RPC_BACKUP};
 
-/* What arrives is sent on in the other form, which shows that nothing was lost in decoding. */
+/* What arrives is sent on, which shows that nothing was lost in decoding. */
 static void test_the_bytes_of_calls(void **state)
 {
     for (size_t i = 0; i < COUNT_OF(calls); i++) {
         seen.calls = 0;
-        send_call(*state, OLDER, CALLER, &calls[i].rpc);
-        assert_string_equal(seen.sent, calls[i].released);
-        send_call(*state, CALLER, NEWER, &seen.rpc);
-        assert_string_equal(seen.sent, calls[i].current);
-        send_call(*state, NEWER, OLDER, &seen.rpc);
-        assert_string_equal(seen.sent, calls[i].released);
-        assert_int_equal(seen.calls, 3);
+        send_call(*state, CALLER, SERVER, &calls[i].rpc);
+        assert_string_equal(seen.sent, calls[i].bytes);
+        send_call(*state, SERVER, THIRD, &seen.rpc);
+        assert_string_equal(seen.sent, calls[i].bytes);
+        assert_int_equal(seen.calls, 2);
     }
 }
 
 static void test_the_bytes_of_replies(void **state)
 {
-    for (size_t host = CALLER; host < HOSTS; host++)
+    for (size_t host = CALLER; host <= SERVER; host++)
         for (size_t i = 0; i < COUNT_OF(replies); i++) {
             const struct rpc_reply *reply = &replies[i].reply;
-            const char *bytes[HOSTS] = {"", replies[i].current, replies[i].released};
             memset(&seen, 0, sizeof seen);
             send_call(*state, CALLER, host, &(struct rpc){NUMBER, replies[i].kind, .promote.key_bytes = 0});
             send_reply(*state, host, CALLER, replies[i].kind, reply);
-            assert_string_equal(seen.sent, bytes[host]);
+            assert_string_equal(seen.sent, host == CALLER ? "" : replies[i].bytes);
             assert_true(seen.calls == 1 && seen.replies == 1);
             assert_true(seen.reply.done == reply->done && seen.reply.code == reply->code);
             assert_string_equal(seen.reply.text, reply->text);
@@ -187,9 +178,9 @@ static void test_the_bytes_of_replies(void **state)
 
 static void test_the_bytes_of_optional_fields(void **state)
 {
-    send_call(*state, CALLER, NEWER, &(struct rpc){NUMBER, RPC_BACKUP, .plan = 9});
+    send_call(*state, CALLER, SERVER, &(struct rpc){NUMBER, RPC_BACKUP, .plan = 9});
     assert_string_equal(seen.sent, "210e079109");
-    send_reply(*state, NEWER, CALLER, RPC_BACKUP,
+    send_reply(*state, SERVER, CALLER, RPC_BACKUP,
                &(struct rpc_reply){true, .reason = {REASON_UNREADABLE, "c"}});
     assert_string_equal(seen.sent, "220e0797c300a0a0c003a163");
     assert_true(seen.rpc.plan == 9 && seen.reply.reason.kind == REASON_UNREADABLE);
@@ -197,51 +188,11 @@ static void test_the_bytes_of_optional_fields(void **state)
 
 static void test_an_unknown_kind_is_answered(void **state)
 {
-    methods[NEWER][RPC_BACKUP].serve = NULL;
-    send_call(*state, CALLER, NEWER, &backup);
+    methods[SERVER][RPC_BACKUP].serve = NULL;
+    send_call(*state, CALLER, SERVER, &backup);
     world_run(*state, 1);
     assert_true(seen.reply.done && seen.reply.code == KPEER_EVERSION);
     assert_string_equal(seen.reply.text, "node2 has an older kpeer, which does not support this");
-}
-
-static void test_a_call_without_a_released_form_fails_at_once(void **state)
-{
-    methods[CALLER][RPC_BACKUP].released_send = NULL;
-    send_call(*state, CALLER, OLDER, &backup);
-    assert_true(seen.calls == 0 && seen.reply.done && seen.reply.code == KPEER_EVERSION);
-    assert_string_equal(seen.reply.text, "node3 has an older kpeer, which does not support this");
-}
-
-static void repeat_for(struct world *w, size_t to, uint64_t duration_ms)
-{
-    for (uint64_t ms = 0; ms < duration_ms; ms += RPC_REPEAT_MS) {
-        send_call(w, CALLER, to, &backup);
-        world_run(w, RPC_REPEAT_MS);
-    }
-}
-
-static void test_only_an_older_member_is_judged_by_its_silence(void **state)
-{
-    repeat_for(*state, NEWER, READY_MS);
-    repeat_for(*state, OLDER, RELEASED_SILENCE_MS - RPC_REPEAT_MS);
-    assert_int_equal(seen.replies, 0);
-    repeat_for(*state, OLDER, 5000);
-    assert_true(seen.reply.done && seen.reply.code == KPEER_EVERSION);
-}
-
-static void test_a_member_that_has_answered_or_is_down_is_not_too_old(void **state)
-{
-    struct world *w = *state;
-    send_call(w, CALLER, OLDER, &backup);
-    w->peer[OLDER].cut = true;
-    world_run(w, 10000);
-    repeat_for(w, OLDER, READY_MS);
-    w->peer[OLDER].cut = false;
-    repeat_for(w, OLDER, 10000);
-    assert_int_equal(seen.replies, 0);
-    send_reply(w, OLDER, CALLER, RPC_BACKUP, &(struct rpc_reply){.done = false});
-    repeat_for(w, OLDER, READY_MS);
-    assert_int_equal(seen.replies, 1);
 }
 
 static void restart_host(struct world *w, size_t host, uint32_t withheld)
@@ -251,19 +202,25 @@ static void restart_host(struct world *w, size_t host, uint32_t withheld)
     world_start(w, host);
 }
 
-static void test_capabilities_are_those_of_the_current_start(void **state)
+static void test_a_member_that_is_too_old_neither_serves_nor_is_served(void **state)
 {
     struct world *w = *state;
-    restart_host(w, NEWER, CAN_ALL);
-    restart_host(w, OLDER, 0);
+    restart_host(w, THIRD, CAPABILITIES_REQUIRED);
+    world_run(w, 1000);
+    w->peer[THIRD].node->methods = methods[THIRD];
+    memset(&seen, 0, sizeof seen);
+    send_call(w, CALLER, THIRD, &backup);
+    assert_true(seen.calls == 0 && seen.replies == 1 && seen.reply.code == KPEER_EVERSION);
+    assert_non_null(strstr(seen.reply.text, "node3 has kpeer"));
+    send_call(w, THIRD, CALLER, &backup);
     world_run(w, 1);
-    assert_true(member_lacks(member_at(w, CALLER, NEWER), CAN_RPC));
-    assert_true(member_can(member_at(w, CALLER, OLDER), CAN_ALL));
-    world_run(w, 10000); /* the members are stored */
-    restart_host(w, CALLER, 0);
-    for (size_t i = NEWER; i < HOSTS; i++)
-        assert_false(member_can(member_at(w, CALLER, i), CAN_RPC) ||
-                     member_lacks(member_at(w, CALLER, i), CAN_RPC));
+    assert_true(seen.calls == 0 && seen.replies == 2 && seen.reply.code == KPEER_EVERSION);
+}
+
+/* 0.8.0 tests each of these bits. */
+static void test_the_announced_capabilities(void **state)
+{
+    assert_int_equal(member_at(*state, CALLER, SERVER)->hello_counter >> CAPABILITY_SHIFT & 0xb7f, 0xb7f);
 }
 
 #define IN_CLUSTER(test) cmocka_unit_test_setup_teardown(test, form_cluster, end_cluster)
@@ -275,10 +232,8 @@ int main(void)
         IN_CLUSTER(test_the_bytes_of_replies),
         IN_CLUSTER(test_the_bytes_of_optional_fields),
         IN_CLUSTER(test_an_unknown_kind_is_answered),
-        IN_CLUSTER(test_a_call_without_a_released_form_fails_at_once),
-        IN_CLUSTER(test_only_an_older_member_is_judged_by_its_silence),
-        IN_CLUSTER(test_a_member_that_has_answered_or_is_down_is_not_too_old),
-        IN_CLUSTER(test_capabilities_are_those_of_the_current_start),
+        IN_CLUSTER(test_a_member_that_is_too_old_neither_serves_nor_is_served),
+        IN_CLUSTER(test_the_announced_capabilities),
     };
     if (sodium_init() < 0)
         return 1;

@@ -11,10 +11,10 @@
 #include "tests/unit/node_world.h"
 
 #define HOSTS     3
-#define OLDER     2
 #define MINUTE_MS ((uint64_t)60000)
 
 static size_t syncs[HOSTS], standbys, cancels;
+static uint32_t first_hosts_sync;
 static enum step_images found;
 static bool needs_repair;
 
@@ -25,6 +25,8 @@ static void count_syncs(struct world *w, size_t who, const struct action *a)
         standbys++;
     else if (a->kind == ACT_RUN && a->step->kind == STEP_IMAGES_SYNC)
         syncs[who]++;
+    if (a->kind == ACT_RUN && a->step->kind == STEP_IMAGES_SYNC && who == 0)
+        first_hosts_sync = a->step->id;
     cancels += who == 0 && a->kind == ACT_CANCEL;
 }
 
@@ -45,7 +47,6 @@ static struct world *form_cluster(void)
     struct world *w = world_new(HOSTS, HOSTS);
     w->on_action = count_syncs;
     w->on_result = fill_result;
-    w->peer[OLDER].cfg.withheld = CAN_LOAD_IMAGES;
     found = STEP_IMAGES_CURRENT;
     for (size_t i = 0; i < HOSTS; i++) {
         syncs[i] = 0;
@@ -56,16 +57,17 @@ static struct world *form_cluster(void)
     return w;
 }
 
-static void test_a_change_reaches_the_newer_members(void **state)
+static void test_a_change_reaches_all_members(void **state)
 {
     struct world *w = form_cluster();
     (void)state;
     w->slow = STEP_IMAGES_SYNC;
     world_feed(w, 1, &(struct node_event){.kind = EV_IMAGES, .request = 1});
     world_run(w, MINUTE_MS);
-    assert_true(syncs[0] == 1 && syncs[1] == 1 && syncs[OLDER] == 0);
+    assert_true(syncs[0] == 1 && syncs[1] == 1 && syncs[2] == 1);
     assert_true(peer_id_equal(node_giver(w->peer[0].node), &w->peer[1].me->id));
 
+    w->slow_step = first_hosts_sync;
     needs_repair = true; /* the download yields, and starts again */
     world_run(w, MINUTE_MS);
     assert_true(!needs_repair && syncs[0] == 2);
@@ -138,7 +140,7 @@ static void test_the_control_planes_images_yield_to_other_work(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_change_reaches_the_newer_members),
+        cmocka_unit_test(test_a_change_reaches_all_members),
         cmocka_unit_test(test_repairs_restart_an_import_only_once),
         cmocka_unit_test(test_a_lasting_failure_is_retried_less_often),
         cmocka_unit_test(test_the_control_planes_images_yield_to_other_work),

@@ -42,15 +42,13 @@ static void watch_actions(struct world *w, size_t who, const struct action *a)
         seen.finding = a->verify->finding[0];
 }
 
-/* The host `older` is a released kpeer, unless that is HOSTS. */
-static struct world *form_cluster(size_t older)
+static struct world *form_cluster(void)
 {
     struct world *w = world_new(HOSTS, HOSTS);
 
     for (size_t i = 0; i < HOSTS; i++) {
         w->peer[i].cfg.role = i == MASTER ? ROLE_MASTER : ROLE_WORKER;
         w->peer[i].cfg.health_ms = HEALTH_MS;
-        w->peer[i].cfg.withheld = i == older ? CAN_NAME_FAULTS : 0;
         world_start(w, i);
     }
     assert_true(world_run_ready(w, MINUTE_MS));
@@ -61,9 +59,9 @@ static struct world *form_cluster(size_t older)
     return w;
 }
 
-static struct world *start_test(size_t older)
+static struct world *start_test(void)
 {
-    struct world *w = form_cluster(older);
+    struct world *w = form_cluster();
 
     world_feed(w, CALLER, &(struct node_event){.kind = EV_NEW_POD, .request = REQUEST});
     world_run(w, MOMENT_MS);
@@ -85,7 +83,7 @@ static void fail_test(struct world *w, const char *host, const char *text)
 
 static void test_a_message_chooses_no_recipient(void **state)
 {
-    struct world *w = start_test(HOSTS);
+    struct world *w = start_test();
 
     fail_test(w, "node3", "node2 is only a word here");
     assert_int_equal(seen.checks[BROKEN], 1);
@@ -96,7 +94,7 @@ static void test_a_message_chooses_no_recipient(void **state)
 
 static void test_the_caller_waits_for_a_slow_master(void **state)
 {
-    struct world *w = start_test(HOSTS);
+    struct world *w = start_test();
 
     assert_true(seen.is_patient);
     world_run(w, PROBE_LONGEST_POD_MS);
@@ -107,30 +105,11 @@ static void test_the_caller_waits_for_a_slow_master(void **state)
 
 static void test_the_caller_does_not_wait_for_a_dead_master(void **state)
 {
-    struct world *w = start_test(HOSTS);
+    struct world *w = start_test();
 
     world_stop(w, MASTER);
     world_run(w, MINUTE_MS / 2);
     assert_int_equal(seen.code, KPEER_ETIMEOUT);
-    world_free(w);
-}
-
-static void test_an_older_caller_gets_the_released_form(void **state)
-{
-    struct world *w = start_test(CALLER);
-
-    assert_false(seen.is_patient);
-    fail_test(w, "node3", "it fails");
-    assert_string_equal(seen.finding.host, "");
-    world_free(w);
-}
-
-static void test_an_older_master_names_the_host_in_its_text(void **state)
-{
-    struct world *w = start_test(MASTER);
-
-    fail_test(w, "", "node3 does not start a new pod");
-    assert_string_equal(seen.finding.host, "node3");
     world_free(w);
 }
 
@@ -160,7 +139,7 @@ static void finish_check(struct world *w)
 
 static void test_a_check_from_before_the_patient_test_confirms_nothing(void **state)
 {
-    struct world *w = form_cluster(HOSTS);
+    struct world *w = form_cluster();
     const struct health_warnings *damage = &w->peer[BROKEN].node->health->damage;
 
     w->on_result = add_stored_failure;
@@ -191,8 +170,6 @@ int main(void)
         cmocka_unit_test(test_the_caller_waits_for_a_slow_master),
         cmocka_unit_test(test_the_caller_does_not_wait_for_a_dead_master),
         cmocka_unit_test(test_a_check_from_before_the_patient_test_confirms_nothing),
-        cmocka_unit_test(test_an_older_caller_gets_the_released_form),
-        cmocka_unit_test(test_an_older_master_names_the_host_in_its_text),
     };
 
     return sodium_init() < 0 || cmocka_run_group_tests(tests, NULL, NULL);

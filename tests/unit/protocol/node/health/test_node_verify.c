@@ -156,7 +156,7 @@ static void test_on_another_host(void **state)
     world_run(w, GAP_MS);
     ask(w, other);
     end(w, 0, STEP_FINDINGS_MAX);
-    assert_true(s.answers[other] == 2 && s.findings[other] == STEP_FINDINGS_SENT);
+    assert_true(s.answers[other] == 2 && s.findings[other] == STEP_FINDINGS_MAX);
     world_free(w);
 }
 
@@ -297,31 +297,6 @@ static void test_the_next_does_not_wait_for_ever(void **state)
         world_run(w, RPC_REPEAT_MS);
         assert_int_equal(s.runs, 1);
     }
-    world_free(w);
-}
-
-/* It stops repeating its call at any reply, so it gets none before its run begins. */
-static void test_an_older_caller_waits_without_a_reply(void **state)
-{
-    struct seen s;
-    struct world *w = formed(&s, 2);
-    size_t master = master_of(w), other = 1 - master;
-    world_stop(w, other);
-    w->peer[other].cfg.withheld = CAN_NAME_FAULTS;
-    world_start(w, other);
-    assert_true(world_run_ready(w, READY_MS));
-    ask(w, master);
-    uint32_t step = w->slow_step;
-    w->slow_step = 0;
-    go_away(w, master);
-    ask(w, other);
-    world_run(w, 5000);
-    assert_string_equal(s.progress[other], "");
-    w->slow_step = step;
-    end(w, KPEER_ECANCELED, 0);
-    world_run(w, RPC_REPEAT_MS);
-    end(w, 0, 1);
-    assert_true(s.runs == 2 && s.findings[other] == 1);
     world_free(w);
 }
 
@@ -601,7 +576,6 @@ int main(void)
         cmocka_unit_test(test_one_at_a_time),
         cmocka_unit_test(test_the_next_waits_for_what_was_stopped),
         cmocka_unit_test(test_the_next_does_not_wait_for_ever),
-        cmocka_unit_test(test_an_older_caller_waits_without_a_reply),
         cmocka_unit_test(test_a_gap_between_two),
         cmocka_unit_test(test_who_has_left_gets_none),
         cmocka_unit_test(test_the_asker_goes_away),

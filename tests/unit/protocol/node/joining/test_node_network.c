@@ -10,7 +10,6 @@
 #include <sodium.h>
 
 #include "protocol/base/mem.h"
-#include "protocol/node/acting/acting_state.h"
 #include "protocol/node/base/state.h"
 #include "protocol/node/joining/joining.h"
 #include "protocol/node/joining/joining_state.h"
@@ -22,7 +21,7 @@
 
 static struct cluster {
     enum step_network network;  /* what the Nodes have */
-    const struct identity *old; /* of a peer with an older kpeer */
+    const struct identity *mute; /* of a peer whose answer is late */
     bool has_cni_file;
     bool ran[PEERS][STEP_KIND_COUNT], without_flannel[PEERS][STEP_KIND_COUNT];
 } cluster;
@@ -35,7 +34,7 @@ static void watch(struct world *w, size_t who, const struct action *a)
     cluster.without_flannel[who][a->step->kind] = a->step->other_network;
 }
 
-/* An older agent passes on the statements of others, and makes none about the network. */
+/* The mute peer passes on the statements of others, and makes none about the network. */
 void __real_further_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
                           const uint8_t *payload, size_t bytes);
 void __wrap_further_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
@@ -43,7 +42,7 @@ void __wrap_further_state(struct node *n, enum statement_kind kind, const struct
 void __wrap_further_state(struct node *n, enum statement_kind kind, const struct peer_id *subject,
                           const uint8_t *payload, size_t bytes)
 {
-    if (kind != STATEMENT_NETWORK || n->me != cluster.old)
+    if (kind != STATEMENT_NETWORK || n->me != cluster.mute)
         __real_further_state(n, kind, subject, payload, bytes);
 }
 
@@ -143,28 +142,25 @@ static void test_a_new_host_learns_that_flannel_was_replaced(void **state)
     world_free(w);
 }
 
-static void test_an_old_host_does_not_create_the_cluster(void **state)
+static void test_no_cluster_is_created_before_all_have_answered(void **state)
 {
     struct world *w = new_world(STEP_NETWORK_NONE);
     w->peer[1].cfg.cni_none = true;
-    cluster.old = w->peer[0].me;
+    cluster.mute = w->peer[0].me;
     form(w);
     assert_false(cluster.ran[0][STEP_INIT] || cluster.ran[1][STEP_INIT]);
-    assert_string_equal(w->peer[1].node->work->blocked, "cni: none needs a newer kpeer on node1");
     world_free(w);
 }
 
-static void test_an_old_host_does_not_join(void **state)
+static void test_no_host_joins_before_it_has_answered(void **state)
 {
     struct world *w = new_world(STEP_NETWORK_OTHER);
     w->peer[0].cfg.cni_none = true;
     form(w);
-    cluster.old = w->peer[2].me;
+    cluster.mute = w->peer[2].me;
     world_start(w, 2);
     world_run(w, READY_MS);
     assert_false(cluster.ran[2][STEP_JOIN]);
-    assert_non_null(strstr(node_member(w->peer[0].node, &cluster.old->id)->job->grant.refused,
-                           "needs a newer kpeer on node3"));
     world_free(w);
 }
 
@@ -174,8 +170,8 @@ int main(void)
         cmocka_unit_test(test_a_flannel_cluster_says_nothing),
         cmocka_unit_test(test_one_host_with_cni_none_is_enough),
         cmocka_unit_test(test_a_new_host_learns_that_flannel_was_replaced),
-        cmocka_unit_test(test_an_old_host_does_not_create_the_cluster),
-        cmocka_unit_test(test_an_old_host_does_not_join),
+        cmocka_unit_test(test_no_cluster_is_created_before_all_have_answered),
+        cmocka_unit_test(test_no_host_joins_before_it_has_answered),
     };
     return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }

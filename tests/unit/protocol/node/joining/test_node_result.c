@@ -411,7 +411,8 @@ static void test_what_a_step_waits_for(void **state)
     struct step_progress p = {.id = w->slow_step, .kind = STEP_INIT, .line = "waiting: etcd", .percent = -1};
     world_feed(w, 0, &(struct node_event){.kind = EV_STEP_PROGRESS, .progress = &p});
     assert_string_equal(status_of(w, 0).waiting, "kubeadm-init on this host: waiting: etcd");
-    p = (struct step_progress){w->slow_step, STEP_INIT, STEP_PHASE_OUTPUT, "[certs] Generating", -1};
+    p = (struct step_progress){w->slow_step, STEP_INIT, STEP_PHASE_OUTPUT, "[certs] Generating",
+                               .percent = -1};
     world_feed(w, 0, &(struct node_event){.kind = EV_STEP_PROGRESS, .progress = &p});
     assert_string_equal(status_of(w, 0).waiting, "kubeadm-init on this host: waiting: etcd");
     world_free(w);

@@ -28,8 +28,7 @@ static struct {
     struct finding health[2];
     size_t health_count;
     bool everywhere;
-    bool is_released; /* its conditions have no reason */
-    bool is_old;      /* it publishes no list */
+    bool is_silent; /* it publishes no list */
 } host;
 
 static void put_findings(struct world *w, size_t who, struct step_result *r)
@@ -61,7 +60,6 @@ static struct world *form_cluster(void)
 
     w->on_result = put_findings;
     w->peer[SICK].cfg.role = ROLE_WORKER;
-    w->peer[SICK].cfg.withheld = host.is_released ? CAN_NAME_FAULTS : 0;
     for (size_t i = 0; i < HOSTS; i++) {
         w->peer[i].cfg.health_ms = HEALTH_MS;
         world_start(w, i);
@@ -77,7 +75,7 @@ static void run_for(struct world *w, uint64_t ms)
 
     world_run(w, ms);
     for (size_t i = 0; i < HOSTS; i++) {
-        if (!w->peer[i].node || (i == SICK && host.is_old))
+        if (!w->peer[i].node || (i == SICK && host.is_silent))
             continue;
         node_conditions(w->peer[i].node, &list);
         world_feed(w, i, &(struct node_event){.kind = EV_CONDITIONS, .conditions = &list});
@@ -221,12 +219,12 @@ static void test_a_fault_does_not_end_a_warning(void **state)
     world_free(w);
 }
 
-static void test_an_older_member_and_a_lost_one(void **state)
+static void test_a_member_without_a_list_and_a_lost_one(void **state)
 {
     (void)state;
     struct world *w = form_cluster();
 
-    host.is_old = true;
+    host.is_silent = true;
     host.health[host.health_count++] = make_finding(FINDING_RED, "node");
     run_for(w, MINUTE_MS);
     assert_has(print_notes(w, 0), "error node3: the node is odd [unhealthy");
@@ -286,13 +284,11 @@ static void expect_reason(const char *text, enum reason_kind reason, const char 
     world_free(w);
 }
 
-static void test_only_an_older_members_text_gives_a_reason(void **state)
+static void test_a_text_gives_no_reason(void **state)
 {
     (void)state;
     expect_reason("other words", REASON_NO_NODE, "no-node");
-    expect_reason(PHRASE_NO_NODE, REASON_NONE, "");
-    host.is_released = true;
-    expect_reason(PHRASE_NO_NODE, REASON_NONE, "no-node");
+    expect_reason("the cluster has no Node", REASON_NONE, "");
 }
 
 /* The errors that node1 lists for a member with this note, while it reports "the same" for the cluster. */
@@ -315,9 +311,6 @@ static void test_a_message_makes_no_error_of_the_cluster_a_hosts_own(void **stat
     (void)state;
     assert_int_equal(count_errors_of_note("the same"), 0);
     assert_int_equal(count_errors_of_note("other words"), 0);
-    host.is_released = true;
-    assert_int_equal(count_errors_of_note("the same"), 0);
-    assert_int_equal(count_errors_of_note("other words"), 1);
 }
 
 static void test_a_message_hides_no_error(void **state)
@@ -366,11 +359,11 @@ int main(void)
         cmocka_unit_test_setup(test_hosts_with_one_problem_share_a_line, reset_host),
         cmocka_unit_test_setup(test_too_many_warnings_are_not_dropped_silently, reset_host),
         cmocka_unit_test_setup(test_a_fault_does_not_end_a_warning, reset_host),
-        cmocka_unit_test_setup(test_an_older_member_and_a_lost_one, reset_host),
+        cmocka_unit_test_setup(test_a_member_without_a_list_and_a_lost_one, reset_host),
         cmocka_unit_test_setup(test_a_member_that_was_not_seen_since_the_start, reset_host),
         cmocka_unit_test_setup(test_a_cause_has_the_name_and_the_next_step_of_its_condition, reset_host),
         cmocka_unit_test_setup(test_a_lost_master, reset_host),
-        cmocka_unit_test_setup(test_only_an_older_members_text_gives_a_reason, reset_host),
+        cmocka_unit_test_setup(test_a_text_gives_no_reason, reset_host),
         cmocka_unit_test_setup(test_a_message_makes_no_error_of_the_cluster_a_hosts_own, reset_host),
         cmocka_unit_test_setup(test_a_message_hides_no_error, reset_host),
         cmocka_unit_test(test_a_full_list_keeps_errors),

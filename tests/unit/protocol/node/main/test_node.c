@@ -79,15 +79,12 @@ static struct header header_of(const struct world *w, size_t from, size_t to, ui
 static size_t fields_of(uint64_t type)
 {
     static const size_t fields[] = {
-        [MSG_PULL] = 2,          [MSG_PUSH] = 2,          [MSG_LEASE_ASK] = 3,    [MSG_LEASE_GRANT] = 3,
-        [MSG_PROBE] = 2,         [MSG_PROBE_ACK] = 2,     [MSG_CONFIG_ASK] = 1,   [MSG_CONFIG_GIVE] = 3,
-        [MSG_SURVEY_ASK] = 2,    [MSG_SURVEY_READY] = 5,  [MSG_SURVEY_GO] = 2,    [MSG_SURVEY_TELL] = 3,
-        [MSG_SURVEY_END] = 1,    [MSG_VERIFY_ASK] = 2,    [MSG_VERIFY_TELL] = 6,  [MSG_BACKUP_TELL] = 3,
-        [MSG_BACKUP_KEPT] = 1,   [MSG_MASTER] = 1,        [MSG_SHARE_ASK] = 2,    [MSG_SHARE_GIVE] = 3,
-        [MSG_UPGRADE_ORDER] = 3, [MSG_UPGRADE_NEWS] = 6,  [MSG_FURTHER] = 1,      [MSG_ACT_ASK] = 3,
-        [MSG_ACT_GRANT] = 3,     [MSG_MASTERS_ORDER] = 7, [MSG_MASTERS_NEWS] = 5, [MSG_APPS_ORDER] = 2,
-        [MSG_APPS_REPORT] = 2,   [MSG_VOLUMES_ASK] = 2,   [MSG_VOLUMES_TELL] = 2, [MSG_RPC] = 3,
-        [MSG_RPC_REPLY] = 3,     [MSG_PLAN] = 4,          [MSG_PLAN_PROGRESS] = 2};
+        [MSG_PULL] = 2,        [MSG_PUSH] = 2,        [MSG_LEASE_ASK] = 3,    [MSG_LEASE_GRANT] = 3,
+        [MSG_PROBE] = 2,       [MSG_PROBE_ACK] = 2,   [MSG_SURVEY_ASK] = 2,   [MSG_SURVEY_READY] = 5,
+        [MSG_SURVEY_GO] = 2,   [MSG_SURVEY_TELL] = 3, [MSG_SURVEY_END] = 1,   [MSG_BACKUP_TELL] = 3,
+        [MSG_BACKUP_KEPT] = 1, [MSG_MASTER] = 1,      [MSG_FURTHER] = 1,      [MSG_ACT_ASK] = 3,
+        [MSG_ACT_GRANT] = 3,   [MSG_APPS_ORDER] = 2,  [MSG_APPS_REPORT] = 2,  [MSG_RPC] = 3,
+        [MSG_RPC_REPLY] = 3,   [MSG_PLAN] = 4,        [MSG_PLAN_PROGRESS] = 2};
     return type < COUNT_OF(fields) ? fields[type] : 0;
 }
 
@@ -129,14 +126,6 @@ static void put_body(struct pack_writer *w, uint64_t type, const struct peer_id 
         pack_put_bin(w, id->b, sizeof id->b);
         pack_put_bin(w, id->b, sizeof id->b);
         break;
-    case MSG_CONFIG_ASK:
-        pack_put_uint(w, 77);
-        break;
-    case MSG_CONFIG_GIVE:
-        pack_put_uint(w, 77);
-        pack_put_int(w, 0);
-        pack_put_bin(w, bytes, sizeof bytes);
-        break;
     case MSG_SURVEY_ASK:
         pack_put_uint(w, 5);
         pack_put_bin(w, bytes, SURVEY_KEY_BYTES);
@@ -164,18 +153,6 @@ static void put_body(struct pack_writer *w, uint64_t type, const struct peer_id 
     case MSG_SURVEY_END:
         pack_put_uint(w, 5);
         break;
-    case MSG_VERIFY_ASK:
-        pack_put_uint(w, 77);
-        pack_put_uint(w, 60000);
-        break;
-    case MSG_VERIFY_TELL:
-        pack_put_uint(w, 77);
-        pack_put_bool(w, true);
-        pack_put_int(w, KPEER_EIO);
-        pack_put_str(w, "why");
-        pack_put_str(w, "");
-        pack_put_array(w, 0);
-        break;
     case MSG_BACKUP_TELL:
         pack_put_uint(w, 1700000000);
         pack_put_uint(w, 5000);
@@ -184,30 +161,8 @@ static void put_body(struct pack_writer *w, uint64_t type, const struct peer_id 
     case MSG_BACKUP_KEPT:
         pack_put_uint(w, 1700000000);
         break;
-    case MSG_SHARE_ASK:
-        pack_put_uint(w, 5);
-        pack_put_bin(w, (const uint8_t[SHARES_BOX_BYTES]){1}, SHARES_BOX_BYTES);
-        break;
-    case MSG_SHARE_GIVE:
-        pack_put_uint(w, 5);
-        pack_put_int(w, KPEER_EREFUSED);
-        pack_put_bin(w, "", 0);
-        break;
     case MSG_MASTER:
         put_succession(w);
-        break;
-    case MSG_UPGRADE_ORDER:
-        pack_put_uint(w, 77);
-        pack_put_uint(w, 3); /* is it eligible? */
-        pack_put_str(w, "v1.21.2");
-        break;
-    case MSG_UPGRADE_NEWS:
-        pack_put_uint(w, 77);
-        pack_put_bool(w, true);
-        pack_put_int(w, KPEER_EIO);
-        pack_put_str(w, "why");
-        pack_put_str(w, "");
-        pack_put_bin(w, bytes, 0);
         break;
     case MSG_FURTHER:
         pack_put_array(w, 5);
@@ -222,26 +177,6 @@ static void put_body(struct pack_writer *w, uint64_t type, const struct peer_id 
         pack_put_uint(w, 1);
         pack_put_uint(w, 1);
         pack_put_uint(w, 1);
-        break;
-    case MSG_MASTERS_ORDER:
-        pack_put_uint(w, 77);
-        pack_put_uint(w, 2); /* promote */
-        pack_put_uint(w, 3);
-        pack_put_uint(w, 1700000000);
-        pack_put_uint(w, 5000);
-        pack_put_bin(w, bytes, 32);
-        pack_put_bin(w, bytes, 0);
-        break;
-    case MSG_MASTERS_NEWS:
-        pack_put_uint(w, 77);
-        pack_put_bool(w, true);
-        pack_put_int(w, KPEER_EIO);
-        pack_put_str(w, "why");
-        pack_put_str(w, "");
-        break;
-    case MSG_VOLUMES_ASK:
-        pack_put_uint(w, 77);
-        pack_put_bool(w, false);
         break;
     case MSG_PLAN:
         pack_put_uint(w, 1);
@@ -259,7 +194,6 @@ static void put_body(struct pack_writer *w, uint64_t type, const struct peer_id 
         pack_put_uint(w, 77);
         pack_put_raw(w, "\x95\xc2\x00\xa0\xa0\xc0", 6);
         break;
-    case MSG_VOLUMES_TELL:
     case MSG_APPS_ORDER:
     case MSG_APPS_REPORT:
         pack_put_uint(w, 77);
@@ -323,15 +257,43 @@ enum { FORMING, MEMBER, LEAVING, MODES };
 
 /* Written down a second time on purpose: whoever opens a door must do so in both places. */
 static const char *const open_in[MSG_COUNT] = {
-    [MSG_PULL] = "fml",        [MSG_PUSH] = "fml",        [MSG_LEASE_ASK] = "f",    [MSG_LEASE_GRANT] = "f",
-    [MSG_PROBE] = "fml",       [MSG_PROBE_ACK] = "fml",   [MSG_CONFIG_ASK] = "m",   [MSG_CONFIG_GIVE] = "m",
-    [MSG_SURVEY_ASK] = "fm",   [MSG_SURVEY_READY] = "fm", [MSG_SURVEY_GO] = "fm",   [MSG_SURVEY_TELL] = "fm",
-    [MSG_SURVEY_END] = "fm",   [MSG_VERIFY_ASK] = "m",    [MSG_VERIFY_TELL] = "m",  [MSG_BACKUP_TELL] = "m",
-    [MSG_BACKUP_KEPT] = "m",   [MSG_MASTER] = "m",        [MSG_SHARE_ASK] = "m",    [MSG_SHARE_GIVE] = "m",
-    [MSG_UPGRADE_ORDER] = "m", [MSG_UPGRADE_NEWS] = "m",  [MSG_FURTHER] = "fml",    [MSG_ACT_ASK] = "ml",
-    [MSG_ACT_GRANT] = "ml",    [MSG_MASTERS_ORDER] = "m", [MSG_MASTERS_NEWS] = "m", [MSG_APPS_ORDER] = "m",
-    [MSG_APPS_REPORT] = "m",   [MSG_RESTORING] = "m",     [MSG_VOLUMES_ASK] = "m",  [MSG_VOLUMES_TELL] = "m",
-    [MSG_RPC] = "m",           [MSG_RPC_REPLY] = "m",     [MSG_PLAN] = "ml",        [MSG_PLAN_PROGRESS] = "m",
+    [MSG_PULL] = "fml",
+    [MSG_PUSH] = "fml",
+    [MSG_LEASE_ASK] = "f",
+    [MSG_LEASE_GRANT] = "f",
+    [MSG_PROBE] = "fml",
+    [MSG_PROBE_ACK] = "fml",
+    [MSG_SURVEY_ASK] = "fm",
+    [MSG_SURVEY_READY] = "fm",
+    [MSG_SURVEY_GO] = "fm",
+    [MSG_SURVEY_TELL] = "fm",
+    [MSG_SURVEY_END] = "fm",
+    [MSG_BACKUP_TELL] = "m",
+    [MSG_BACKUP_KEPT] = "m",
+    [MSG_MASTER] = "m",
+    [MSG_FURTHER] = "fml",
+    [MSG_ACT_ASK] = "ml",
+    [MSG_ACT_GRANT] = "ml",
+    [MSG_APPS_ORDER] = "m",
+    [MSG_APPS_REPORT] = "m",
+    [MSG_RESTORING] = "m",
+    [MSG_RPC] = "m",
+    [MSG_RPC_REPLY] = "m",
+    [MSG_PLAN] = "ml",
+    [MSG_PLAN_PROGRESS] = "m",
+    /* retired */
+    [7] = "",
+    [8] = "",
+    [14] = "",
+    [15] = "",
+    [19] = "",
+    [20] = "",
+    [21] = "",
+    [22] = "",
+    [26] = "",
+    [27] = "",
+    [31] = "",
+    [32] = "",
 };
 
 static struct world *in_mode(int mode)
@@ -840,16 +802,19 @@ static void catch_message(struct world *w, const struct world_mail *m)
     free(plain);
 }
 
-/* What only real steps lead to. */
+/* What only real steps lead to, and the retired numbers. */
 static void add_handmade(struct world *w, struct catch *c)
 {
-    for (uint64_t type = MSG_BACKUP_TELL; type < MSG_COUNT; type++) {
+    for (uint64_t type = 1; type < MSG_COUNT; type++) {
+        if (type < MSG_BACKUP_TELL && open_in[type][0])
+            continue;
+        c->seen += c->mail[type].bytes == NULL;
+        free(c->mail[type].bytes);
         struct header h = header_of(w, 1, 0, type);
         struct pack_writer p;
         make_plain(&p, &h);
         c->mail[type] = (struct world_mail){.from = 1, .n = p.used};
         assert_int_equal(pack_writer_take(&p, &c->mail[type].bytes, &c->mail[type].n, NULL), 0);
-        c->seen++;
     }
 }
 
@@ -859,8 +824,6 @@ static struct world *catch_all(struct catch *c)
     struct world *w = world_new(3, 3);
     w->ctx = c;
     w->on_message = catch_message;
-    for (size_t i = 0; i < 3; i++)
-        w->peer[i].cfg.withheld = CAN_RPC;
     for (size_t i = 0; i < 3; i++)
         world_start(w, i);
     assert_true(world_run_ready(w, READY_MS));

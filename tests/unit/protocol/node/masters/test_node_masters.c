@@ -31,7 +31,7 @@ struct seen {
     struct planes rejoined[WORLD_PEERS]; /* what each host was last told to reconnect to */
     struct planes tidied;                /* who was to stay in etcd at the last STEP_ETCD_TIDY */
     size_t backups_before_promotion;
-    size_t apart;                 /* messages that older agents do not know */
+    size_t apart;                 /* messages of the lease, and further statements */
     uint8_t blob[SUCCESSION_MAX]; /* of the last restore, signed as it is */
     size_t blob_bytes;
     uint8_t key[SHARES_KEY_BYTES];   /* of the last backup */
@@ -321,11 +321,6 @@ static void test_any_master_rotates_the_key(void **state)
     world_run(w, 12000);
     size_t who = acting(w);
     w->on_message = NULL; /* it opens with the old key alone */
-    struct member *other = node_member(w->peer[who].node, &w->peer[2].me->id);
-    other->further = false; /* as of an agent of 0.1.0 */
-    world_feed(w, who, &(struct node_event){.kind = EV_ROTATE, .request = 6});
-    assert_int_equal(w->peer[who].reply_code, KPEER_ESTATE);
-    other->further = true;
     world_feed(w, who, &(struct node_event){.kind = EV_ROTATE, .request = 7});
     world_run(w, 90000);
     assert_int_equal(w->peer[who].reply_code, 0);
@@ -592,17 +587,24 @@ static void test_a_worker_avoids_a_master_that_is_reconfigured(void **state)
 {
     struct seen s;
     struct world *w = formed(&s, HOSTS, 3);
-    char before[STEP_ADDRESS_BYTES];
     size_t who = 0;
     world_run(w, 30000);
     while (is_master(w, who))
         who++;
     const struct node *n = w->peer[who].node;
+    char before[STEP_ADDRESS_BYTES];
     memcpy(before, n->way->led, sizeof before);
+    struct operation_plan *plan = calloc(1, sizeof *plan);
+    assert_non_null(plan);
+    plan->at = (struct plan_version){1, 1};
+    plan->id = 1;
+    plan->state = OPERATION_ENDED;
+    n->operation->plan = plan;
     for (int own = 0; own <= 1; own++) {
-        const struct rpc avoid = {8 + (uint64_t)own, RPC_TASK,
-                                  .task = {TASK_CONFIG_AVOID, .host = own ? n->way->to : n->me->id}};
-        task_serve(w->peer[who].node, n->self, &avoid);
+        const struct rpc avoid = {
+            8 + (uint64_t)own, RPC_TASK,
+            .task = {TASK_CONFIG_AVOID, plan->at, .host = own ? n->way->to : n->me->id}};
+        task_serve(w->peer[who].node, operation_driver(n), &avoid);
         world_run(w, 3000);
         assert_int_equal(strcmp(n->way->led, before) != 0, own);
     }
@@ -793,24 +795,6 @@ static void test_masters_that_are_slow_to_move_stay(void **state)
     world_run(w, 130000);
     assert_well(w, 3);
     assert_int_equal(runs_of(&s, STEP_MOVE_PLANE) + runs_of(&s, STEP_DEMOTE), 0);
-    free(w->holders);
-    world_free(w);
-}
-
-static void test_a_moved_master_with_an_older_kpeer_is_replaced(void **state)
-{
-    struct seen s;
-    struct world *w = formed(&s, HOSTS, 3);
-    world_run(w, 30000);
-    size_t first = acting(w), older = other_master(w, first);
-    struct member *m = node_member(w->peer[first].node, &w->peer[older].me->id);
-    m->plane_moved = true; /* as it announces */
-    for (int i = 0; i < 300 && is_master(w, older); i++)
-        world_run(w, 10);
-    assert_false(is_master(w, older));
-    m->plane_moved = false;
-    world_run(w, 120000);
-    assert_well(w, 3);
     free(w->holders);
     world_free(w);
 }
@@ -1186,6 +1170,33 @@ static void test_masters_that_changed_too_often_stay(void **state)
     world_free(w);
 }
 
+static void restart_with_withheld(struct world *w, size_t who, uint32_t capabilities)
+{
+    world_stop(w, who);
+    w->peer[who].cfg.withheld = capabilities;
+    world_start(w, who);
+}
+
+static void test_masters_that_are_too_old_keep_their_place_until_their_upgrade(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 3);
+    world_run(w, 30000);
+    const uint32_t number = list_of(w, 0)->number;
+    assert_int_equal(list_of(w, 0)->count, 3);
+    for (size_t i = 0; i < HOSTS; i++)
+        restart_with_withheld(w, i, CAPABILITIES_REQUIRED);
+    for (size_t i = 0; i < HOSTS; i++) {
+        restart_with_withheld(w, i, 0);
+        world_run(w, 30000);
+        assert_true(acting(w) < HOSTS);
+    }
+    assert_int_equal(list_of(w, 0)->number, number);
+    assert_int_equal(runs_of(&s, STEP_DEMOTE), 0);
+    free(w->holders);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1206,6 +1217,7 @@ int main(void)
         cmocka_unit_test(test_all_start_again),
         cmocka_unit_test(test_a_master_that_is_upgraded_uses_another_one),
         cmocka_unit_test(test_a_worker_avoids_a_master_that_is_reconfigured),
+        cmocka_unit_test(test_masters_that_are_too_old_keep_their_place_until_their_upgrade),
         cmocka_unit_test(test_a_worker_leaves_a_master_whose_api_is_silent),
         cmocka_unit_test(test_masters_stay_masters_at_new_addresses),
         cmocka_unit_test(test_a_master_learns_of_one_that_moves_later),
@@ -1213,7 +1225,6 @@ int main(void)
         cmocka_unit_test(test_no_backup_starts_during_a_move),
         cmocka_unit_test(test_a_host_moves_back_after_a_restart),
         cmocka_unit_test(test_masters_that_are_slow_to_move_stay),
-        cmocka_unit_test(test_a_moved_master_with_an_older_kpeer_is_replaced),
         cmocka_unit_test(test_a_master_whose_etcd_is_healthy_stays),
         cmocka_unit_test(test_hosts_return_port_by_port),
         cmocka_unit_test(test_a_worker_stays_with_a_master_that_is_only_suspect),

@@ -71,14 +71,13 @@ static void end_step(struct world *w, size_t who, struct step_result *r)
         r->blob_bytes = (size_t)snprintf((char *)l->result, sizeof l->result, "pod \xff\n");
 }
 
-static void form(struct lab *l, size_t older)
+static void form(struct lab *l)
 {
     l->w = world_new(HOSTS, HOSTS);
     l->w->ctx = l;
     l->w->on_action = note_step;
     l->w->on_result = end_step;
     l->w->peer[0].cfg.role = ROLE_MASTER;
-    l->w->peer[older].cfg.withheld = CAN_ALL;
     for (size_t i = 0; i < HOSTS; i++)
         world_start(l->w, i);
     assert_true(world_run_ready(l->w, MINUTE_MS));
@@ -114,22 +113,19 @@ static void assert_end(struct lab *l, int code, const char *log)
     world_free(l->w);
 }
 
-static void test_a_reboot_takes_one_host_at_a_time_also_with_older_members(void **state)
+static void test_a_reboot_takes_one_host_at_a_time(void **state)
 {
-    static const size_t older[] = {HOSTS, 0, 2};
-    for (size_t i = 0; i < COUNT_OF(older); i++) {
-        struct lab l = {0};
-        form(&l, older[i]);
-        assert_int_equal(order(&l, ORDER_START, OPERATION_REBOOT, 0), 0);
-        assert_true(plan_of(&l)->host[0].checked.needs_reboot && !plan_of(&l)->host[1].checked.needs_reboot);
-        assert_end(&l, 0, "drain3 reboot3 await3 drain1 reboot1 await1 drain2 reboot2 await2 ");
-    }
+    struct lab l = {0};
+    form(&l);
+    assert_int_equal(order(&l, ORDER_START, OPERATION_REBOOT, 0), 0);
+    assert_true(plan_of(&l)->host[0].checked.needs_reboot && !plan_of(&l)->host[1].checked.needs_reboot);
+    assert_end(&l, 0, "drain3 reboot3 await3 drain1 reboot1 await1 drain2 reboot2 await2 ");
 }
 
 static void test_blockers_of_all_hosts_are_named_before_any_change(void **state)
 {
     struct lab l = {.fails = TASK_DRAIN_CHECK};
-    form(&l, HOSTS);
+    form(&l);
     order(&l, ORDER_START, OPERATION_REBOOT, 0);
     assert_string_equal(plan_of(&l)->notes, "node3: pod ?\nnode1: pod ?\nnode2: pod ?");
     assert_end(&l, KPEER_EREFUSED, "");
@@ -138,7 +134,7 @@ static void test_blockers_of_all_hosts_are_named_before_any_change(void **state)
 static void test_an_unconfirmed_plan_expires(void **state)
 {
     struct lab l = {0};
-    form(&l, HOSTS);
+    form(&l);
     order(&l, ORDER_START, OPERATION_POWEROFF, OPTION_ASK);
     assert_int_equal(plan_of(&l)->state, OPERATION_WAITING);
     world_run(l.w, 5 * MINUTE_MS);
@@ -151,7 +147,7 @@ static void test_a_plan_is_canceled_if_its_command_exits_before_confirming(void 
     for (int confirms = 0; confirms <= 1; confirms++) {
         struct lab l = {.hangs = TASK_POWER_DRAIN};
         const struct operation_order attend = {ORDER_ATTEND, .id = ID + OPERATION_REBOOT};
-        form(&l, HOSTS);
+        form(&l);
         order(&l, ORDER_START, OPERATION_REBOOT, OPTION_ASK);
         world_feed(l.w, 1, &(struct node_event){.kind = EV_OPERATE, .operation = &attend, .request = 2});
         if (confirms)
@@ -166,7 +162,7 @@ static void test_a_plan_is_canceled_if_its_command_exits_before_confirming(void 
 static void test_poweroff_stops_each_stage_on_all_hosts(void **state)
 {
     struct lab l = {0};
-    form(&l, HOSTS);
+    form(&l);
     order(&l, ORDER_START, OPERATION_POWEROFF, OPTION_ASK);
     order(&l, ORDER_CONFIRM, OPERATION_POWEROFF, 0);
     for (char *at = l.log; at[2]; at++) /* only the last host is fixed */
@@ -179,7 +175,7 @@ static void test_other_changes_wait_until_it_is_canceled(void **state)
 {
     static const enum node_event_kind kinds[] = {EV_MASTERS, EV_LEAVE, EV_RESTORE};
     struct lab l = {.hangs = TASK_POWER_DRAIN};
-    form(&l, HOSTS);
+    form(&l);
     order(&l, ORDER_START, OPERATION_REBOOT, 0);
     assert_int_equal(order(&l, ORDER_START, OPERATION_POWEROFF, 0), KPEER_ESTATE);
     for (size_t i = 0; i < COUNT_OF(kinds); i++) {
@@ -193,7 +189,7 @@ static void test_other_changes_wait_until_it_is_canceled(void **state)
 static void stop_master_in_drain(struct lab *l)
 {
     l->hangs = TASK_POWER_DRAIN;
-    form(l, HOSTS);
+    form(l);
     order(l, ORDER_START, OPERATION_REBOOT, OPTION_NEEDED);
     world_stop(l->w, 0);
     l->hangs = TASK_NONE;
@@ -252,7 +248,7 @@ static void test_a_stuck_rollback_is_retried_or_skipped(void **state)
 {
     for (int skips = 0; skips <= 1; skips++) {
         struct lab l = {.fails = TASK_CONFIG_KUBELET};
-        form(&l, HOSTS);
+        form(&l);
         order(&l, ORDER_START, OPERATION_CONFIG, OPTION_KUBELET);
         assert_ptr_equal(strstr(l.log, "plane1 kubelet1 revert1 kubelet1 plane1 kubelet1 "), l.log);
         assert_true(plan_of(&l)->stuck && !operation_active(l.w->peer[0].node));
@@ -269,12 +265,12 @@ static void test_a_stuck_rollback_is_retried_or_skipped(void **state)
 static void test_a_host_leaves_only_after_its_drain(void **state)
 {
     struct lab l = {.fails = TASK_POWER_DRAIN}, m = {0};
-    form(&l, HOSTS);
+    form(&l);
     order(&l, ORDER_START, OPERATION_LEAVE, 0);
     assert_int_equal(l.w->peer[1].node->work->leaving, LEAVE_NONE);
     assert_end(&l, KPEER_EREFUSED, "drain2 release2 ");
 
-    form(&m, HOSTS);
+    form(&m);
     const struct peer_id id = m.w->peer[1].node->me->id;
     const struct operation_order leave = {ORDER_START, ID, .kind = OPERATION_LEAVE};
     world_feed(m.w, 1, &(struct node_event){.kind = EV_OPERATE, .operation = &leave, .request = 1});
@@ -287,7 +283,7 @@ static void test_a_host_leaves_only_after_its_drain(void **state)
 static void test_a_host_that_restarts_in_its_drain_still_leaves(void **state)
 {
     struct lab l = {0};
-    form(&l, HOSTS);
+    form(&l);
     assert_int_equal(order(&l, ORDER_START, OPERATION_LEAVE, OPTION_DRY_RUN), 0);
     const struct peer_id id = l.w->peer[1].node->me->id;
     const struct operation_order leave = {ORDER_START, ID, .kind = OPERATION_LEAVE};
@@ -307,7 +303,7 @@ static void test_a_host_that_restarts_in_its_drain_still_leaves(void **state)
 static void test_a_host_still_leaves_after_a_second_leave_was_refused(void **state)
 {
     struct lab l = {.hangs = TASK_POWER_DRAIN};
-    form(&l, HOSTS);
+    form(&l);
     const struct peer_id id = l.w->peer[1].node->me->id;
     for (uint32_t i = 0; i < 2; i++) {
         const struct operation_order leave = {ORDER_START, ID + i, OPERATION_LEAVE,
@@ -335,7 +331,7 @@ static uint32_t missed_by_node3(const struct lab *l)
 static void test_a_skipped_worker_catches_up(void **state)
 {
     struct lab l = {0};
-    form(&l, HOSTS);
+    form(&l);
     world_stop(l.w, 2);
     world_run(l.w, MINUTE_MS);
     assert_int_equal(order(&l, ORDER_START, OPERATION_CONFIG, OPTION_KUBELET), KPEER_ESTATE);
@@ -361,23 +357,20 @@ static int order_named(struct lab *l, const char *names, size_t bytes, uint32_t 
     return ask(l, (struct node_event){.kind = EV_OPERATE, .operation = &o});
 }
 
-static void test_only_named_hosts_reboot_also_with_older_members(void **state)
+static void test_only_named_hosts_reboot(void **state)
 {
-    static const size_t older[] = {HOSTS, 0, 2};
     static const char names[] = "node1\0node3\0node1";
-    for (size_t i = 0; i < COUNT_OF(older); i++) {
-        struct lab l = {0};
-        form(&l, older[i]);
-        assert_int_equal(order_named(&l, names, sizeof names, 0), 0);
-        assert_end(&l, 0, "drain3 reboot3 await3 drain1 reboot1 await1 ");
-    }
+    struct lab l = {0};
+    form(&l);
+    assert_int_equal(order_named(&l, names, sizeof names, 0), 0);
+    assert_end(&l, 0, "drain3 reboot3 await3 drain1 reboot1 await1 ");
 }
 
 static void test_needed_chooses_among_the_named_hosts(void **state)
 {
     static const char names[] = "node1\0node3";
     struct lab l = {0};
-    form(&l, HOSTS);
+    form(&l);
     assert_int_equal(order_named(&l, "node1", sizeof "node1", OPTION_NEEDED), 0);
     assert_string_equal(l.log, "");
     assert_int_equal(order_named(&l, names, sizeof names, OPTION_NEEDED), 0);
@@ -388,7 +381,7 @@ static void test_a_wrong_name_reboots_no_host(void **state)
 {
     static const char names[] = "node1\0node9";
     struct lab l = {0};
-    form(&l, HOSTS);
+    form(&l);
     assert_int_equal(order_named(&l, names, sizeof names, 0), KPEER_ENOTFOUND);
     assert_int_equal(order_named(&l, "node1", strlen("node1"), 0), KPEER_EINVAL);
     world_stop(l.w, 2);
@@ -402,7 +395,7 @@ static void test_a_wrong_name_reboots_no_host(void **state)
 static void test_only_a_named_host_catches_up(void **state)
 {
     struct lab l = {0};
-    form(&l, HOSTS);
+    form(&l);
     world_stop(l.w, 2);
     world_run(l.w, MINUTE_MS);
     assert_int_equal(order_named(&l, "node1", sizeof "node1", OPTION_SKIP), 0);
@@ -421,7 +414,7 @@ static void test_only_a_named_host_catches_up(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_reboot_takes_one_host_at_a_time_also_with_older_members),
+        cmocka_unit_test(test_a_reboot_takes_one_host_at_a_time),
         cmocka_unit_test(test_blockers_of_all_hosts_are_named_before_any_change),
         cmocka_unit_test(test_an_unconfirmed_plan_expires),
         cmocka_unit_test(test_a_plan_is_canceled_if_its_command_exits_before_confirming),
@@ -436,7 +429,7 @@ int main(void)
         cmocka_unit_test(test_a_host_that_restarts_in_its_drain_still_leaves),
         cmocka_unit_test(test_a_host_still_leaves_after_a_second_leave_was_refused),
         cmocka_unit_test(test_a_skipped_worker_catches_up),
-        cmocka_unit_test(test_only_named_hosts_reboot_also_with_older_members),
+        cmocka_unit_test(test_only_named_hosts_reboot),
         cmocka_unit_test(test_needed_chooses_among_the_named_hosts),
         cmocka_unit_test(test_a_wrong_name_reboots_no_host),
         cmocka_unit_test(test_only_a_named_host_catches_up),

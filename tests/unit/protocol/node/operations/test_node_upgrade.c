@@ -233,7 +233,7 @@ static void type(struct world *w, size_t who, const char *version, bool plan)
 static void restart_as(struct world *w, size_t who, bool older)
 {
     world_stop(w, who);
-    w->peer[who].cfg.withheld = older ? CAN_ALL : 0;
+    w->peer[who].cfg.withheld = older ? CAPABILITIES_REQUIRED : 0;
     world_start(w, who);
     world_run(w, SOON_MS);
 }
@@ -326,12 +326,6 @@ static void test_addons_roll_out_only_when_every_host_has_their_images(void **st
     world_run(w, SOON_MS);
     assert_non_null(
         strstr(upgrade_addons(w, OPTION_SKIP), TEXTF("until %s is back", w->peer[worker].cfg.name)));
-    assert_true(c->code[master] == 0 && !c->log[0]);
-
-    w->peer[worker].cfg.withheld = CAN_UPGRADE_ADDONS;
-    world_start(w, worker);
-    world_run(w, SOON_MS);
-    assert_non_null(strstr(upgrade_addons(w, 0), "has a newer kpeer"));
     assert_true(c->code[master] == 0 && !c->log[0]);
     end_world(w);
 }
@@ -534,51 +528,26 @@ static void test_a_configuration_that_names_a_version(void **state)
     end_world(w);
 }
 
-/* An older kpeer drops what it does not know; here it comes to it cut short. */
-static size_t deaf;
-
-static void cut_orders(struct world *w, const struct world_mail *m)
-{
-    struct world_mail *own = (struct world_mail *)(uintptr_t)m;
-    uint8_t *plain = NULL;
-    size_t n = 0;
-    if (m->to != deaf || !m->bytes || m->handed)
-        return;
-    world_open(w, m->bytes, m->n, &plain, &n);
-    if (plain[1] == MSG_UPGRADE_ORDER)
-        own->n = 1;
-    free(plain);
-}
-
-static void test_an_older_kpeer_is_named(void **state)
+static void test_a_kpeer_that_is_too_old_is_named(void **state)
 {
     struct cluster *c;
     struct world *w = formed(&c, 3);
     size_t master = master_of(w), worker = master == 2 ? 1 : 2;
-    restart_as(w, deaf = worker, true);
-    w->on_message = cut_orders;
+    restart_as(w, worker, true);
     type(w, master, "v1.21.2", false);
-    world_run(w, 60000);
+    world_run(w, SOON_MS);
     assert_int_equal(c->code[master], KPEER_EVERSION);
     assert_non_null(strstr(c->text[master], w->peer[worker].cfg.name));
     restart_as(w, worker, false);
-    restart_as(w, deaf = master, true);
+    restart_as(w, master, true);
     type(w, worker, "v1.21.2", false);
-    world_run(w, 60000);
+    world_run(w, SOON_MS);
     assert_int_equal(c->code[worker], KPEER_EVERSION);
     assert_non_null(strstr(c->text[worker], w->peer[master].cfg.name));
     assert_string_equal(c->log, "");
-    w->on_message = NULL;
-    restart_as(w, master, false);
-    restart_as(w, worker, true); /* one that knows the released messages */
-    type(w, master, "v1.21.2", false);
-    world_run(w, SOON_MS);
-    assert_int_equal(c->code[master], 0);
-    assert_all_have(c, "v1.21.2");
     end_world(w);
 }
 
-/* An older kpeer does not answer an order that it does not know. */
 static void test_a_host_that_cannot_align_is_not_asked(void **state)
 {
     struct cluster *c;
@@ -596,7 +565,7 @@ static void test_a_host_that_cannot_align_is_not_asked(void **state)
 
 /* ---- another kpeer ---- */
 
-static void type_kpeer(struct world *w, size_t who, bool look)
+static void order_kpeer(struct world *w, size_t who, bool look)
 {
     struct cluster *c = w->ctx;
     c->source = who;
@@ -606,45 +575,46 @@ static void type_kpeer(struct world *w, size_t who, bool look)
                                    .options = look ? OPTION_DRY_RUN : 0,
                                    .data = (const uint8_t *)"order",
                                    .data_bytes = 5});
+}
+
+static void type_kpeer(struct world *w, size_t who, bool look)
+{
+    order_kpeer(w, who, look);
     world_run(w, SOON_MS);
 }
 
 static void test_a_host_takes_another_kpeer(void **state)
 {
-    for (size_t who = 0; who < 3; who++)
-        for (int older = 0; older <= 1; older++) {
-            struct cluster *c;
-            struct world *w = formed(&c, 3);
-            const char *other = w->peer[(who + 1) % 3].cfg.name;
-            restart_as(w, (who + 1) % 3, older);
-            restart_as(w, (who + 2) % 3, older);
-            type_kpeer(w, who, true);
-            assert_int_equal(c->replies[who], 1);
-            assert_int_equal(c->code[who], 0);
-            assert_string_equal(host_in_plan(w, who, other)->version, "0.1.0");
-            assert_string_equal(c->log, "");
-            type_kpeer(w, who, false);
-            assert_int_equal(c->replies[who], 2);
-            assert_int_equal(c->code[who], 0);
-            for (size_t i = 0; i < 3; i++)
-                assert_int_equal(strstr(c->log, w->peer[i].cfg.name) != NULL, i != who);
-            end_world(w);
-        }
+    for (size_t who = 0; who < 3; who++) {
+        struct cluster *c;
+        struct world *w = formed(&c, 3);
+        const char *other = w->peer[(who + 1) % 3].cfg.name;
+        type_kpeer(w, who, true);
+        assert_int_equal(c->replies[who], 1);
+        assert_int_equal(c->code[who], 0);
+        assert_string_equal(host_in_plan(w, who, other)->version, "0.1.0");
+        assert_string_equal(c->log, "");
+        type_kpeer(w, who, false);
+        assert_int_equal(c->replies[who], 2);
+        assert_int_equal(c->code[who], 0);
+        for (size_t i = 0; i < 3; i++)
+            assert_int_equal(strstr(c->log, w->peer[i].cfg.name) != NULL, i != who);
+        end_world(w);
+    }
 }
 
-/* The older master's agent exits in the step. The new one takes the plan over, and asks itself again. */
+/* The master's agent exits in the step. The new one takes the plan over, and asks itself again. */
 static void test_the_next_agent_says_that_it_is_there(void **state)
 {
     struct cluster *c;
     struct world *w = formed(&c, 2);
     size_t master = master_of(w), worker = 1 - master;
-    restart_as(w, master, true);
     c->pulls = STEP_PROGRAM_TAKE;
     c->pulls_at = master;
-    type_kpeer(w, worker, false);
+    order_kpeer(w, worker, false);
+    world_run(w, 10000);
     assert_null(w->peer[master].node);
     assert_int_equal(c->replies[worker], 0);
-    w->peer[master].cfg.withheld = 0;
     world_start(w, master);
     world_run(w, 60000);
     assert_int_equal(c->replies[worker], 1);
@@ -673,11 +643,11 @@ static void test_who_cannot_take_it(void **state)
 {
     struct cluster *c;
     struct world *w = formed(&c, 3);
-    restart_as(w, deaf = 1, true);
-    w->on_message = cut_orders;
+    assert_int_not_equal(master_of(w), 1);
+    restart_as(w, 1, true);
     type_kpeer(w, 0, true);
-    assert_non_null(strstr(host_in_plan(w, 0, "node2")->problem, "older kpeer"));
-    w->on_message = NULL; /* installed by hand, as it is told */
+    assert_non_null(strstr(host_in_plan(w, 0, "node2")->problem, "too old"));
+    restart_as(w, 1, false); /* installed by hand, as it is told */
     type_kpeer(w, 0, true);
     assert_string_equal(host_in_plan(w, 0, "node2")->problem, "");
     c->fails = STEP_PROGRAM_TAKE;
@@ -700,7 +670,7 @@ int main(void)
         cmocka_unit_test(test_a_broken_dns_does_not_block_it),
         cmocka_unit_test(test_hosts_that_are_not_fit),
         cmocka_unit_test(test_a_configuration_that_names_a_version),
-        cmocka_unit_test(test_an_older_kpeer_is_named),
+        cmocka_unit_test(test_a_kpeer_that_is_too_old_is_named),
         cmocka_unit_test(test_a_host_that_cannot_align_is_not_asked),
         cmocka_unit_test(test_a_host_takes_another_kpeer),
         cmocka_unit_test(test_the_next_agent_says_that_it_is_there),

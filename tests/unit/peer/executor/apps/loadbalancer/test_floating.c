@@ -64,7 +64,7 @@ static void test_words_are_arp_probes_and_announcements(void **state)
         assert_int_equal(link_decode_question(&other_cluster, &packet, &got), word != HOLDER_CLAIM);
         assert_true(link_decode(&own, &packet, &got));
         assert_true(got.word == word && got.address == sent.address && got.epoch == sent.epoch);
-        assert_false(got.summary.present || got.host);
+        assert_false(got.summary.held || got.host);
         assert_memory_equal(got.mac, own.mac, sizeof own.mac);
         assert_int_equal(link_decode(&other_cluster, &packet, &got), word == HOLDER_CLAIM);
         assert_int_equal(got.word, HOLDER_USE);
@@ -76,8 +76,7 @@ static void test_a_quiet_claim_has_a_summary_and_changes_no_cache(void **state)
     const struct holder_frame sent = {.word = HOLDER_CLAIM,
                                       .address = ipset_parse_address("10.0.0.7"),
                                       .host = ipset_parse_address("10.0.0.2"),
-                                      .summary = {.present = true,
-                                                  .owes = true,
+                                      .summary = {.owes = true,
                                                   .held = 0x800001,
                                                   .changed = 0x800000,
                                                   .offered = 1,
@@ -92,13 +91,12 @@ static void test_a_quiet_claim_has_a_summary_and_changes_no_cache(void **state)
     link_encode(&own, &sent, &packet);
     assert_memory_equal(packet.arp.arp_spa, host, sizeof host);
     assert_true(link_decode(&own, &packet, &got));
-    assert_true(got.address == sent.address && got.host == sent.host && got.summary.present &&
-                got.summary.owes);
+    assert_true(got.address == sent.address && got.host == sent.host && got.summary.owes);
     assert_true(got.summary.held == 0x800001 && got.summary.changed == 0x800000 && got.summary.offered == 1);
     assert_true(got.summary.took_ms == 86400000 && got.summary.served_ms == 1200);
     assert_int_equal(got.summary.absent_ms, HOLDER_LONG_AGO);
     memset(packet.summary, UINT8_MAX, sizeof packet.summary); /* some devices pad with garbage */
-    assert_true(link_decode(&own, &packet, &got) && !got.summary.present);
+    assert_true(link_decode(&own, &packet, &got) && !got.summary.held);
 }
 
 static void test_only_host_addresses_of_the_link(void **state)

@@ -351,14 +351,10 @@ static void test_daily_backups(void **state)
     assert_kept("10T18 10T12");
 }
 
-static void test_only_new_clusters_keep_daily_backups(void **state)
+static void test_daily_backups_are_kept_by_default(void **state)
 {
     cfg.backup_keep_daily = EXECUTOR_AUTO;
     make_plane();
-    put("/older", "", 0, 0600);
-    assert_int_equal(take_one(), 0);
-    assert_int_equal(keep_policy(&ctx).keep[KEEP_DAILY], 0);
-    assert_int_equal(unlink(in_root("/older")), 0);
     assert_int_equal(take_one(), 0);
     assert_int_equal(keep_policy(&ctx).keep[KEEP_DAILY], 7);
 }
@@ -671,7 +667,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_daily_backups, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_default_does_not_shorten_the_policy, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_backup_that_awaits_its_restore_is_kept, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_only_new_clusters_keep_daily_backups, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_daily_backups_are_kept_by_default, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_broken_snapshot, setup, teardown),
         cmocka_unit_test_setup_teardown(test_damaged_or_emptied_etcd_is_not_backed_up, setup, teardown),
         cmocka_unit_test_setup_teardown(test_why_etcd_is_not_restored, setup, teardown),

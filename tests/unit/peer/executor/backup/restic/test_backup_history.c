@@ -216,17 +216,13 @@ static void test_the_policy_is_stored_with_the_backups(void **state)
     expect_kept("03", 0);
 }
 
-static void test_only_new_clusters_keep_monthly_backups(void **state)
+static void test_monthly_backups_are_kept_by_default(void **state)
 {
     use_defaults();
     json_object_set_new(settings, "pruned", json_string("20454 --keep-last=20 --keep-daily=90"));
     complete(1, NULL, "");
     assert_true(json_equal(object_of("%s", jpath_text(ledger, "policy")),
-                           object_of("{keep: 20, keep_daily: 90, keep_weekly: 0, keep_monthly: 0}")));
-    ledger = object_of("cluster: new");
-    put_file("/kpeer-monthly-backups", "{}", 0600);
-    complete(2, NULL, "");
-    expect_part(jpath_text(ledger, "policy"), "\"keep_monthly\":6");
+                           object_of("{keep: 20, keep_daily: 90, keep_weekly: 4, keep_monthly: 6}")));
 }
 
 static void test_a_claim_keeps_its_last_good_data(void **state)
@@ -327,7 +323,7 @@ static void test_volumes_are_backed_up_without_the_ca_key(void **state)
     expect_default("no master has signed");
 }
 
-static void test_a_partial_upload_is_kept(void **state)
+static void check_partial_upload(const char *full)
 {
     complete(1, NULL, "");
     run_shell(TEXTF("rm repo/snapshots/%s*", store_volume(500000)));
@@ -335,9 +331,19 @@ static void test_a_partial_upload_is_kept(void **state)
     complete(3, "a", "error: down");
     expect_kept("03", 0);
     run_shell("find repo/data -size +400k | grep .");
-    complete(4, "a", "error: the repository is full, uploading: true");
+    complete(4, "a", full);
     expect_kept("04", 0);
     run_shell("! find repo/data -size +400k | grep .");
+}
+
+static void test_a_partial_upload_is_kept(void **state)
+{
+    check_partial_upload("error: reworded, full: true, uploading: true");
+}
+
+static void test_a_partial_upload_of_0_8_is_kept(void **state)
+{
+    check_partial_upload("error: the repository is full, uploading: true");
 }
 
 static void test_snapshots_with_new_ids_still_count(void **state)
@@ -397,12 +403,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_the_policy_is_stored_with_the_backups),
-        TEST(test_only_new_clusters_keep_monthly_backups),
+        TEST(test_monthly_backups_are_kept_by_default),
         TEST(test_a_claim_keeps_its_last_good_data),
         TEST(test_a_recovered_cluster_leaves_its_original_alone),
         TEST(test_what_a_worker_writes_replaces_nothing),
         TEST(test_volumes_are_backed_up_without_the_ca_key),
         TEST(test_a_partial_upload_is_kept),
+        TEST(test_a_partial_upload_of_0_8_is_kept),
         TEST(test_snapshots_with_new_ids_still_count),
         TEST(test_damage),
         TEST(test_a_damaged_index_has_a_remedy),

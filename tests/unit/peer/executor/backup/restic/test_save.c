@@ -16,7 +16,6 @@
 #include "peer/executor/backup/restic/upload.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/formats/yamljson.h"
-#include "protocol/base/phrases.h"
 
 #define DATA   "aaaaaaaaaaaa"
 #define OTHER  "bbbbbbbbbbbb"
@@ -278,7 +277,7 @@ static void test_a_long_upload_continues_after_the_other_claims(void **state)
     add_claim(OTHER);
     scene.slow_line = true;
     back_up();
-    expect_text(DATA ".error", PHRASE_UPLOADING);
+    expect_text(DATA ".error", "its upload continues with the next backup");
     assert_int_equal(jpath_number(scene.results, DATA ".reason"), REASON_UPLOADING);
     assert_true(json_is_true(jpath_at(scene.results, DATA ".uploading")));
     assert_non_null(jpath_at(scene.results, OTHER ".snapshot"));

@@ -658,29 +658,6 @@ static void test_kinds_of_a_newer_kpeer(void **state)
     assert_int_equal(journal_state(p->j)->changes, 2); /* for the newer one to put back */
 }
 
-/* As long as the way back is open, the journal has the form that the older kpeer reads. */
-static void test_no_new_kinds_during_a_trial(void **state)
-{
-    struct place *p = *state;
-    const enum step_kind new = STEP_PROGRAM_TAKE + 1;
-    char folder[160], trial[200], text[4096] = "";
-
-    snprintf(folder, sizeof(folder), "%s/program", p->dir);
-    snprintf(trial, sizeof(trial), "%s/trial", folder);
-    assert_int_equal(mkdir(folder, 0700), 0);
-    put(trial, "", 0600);
-    assert_int_equal(journal_begin(p->j, new, NULL, NULL), 0);
-    reopen(p);
-    assert_int_equal(journal_state(p->j)->unfinished, STEP_NONE);
-    assert_int_equal(journal_end(p->j, new, 0, NULL), 0);
-    journal_list(p->j, join_line, text);
-    assert_non_null(strstr(text, " none: done after"));
-    assert_int_equal(unlink(trial), 0);
-    assert_int_equal(journal_begin(p->j, new, NULL, NULL), 0);
-    reopen(p);
-    assert_int_equal(journal_state(p->j)->unfinished, new);
-}
-
 int main(void)
 {
 #define WITH_PLACE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
@@ -706,7 +683,6 @@ int main(void)
         WITH_PLACE(test_deeds_that_cannot_be_undone_stay),
         WITH_PLACE(test_version_1),
         WITH_PLACE(test_kinds_of_a_newer_kpeer),
-        WITH_PLACE(test_no_new_kinds_during_a_trial),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -118,7 +118,7 @@ static void expect(struct cluster given, const char *check, enum finding_level l
 static void test_a_pod_that_works(void **state)
 {
     expect((struct cluster){"", RUNS, PASSED, .refusal = NULL}, "new-pod", FINDING_GREEN, "");
-    expect((struct cluster){"", RUNS, "", .refusal = NULL}, "unchecked", FINDING_GREEN, "older kpeer");
+    expect((struct cluster){"", RUNS, "", .refusal = NULL}, "unchecked", FINDING_GREEN, "ran no probes");
     expect((struct cluster){KUBELET("v1.23.6"), RUNS, PASSED, .idle = "/jobs/"}, "new-pod", FINDING_GREEN,
            "");
 }

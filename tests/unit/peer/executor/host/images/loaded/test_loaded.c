@@ -383,7 +383,6 @@ static void test_the_state_of_a_host(void **state)
         {"waiting", "amd64", "{}", "state: alive, fault: {text: containerd is down}", "containerd is down"},
         {"working", "amd64", "{progress: importing}", "state: alive"},
         {"failed", "amd64", "{revision: b, failed: {k: {}}}", "state: alive"},
-        {"failed", "amd64", "{}", "state: alive, loads_images: false"},
         {"down", "amd64", "{progress: importing}", "state: failed"},
         {"skipped", "arm64", "{}", "state: alive"},
     };
