@@ -2,13 +2,12 @@
 
 import json
 import signal
+from collections.abc import Callable
 
-from harness import ufw
+from harness import stored, ufw
 from harness.agree import all_ready, master_of
-from harness.lab import Host, Lab, wait_until
-from harness.operations import install
+from harness.lab import CONFIG, STATE, Host, Lab, wait_until
 from harness.public import STRANGER, add_stranger, from_host, from_lan, public_address, public_address6
-from harness.released import BEFORE_MEMBERS_ONLY, install_release
 from harness.run import Trial, seldom
 
 from .hosts import findings
@@ -34,6 +33,23 @@ def wait_for_ports(lab: Lab, wanted: set[int]) -> None:
     """Of those for members, as a device in the hosts' own network finds them."""
     wait_until(f"the ports {wanted} are open", lambda: all(
         from_lan(lab).passes(host.address, FOR_MEMBERS) == wanted for host in lab.hosts), 100)
+
+
+def form_as_before_members_only(lab: Lab, with_ufw: list[Host], form: Callable[[], object]) -> None:
+    """Leaves the cluster as kpeer 0.6.0 did: open, without firewall.json, and with that release's rules in ufw."""
+    for host in with_ufw:
+        for command in stored.restore(host, "0.6.0/ufw")["commands"]:
+            host.sh(command).expect(0)
+    for host in lab.hosts:
+        host.configure("firewall: tell\n")
+    form()
+    for host in lab.hosts:
+        host.signal_agent(signal.SIGTERM)
+        wait_until("the agent has exited", lambda: not host.agents(), 20)
+        host.remove(CONFIG)
+        host.remove(f"{STATE}/executor/firewall.json")
+        host.kpeer("up", seconds=120).expect(0)
+    all_ready(lab.hosts)
 
 
 def leave_all(lab: Lab) -> None:
@@ -111,17 +127,11 @@ def test_ufw_is_opened_on_the_clusters_network_and_stays_narrow(trial: Trial) ->
 def test_an_existing_cluster_is_closed_only_on_request(trial: Trial) -> None:
     lab = trial.lab(2, nics=3)
     stranger = add_stranger(lab)
-    for host in lab.hosts:
-        install_release(host, BEFORE_MEMBERS_ONLY)
     one = lab.hosts[0]
     ufw.enable(one)
     before = ufw.snapshot(one)
-    lab.form("--expect", "2", "--interface", "eth1")
-    wide = ufw.added(one)
-    for host in lab.hosts:
-        install(host)
-        restart(host)
-    all_ready(lab.hosts)
+    wide = ufw.added(one) + stored.read("0.6.0/ufw")["facts"]["commands"]
+    form_as_before_members_only(lab, [one], lambda: lab.form("--expect", "2", "--interface", "eth1"))
     late = lab.add()
     lab.form("--interface", "eth1", hosts=[late])
     others = [host for host in lab.hosts if host is not one]

@@ -3,16 +3,14 @@
 import signal
 
 from harness import ufw
-from harness.agree import all_ready, master_of, worker_of
+from harness.agree import master_of, worker_of
 from harness.lab import STATE, Host, wait_until
-from harness.operations import install
 from harness.outside import Outside
 from harness.public import STRANGER, add_stranger, from_host, from_lan, public_address
-from harness.released import BEFORE_MEMBERS_ONLY, install_release
 from harness.run import Trial, seldom
 
-from .firewall import ALL, API, FOR_MEMBERS, KUBELET, NODE_PORT, SAVED, leave_all, set_for_cluster, wait_for_ports
-from .newer import restart
+from .firewall import (ALL, API, FOR_MEMBERS, KUBELET, NODE_PORT, SAVED, form_as_before_members_only, leave_all,
+                       set_for_cluster, wait_for_ports)
 
 POD = "10.244.9.9"
 WIDE = "allow 10250/tcp"
@@ -136,15 +134,11 @@ def test_node_ports_follow_the_rules_for_incoming_traffic(trial: Trial) -> None:
 def test_a_repaired_host_of_an_existing_cluster_can_be_closed(trial: Trial) -> None:
     lab = trial.lab(2)
     for host in lab.hosts:
-        install_release(host, BEFORE_MEMBERS_ONLY)
         ufw.enable(host)
-    lab.form("--expect", "2")
-    for host in lab.hosts:
-        install(host)
-        restart(host)
-    all_ready(lab.hosts)
+    form_as_before_members_only(lab, lab.hosts, lambda: lab.form("--expect", "2"))
     master, worker = master_of(lab.hosts), worker_of(lab.hosts)
     worker.sh(f"rm -f {STATE}/executor/known-good.json; kubeadm reset -f").expect(0)
     master.kpeer("repair", worker.name, "--yes", seconds=120).expect(0, "joining again")
+    assert has_rule(worker, WIDE)
     set_for_cluster(master, "members_only=true")
     wait_until("the wide rules are gone", lambda: not has_rule(worker, WIDE), 30)

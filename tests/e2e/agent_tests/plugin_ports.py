@@ -2,16 +2,12 @@
 
 from harness import standin_network as network
 from harness import ufw
-from harness.agree import all_ready
 from harness.lab import Host, Lab, wait_until
-from harness.operations import install
 from harness.public import add_stranger, from_host, from_lan, public_address
-from harness.released import BEFORE_MEMBERS_ONLY, install_release
 from harness.run import Trial, seldom
 
-from .firewall import REJECT_THE_REST, SAVED, leave_all, set_for_cluster, wait_for_ports
+from .firewall import REJECT_THE_REST, SAVED, form_as_before_members_only, leave_all, set_for_cluster, wait_for_ports
 from .hosts import findings
-from .newer import restart
 
 BGP, TYPHA, CILIUM_HEALTH, HUBBLE = 179, 5473, 4240, 4244
 PORTS = {BGP, TYPHA, CILIUM_HEALTH, HUBBLE}
@@ -75,17 +71,15 @@ def test_bgp_on_a_public_address_is_announced(trial: Trial) -> None:
 def test_an_existing_cluster_keeps_its_rules(trial: Trial) -> None:
     lab = trial.lab(2)
     one, other = lab.hosts
-    for host in lab.hosts:
-        install_release(host, BEFORE_MEMBERS_ONLY)
     ufw.enable(one)
     one.sh("ufw allow from 10.244.0.0/16 && ufw default allow routed").expect(0)
-    form(lab)
-    for host in lab.hosts:
-        write_file(host, CALICO)
-    for host in lab.hosts:
-        install(host)
-        restart(host)
-    all_ready(lab.hosts)
+
+    def form_with_calico() -> None:
+        form(lab)
+        for host in lab.hosts:
+            write_file(host, CALICO)
+
+    form_as_before_members_only(lab, [one], form_with_calico)
     set_for_cluster(one, "members_only=true")
     wait_for_ports(lab, set())
     assert not from_host(other).passes(one.address, PORTS) and "cali" not in "".join(ufw.added(one))

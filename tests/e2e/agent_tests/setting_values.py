@@ -3,17 +3,17 @@
 import base64
 import json
 import re
+import signal
 from collections.abc import Callable
 from typing import Any
 
-from harness.lab import Done, Host, wait_until
-from harness.operations import install
+from harness import stored
+from harness.lab import STATE, Done, Host, wait_until
 from harness.receiver import Receiver
-from harness.released import BEFORE_REPAIR, TOP, install_release
+from harness.released import TOP
 from harness.run import Trial, seldom
 
 from .conditions import listed
-from .newer import restart
 from .observe import unpack
 from .settings import CA, conflicts, setting
 
@@ -185,14 +185,15 @@ def test_every_setting(trial: Trial) -> None:
 def test_values_that_a_release_stored_raise_a_condition(trial: Trial) -> None:
     lab = trial.lab(1)
     host, = lab.hosts
-    install_release(host, BEFORE_REPAIR)
     host.configure("interface: eth1\n")
     lab.form("--expect", "1")
-    host.put("/etc/junk", "hello\n")
-    host.kpeer("config", "set", f"backup.repository=sftp://bob:{SECRET}@127.0.0.1:9//b",
-               "images.ca=/etc/junk").expect(0)
-    install(host)
-    restart(host)
+    cluster, path = host.cluster()["id"], f"{STATE}/settings/cluster"
+    host.signal_agent(signal.SIGTERM)
+    wait_until("the agent has exited", lambda: not host.agents(), 20)
+    recorded = stored.restore(host, "0.4.0/invalid")["cluster"]
+    host.put(path, host.get(path).replace(recorded, cluster).replace("*pod_cidr=10.250.0.0/16\n", ""), 0o600)
+    host.remove(f"{STATE}/settings/own.json")
+    host.kpeer("up").expect(0)
     wait_until("the location is reported", lambda: "no password" in str(listed(host, "settings")), 60)
     assert SECRET not in host.kpeer("backup", seconds=120).text
     assert_no_secret(host)

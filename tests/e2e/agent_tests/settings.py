@@ -3,14 +3,11 @@
 import signal
 
 from harness.agree import all_ready, all_seen, master_of, one_cluster
-from harness.lab import Host, wait_until
-from harness.operations import install
-from harness.released import WITH_REPOSITORY, install_release
+from harness.lab import STATE, Host, wait_until
 from harness.run import Trial, seldom
 from harness.stick import Stick
 
 from .apps import serve, service
-from .newer import restart
 
 ALIYUN = "registry.aliyuncs.com/google_containers/kube-proxy"
 CA = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"
@@ -162,29 +159,26 @@ def test_they_return_with_a_backup(trial: Trial) -> None:
 
 
 @seldom
-def test_a_released_cluster_takes_them_from_its_master(trial: Trial) -> None:
+def test_a_cluster_without_settings_takes_them_from_its_master(trial: Trial) -> None:
+    """Up to kpeer 0.3.0, a cluster had no settings, and the hosts' files could differ."""
     lab = trial.lab(3)
     master, worker, plain = lab.hosts
-    for host in lab.hosts:
-        install_release(host, WITH_REPOSITORY)
-    master.configure("role: master\nfailover_delay: 30s\nbackup: {keep: 8}\nvirtual_ip: 192.168.56.100\n")
-    worker.configure("services: false\nbackup: {keep: 2}\n")
+    master.configure("role: master\n")
     lab.form("--expect", "3")
     serve(master, "web", 8080)
     cluster = one_cluster(lab.hosts)
-    for host in (worker, master, plain):
-        install(host)
-        restart(host)
-        all_seen(lab.hosts)
-        all_ready(lab.hosts)
-        if host is worker:
-            assert not conflicts(worker)
-            assert "the master node1 has an older kpeer" in worker.kpeer("config", "set", "failover=true").err
-        if host is master:
-            worker.kpeer("config", "set", "failover=true").expect(0, f"{plain.name}: has an older kpeer")
-        wait_until("the Service has all addresses", lambda: len(service(master, "web")[0]) == 3, 30)
-        wait_until("the virtual IP stays", lambda: plain.status()["floating"]["virtual_ip"] == "192.168.56.100", 60)
+    for host in lab.hosts:
+        host.signal_agent(signal.SIGTERM)
+        wait_until("the agent has exited", lambda: not host.agents(), 20)
+        host.remove(f"{STATE}/settings")
+    master.configure("role: master\nfailover_delay: 30s\nbackup: {keep: 8}\nvirtual_ip: 192.168.56.100\n")
+    worker.configure("services: false\nbackup: {keep: 2}\n")
+    lab.form()
+    all_seen(lab.hosts)
+    all_ready(lab.hosts)
+    wait_until("the Service has all addresses", lambda: len(service(master, "web")[0]) == 3, 30)
+    wait_until("the virtual IP is known", lambda: plain.status()["floating"]["virtual_ip"] == "192.168.56.100", 60)
     await_setting([worker, plain], "failover_delay", "30s", "cluster")
     assert [setting(host, "backup.keep") for host in lab.hosts] == [("8", "file"), ("2", "file"), ("8", "cluster")]
-    assert setting(master, "services") == ("true", "default") and setting(plain, "failover") == ("true", "cluster")
+    assert setting(master, "services") == ("true", "default")
     assert conflicts(worker) == ["services", "backup.keep"] and one_cluster(lab.hosts) == cluster

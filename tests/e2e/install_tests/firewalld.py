@@ -1,9 +1,8 @@
 """Host preparation with the real firewalld and NetworkManager."""
 
-from harness import internet
+from harness import internet, stored
 from harness.lab import KEY, Host, wait_until
 from harness.public import add_stranger, from_lan, public_address
-from harness.released import WITH_REPAIR, install_release
 from harness.run import Trial, seldom
 from harness.sites import printed_invitation
 from harness.tree import Tree, assert_same
@@ -122,15 +121,17 @@ def test_flannels_ipip_is_opened(trial: Trial) -> None:
     assert not from_lan(lab).reaches_with_ipip(host)
 
 
+def open_as_an_older_kpeer(host: Host) -> None:
+    stored.restore(host, "0.5.0/firewalld")
+    firewall(host, "--reload", "--query-port=10250/tcp")
+
+
 @seldom
 def test_the_rules_of_an_older_kpeer_are_removed(trial: Trial) -> None:
     host = trial.bare(1, dnf=[1], config=CONFIG).hosts[0]
     files, rules = Tree(host.root / "etc"), zones(host)
-    newer = str(host.path("/usr/bin/kpeer").readlink())
-    install_release(host, WITH_REPAIR)
-    fix(host).expect(RED)
-    firewall(host, "--query-port=10250/tcp")
-    host.run(newer, "preflight", "--undo", seconds=120).expect(0)
+    open_as_an_older_kpeer(host)
+    undo(host).expect(0)
     assert zones(host) == rules, set(zones(host)) ^ set(rules)
     assert_same(files, Tree(host.root / "etc"), "--undo")
 
@@ -138,14 +139,13 @@ def test_the_rules_of_an_older_kpeer_are_removed(trial: Trial) -> None:
 @seldom
 def test_the_rules_of_an_older_kpeer_are_narrowed(trial: Trial) -> None:
     host = trial.bare(1, dnf=[1], config=CONFIG).hosts[0]
-    rules, newer = zones(host), str(host.path("/usr/bin/kpeer").readlink())
-    install_release(host, WITH_REPAIR)
+    rules = zones(host)
+    open_as_an_older_kpeer(host)
+    host.kpeer("preflight", seconds=240).expect(RED, "firewalld still has an older kpeer")
     fix(host).expect(RED)
-    host.run(newer, "preflight", seconds=240).expect(RED, "firewalld still has an older kpeer")
-    host.run(newer, "preflight", "--fix", seconds=240).expect(RED)
     assert not firewall(host, "--zone=public --list-ports", "--permanent --zone=public --list-ports").strip()
     assert '"10250"' in firewall(host, "--zone=public --list-rich-rules")
-    host.run(newer, "preflight", "--undo", seconds=240).expect(0)
+    undo(host).expect(0)
     assert zones(host) == rules, set(zones(host)) ^ set(rules)
 
 

@@ -6,11 +6,8 @@ import json
 import re
 
 import yaml
-from harness.agree import all_ready
 from harness.lab import Host, Skip, wait_until
-from harness.released import WITH_REPAIR, give_newer, install_release
 from harness.run import Trial
-from harness.stick import Stick
 
 MANIFESTS = "/etc/kubernetes/manifests"
 FIRST_MINORS = {"etcd": 31, "kube-apiserver": 31, "kube-scheduler": 32}
@@ -73,20 +70,3 @@ def test_they_survive_and_the_user_wins(trial: Trial) -> None:
     master.put("/etc/kpeer/patches/kube-scheduler+strategic.yaml", OWN_PROBE)
     master.kpeer("config", "apply", seconds=SECONDS).expect(0)
     assert settings_of(master) == ([10, 10, 1], ["--backend-batch-interval=100ms"]), settings_of(master)
-
-
-def test_an_existing_cluster_does_not_change(trial: Trial) -> None:
-    lab = trial.full(1)
-    master, = lab.hosts
-    install_release(master, WITH_REPAIR)
-    lab.form("--expect", "1", "--interface", "eth1", seconds=SECONDS)
-    give_newer(master)
-    all_ready([master], SECONDS)
-    master.put("/etc/kpeer/patches/kube-scheduler.yaml", "metadata: {labels: {patched: 'yes'}}\n")
-    master.kpeer("config", "apply", seconds=SECONDS).expect(0)
-    assert settings_of(master) == ([1, 1, 1], []), settings_of(master)
-    stick = Stick(master)
-    lab.power_off()
-    new = lab.add(key=False)
-    stick.bring_back(new, SECONDS)
-    assert settings_of(new) == ([1, 1, 1], []), settings_of(new)

@@ -9,7 +9,7 @@ from typing import Any
 from harness import debian, storage
 from harness.agree import all_ready
 from harness.lab import CONFIG, Host, wait_until
-from harness.released import WITH_REPOSITORY, give_newer, install_release
+from harness.released import give_newer, install_release
 
 from .masters import BACK_SECONDS
 from .moves import VOLUMES
@@ -114,7 +114,7 @@ def assert_damage_is_handled(master: Host, worker: Host, claim: str, made: str) 
 def test_a_repository_of_the_last_release_over_time(trial: Any) -> None:
     lab = trial.full(2)
     for host in lab.hosts:
-        install_release(host, WITH_REPOSITORY)
+        install_release(host)
     lab.hosts[1].sh(f"mkdir -p {VOLUMES} && mount -t tmpfs -o size=2g disk {VOLUMES}").expect(0)
     master, worker = form(lab, more="  keep: 30\n")
     volume = create_volume(master, worker)
@@ -128,7 +128,7 @@ def test_a_repository_of_the_last_release_over_time(trial: Any) -> None:
     master.kpeer("backup", "--check", seconds=SECONDS).expect(0)
     assert worker.status()["repository"]["made"] and {*before} < {*stored(master)}
     policy = master.kubectl("-n", "kube-system", "get", "cm", "kpeer-backups", "-o", "jsonpath={.data.policy}").out
-    assert json.loads(policy) == {"keep": 30, "keep_daily": 7, "keep_weekly": 0, "keep_monthly": 0}
+    assert json.loads(policy) == {"keep": 30, "keep_daily": 7, "keep_weekly": 4, "keep_monthly": 6}
     give_newer(worker)
     all_ready(lab.hosts, BACK_SECONDS)
 

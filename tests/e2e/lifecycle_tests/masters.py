@@ -7,8 +7,7 @@ from collections.abc import Callable
 from harness.agree import all_ready, master_of, nodes_of
 from harness.asker import Asker
 from harness.lab import Host, Lab, wait_until
-from harness.package import ids_of
-from harness.released import KUBELET_KEEP, give_newer, give_released
+from harness.released import KUBELET_KEEP
 from harness.run import Trial
 
 FORM_SECONDS = 600
@@ -113,25 +112,6 @@ def test_each_is_lost(trial):
         assert max(silences.values()) < 15, silences
         all_ready(lab.hosts, 120)
         assert len(masters_of(lab.hosts[0])) == 3
-
-
-def test_founded_by_the_released_kpeer(trial):
-    """A cluster from before there were several masters: newer agents take it over as it is, and it gets more."""
-    lab = trial.full(3)
-    for host in lab.hosts:
-        give_released(host)
-    lab.form("--expect", "3", seconds=FORM_SECONDS)
-    founder = master_of(lab.hosts)
-    nodes, record = ids_of(founder), founder.cluster()
-    for host in lab.hosts:
-        give_newer(host)
-        all_ready(lab.hosts, 120)
-    assert ids_of(founder) == nodes and founder.cluster()["id"] == record["id"]
-    lab.hosts[0].kpeer("masters", "3", seconds=PROMOTE_SECONDS).expect(0, "there are 3 masters")
-    await_masters(trial, lab.hosts, 3)
-    silences = unplugged(trial, lab, founder.name, record["endpoint"], serve(founder))
-    assert max(silences.values()) < 15, silences
-    all_ready(lab.hosts, 120)
 
 
 def test_replaced_and_left(trial):

@@ -11,7 +11,7 @@ from harness.connections import Connections
 from harness.lab import Host, Lab, wait_until
 from harness.package import make
 from harness.public import from_host, from_lan
-from harness.released import BEFORE_MEMBERS_ONLY, LATEST, released
+from harness.released import LATEST, released
 from harness.run import Trial
 from harness.tree import Tree
 from install_tests.firewalld import zones
@@ -37,10 +37,9 @@ class PackagedLife(Life):
     """Bare hosts that get kpeer from a package."""
 
     bare_release = "bookworm"  # the packages are built on it
-    commit = LATEST
 
     def form(self, program: pathlib.Path, is_bare: bool) -> None:
-        self.package = released(self.commit, "kpeer.deb")
+        self.package = released(LATEST, "kpeer.deb")
         self.before: dict[Host, tuple[list[str], Tree]] = {}
         super().form(program, is_bare=True)
 
@@ -58,12 +57,6 @@ class PackagedLife(Life):
     def install_package(self, host: Host) -> None:
         shutil.copy(self.package, host.path("/tmp/kpeer.deb"))
         host.run("dpkg", "-i", "/tmp/kpeer.deb", seconds=SECONDS).expect(0)
-
-
-class OpenLife(PackagedLife):
-    """Its release opens the members' ports to everyone."""
-
-    commit = BEFORE_MEMBERS_ONLY
 
 
 def versions(life: Life) -> set[str]:
@@ -94,14 +87,6 @@ def open_hosts(life: Life) -> list[Host]:
     return [host for host in life.hosts if from_lan(life.lab).reaches(host.address, [KUBELET])]
 
 
-def close_ports(life: Life) -> None:
-    assert open_hosts(life) == life.hosts
-    life.run(life.pick(), "kpeer", "config", "set", "members_only=true", effect=lambda: not open_hosts(life))
-    wait_until("the old rules are gone", lambda: not any(
-        rule.startswith(f"ufw allow {KUBELET}/tcp") or f"{KUBELET}/tcp" in rule and "ports:" in rule.split()
-        for host in life.hosts for rule in (ufw.added(host) if has_ufw(host) else zones(host))), SECONDS)
-
-
 def upgrade_all(life: PackagedLife) -> Iterator[str]:
     """A new host joins under the old master, and an old one joins the upgraded and closed cluster."""
     old_package, (_, new_package) = life.package, make("7.0")
@@ -111,8 +96,6 @@ def upgrade_all(life: PackagedLife) -> Iterator[str]:
     yield "add-host 1"
     upgrade(life, master, last)
     assert len(versions(life)) == 1 and versions(life) != old
-    if life.commit == BEFORE_MEMBERS_ONLY:
-        close_ports(life)
     assert not open_hosts(life)
     yield "leave 1"
     life.package = old_package
@@ -153,7 +136,3 @@ def lines(life: PackagedLife) -> Iterator[str]:
 
 def test_no_pod_restarts_and_old_backups_restore(trial: Trial) -> None:
     script.run(trial, lines, trial.note, PackagedLife)
-
-
-def test_an_older_cluster_is_closed_afterwards(trial: Trial) -> None:
-    script.run(trial, lines, trial.note, OpenLife)

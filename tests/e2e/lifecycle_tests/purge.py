@@ -7,7 +7,7 @@ from harness import document
 from harness.agree import all_ready
 from harness.lab import KEY, STATE, Host, Lab, wait_until
 from harness.package import bring
-from harness.released import WITH_REPOSITORY, install_release
+from harness.released import install_release
 from harness.run import Trial
 from harness.workload import DATABASES, Workload
 
@@ -132,7 +132,7 @@ def install_packages(lab: Lab) -> None:
 def prepare_release(lab: Lab) -> None:
     install_packages(lab)
     for host in lab.hosts:
-        install_release(host, WITH_REPOSITORY)
+        install_release(host)
         host.put(RESOLV_CONF, "nameserver 192.168.56.1\n")
 
 

@@ -1,17 +1,24 @@
-"""A cluster of an earlier release gets this kpeer by `kpeer upgrade --kpeer`, and keeps what it had."""
+"""A cluster of an earlier release gets this kpeer, and keeps what it had."""
 
 import signal
+from collections.abc import Callable
 
 from agent_tests.newer import install
 from harness.agree import all_ready, master_of
-from harness.lab import wait_until
+from harness.lab import Host, wait_until
 from harness.outside import Outside
-from harness.released import BEFORE_CONFIG_APPLY, LATEST, install_release
+from harness.public import from_lan
+from harness.released import FIRST_WITH_VOLUMES, LATEST, give_newer, install_release
 from harness.run import Trial
+from harness.stick import Stick
 
 from . import volumes
+from .defaults import settings_of
 from .floating import VIRTUAL_IP, addresses_of, apply, everywhere, service
-from .masters import FORM_SECONDS
+from .masters import FORM_SECONDS, PROMOTE_SECONDS, await_masters
+
+KUBELET = 10250
+KUBEADMS_DEFAULTS = ([1, 1, 1], [])
 
 
 def versions_of(host):
@@ -24,7 +31,24 @@ def assert_served(outside, master, hosts):
     wait_until("each of them answers", lambda: all(outside.get(address) for address in wanted), 120)
 
 
-def upgrade_and_restore(trial: Trial, commit: str) -> None:
+def upgrade_host_by_host(typed_on: Host) -> None:
+    old, = versions_of(typed_on)
+    install(typed_on)
+    typed_on.signal_agent(signal.SIGTERM)
+    wait_until("the agent has exited", lambda: not typed_on.agents(), 30)
+    typed_on.kpeer("up", seconds=180).expect(0)
+    new = typed_on.kpeer("version", "-o", "json").json()["version"]
+    wait_until("kpeer members tells them apart", lambda: versions_of(typed_on) == {old, new}, 30)
+    typed_on.kpeer("upgrade", "--kpeer", seconds=400).expect(0)
+
+
+def replace_on_all_hosts(any_host: Host) -> None:
+    for host in any_host.lab.hosts:
+        give_newer(host)
+
+
+def upgrade_and_restore(trial: Trial, commit: str, upgrade: Callable[[Host], None]) -> tuple[Host, Host, Stick]:
+    """Returns the new master, its worker, and a backup file of the release."""
     lab = trial.full(3)
     for host in lab.hosts:
         install_release(host, commit)
@@ -36,24 +60,20 @@ def upgrade_and_restore(trial: Trial, commit: str) -> None:
     (volumes.seen_by(master, other, "shop", "data") / "note").write_text("kept")
     assert_served(outside, master, lab.hosts)
     wait_until("a backup is taken", lambda: master.kpeer("backup").status == 0, 120)
+    stick = Stick(master)
     wait_until("both workers keep a copy", lambda: master.status()["backup"]["copies"] == 2, 60)
     for host in lab.hosts:  # a later backup would be the one that is restored
         host.configure("backup: {interval: 24h}\n")
     old, = versions_of(master)
     made = master.status()["backup"]["made"]
 
-    install(heir)
-    heir.signal_agent(signal.SIGTERM)
-    wait_until("the agent has exited", lambda: not heir.agents(), 30)
-    heir.kpeer("up", seconds=180).expect(0)
+    upgrade(heir)
+    all_ready(lab.hosts, 180)
     new = heir.kpeer("version", "-o", "json").json()["version"]
     assert new != old
-    wait_until("kpeer members tells them apart", lambda: versions_of(heir) == {old, new}, 30)
-    done = heir.kpeer("upgrade", "--kpeer", seconds=400).expect(0)
-    all_ready(lab.hosts, 180)
-    assert versions_of(master) == {new}
+    wait_until("all have the new version", lambda: versions_of(master) == {new}, 30)
     assert len({host.run("sha256sum", "/usr/bin/kpeer").expect(0).out for host in lab.hosts}) == 1
-    trial.note(f"from {old} to {new} in {done.seconds:.0f} s")
+    trial.note(f"from {old} to {new}")
     assert_served(outside, master, lab.hosts)
     assert (volumes.seen_by(master, other, "shop", "data") / "note").read_text() == "kept"
     other.kpeer("volumes").expect(0, "shop/data")
@@ -74,11 +94,38 @@ def upgrade_and_restore(trial: Trial, commit: str) -> None:
     heir.configure(f"virtual_ip: {VIRTUAL_IP}\n")
     heir.kpeer("up", seconds=180).expect(0)
     outside.kubectl(other.kpeer("kubeconfig").expect(0, VIRTUAL_IP).out, "get", "--raw", "/api/v1/nodes").expect(0)
+    return heir, other, stick
 
 
-def test_a_volume_a_service_and_a_backup_are_kept(trial: Trial) -> None:
-    upgrade_and_restore(trial, BEFORE_CONFIG_APPLY)
+def check_ports_close_on_request(hosts: list[Host]) -> None:
+    def list_open() -> list[Host]:
+        return [host for host in hosts if from_lan(host.lab).reaches(host.address, [KUBELET])]
+
+    assert list_open() == hosts
+    hosts[0].kpeer("config", "set", "members_only=true").expect(0)
+    wait_until("the kubelets' ports are closed", lambda: not list_open(), 120)
 
 
-def test_the_same_from_the_latest_release(trial: Trial) -> None:
-    upgrade_and_restore(trial, LATEST)
+def test_a_cluster_of_an_old_release(trial: Trial) -> None:
+    """It lacks all objects and files that later releases create, and keeps its own defaults."""
+    master, worker, stick = upgrade_and_restore(trial, FIRST_WITH_VOLUMES, replace_on_all_hosts)
+    lab = master.lab
+    master.put("/etc/kpeer/patches/kube-scheduler.yaml", "metadata: {labels: {patched: 'yes'}}\n")
+    master.kpeer("config", "apply", "--skip-unreachable", seconds=FORM_SECONDS).expect(0)
+    assert settings_of(master) == KUBEADMS_DEFAULTS, settings_of(master)
+    check_ports_close_on_request([master, worker])
+
+    late = lab.add()
+    lab.form(hosts=[late], seconds=FORM_SECONDS)
+    master.kpeer("masters", "3", seconds=PROMOTE_SECONDS).expect(0, "there are 3 masters")
+    await_masters(trial, [master, worker, late], 3)
+
+    lab.tool("stop", master.name, worker.name, late.name)
+    new = lab.add(key=False)
+    stick.bring_back(new, FORM_SECONDS)
+    new.kubectl("get", "service", "web").expect(0)
+    assert settings_of(new) == KUBEADMS_DEFAULTS, settings_of(new)
+
+
+def test_a_cluster_of_the_latest_release(trial: Trial) -> None:
+    upgrade_and_restore(trial, LATEST, upgrade_host_by_host)

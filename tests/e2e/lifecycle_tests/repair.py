@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from harness.lab import Host, Lab, Skip, wait_until, write_program
 from harness.probe import CONTROL_PLANE, MANIFESTS, Probe
-from harness.released import BEFORE_REPAIR, released
+from harness.released import LATEST, released
 from harness.run import Trial
 from harness.user import NOTHING, REPAIR_SECONDS, User
 from harness.workload import BUILT, DATABASES, PROGRAM, RECORDS
@@ -339,9 +339,10 @@ def forced(bed: Bed) -> None:
 
 
 def damaged_before_upgrade(bed: Bed) -> None:
-    """The new kpeer has never seen the master's files."""
+    """The new kpeer has no copies of the master's files, as after a release that kept none."""
     bed.may_restore = True
     bed.master.run("kubeadm", "reset", "-f", seconds=SECONDS).expect(0)
+    bed.master.remove("/var/lib/kpeer/executor/known-good.json")
     bed.upgrade_kpeer()
     bed.cure(bed.master)
 
@@ -414,4 +415,4 @@ def test_known_damage(trial: Trial) -> None:
 
 
 def test_a_cluster_of_the_release(trial: Trial) -> None:
-    run_cases(trial, UPGRADED, BEFORE_REPAIR)
+    run_cases(trial, UPGRADED, LATEST)

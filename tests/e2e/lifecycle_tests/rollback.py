@@ -6,7 +6,7 @@ import time
 from harness.cluster import Cluster, operation_of
 from harness.lab import Host, Job, wait_until
 from harness.operations import hang_up
-from harness.released import BEFORE_MOVES, install_release
+from harness.released import install_release
 from harness.run import Trial
 from harness.workload import Workload
 
@@ -137,7 +137,7 @@ def test_a_file_of_an_older_release_after_hosts_have_changed(trial: Trial) -> No
     lab = trial.full(3)
     *first, late = lab.hosts
     for host in lab.hosts:
-        install_release(host, BEFORE_MOVES)
+        install_release(host)
     lab.form("--expect", "2", hosts=first, seconds=FORM_SECONDS)
     master, gone = sorted(first, key=lambda host: not host.has("/etc/kubernetes/admin.conf"))
     mark(master, "old")
