@@ -69,7 +69,7 @@ struct probe {
 #define PROBE_SLOW_POD_MS    40000  /* otherwise, since a pod has last made progress */
 #define PROBE_LONGEST_POD_MS 100000 /* but no longer than this in all */
 
-#define PROBE_REPAIR "`sudo kpeer repair`"
+#define PROBE_REPAIR     "`sudo kpeer repair`"
 #define PROBE_NO_NETWORK "no pod network is installed: the Node is not Ready, and pods cannot start"
 #define PROBE_INSTALL_NETWORK                                                                                \
     "install one, such as Cilium or Calico (see docs/networking.md), then: `sudo kpeer up`"

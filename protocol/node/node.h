@@ -345,10 +345,10 @@ struct action {
     char text[ERR_TEXT_BYTES];  /* EVENT: detail; REPLY: message */
     char hint[ERR_HINT_BYTES];
     enum reason_kind reason; /* EVENT: node-ready, step-progress */
-    uint64_t term;    /* EVENT: elected, record-committed */
-    uint32_t took_ms; /* EVENT: step and phase durations, 0 where none */
-    int code;         /* EVENT step-failed; REPLY */
-    uint64_t request; /* REPLY */
+    uint64_t term;           /* EVENT: elected, record-committed */
+    uint32_t took_ms;        /* EVENT: step and phase durations, 0 where none */
+    int code;                /* EVENT step-failed; REPLY */
+    uint64_t request;        /* REPLY */
 };
 
 struct actions {

@@ -261,16 +261,16 @@ struct step_result {
 
 /* Something worth showing while a step runs. */
 /* Phases that code acts on. */
-#define STEP_PHASE_OUTPUT   "output"     /* another program's line: only the log and `kpeer events` show it */
-#define STEP_PHASE_REVERTED "reverted"   /* an undo counts these two */
+#define STEP_PHASE_OUTPUT   "output"   /* another program's line: only the log and `kpeer events` show it */
+#define STEP_PHASE_REVERTED "reverted" /* an undo counts these two */
 #define STEP_PHASE_KEPT     "left unchanged"
 
 struct step_progress {
     uint32_t id;
     enum step_kind kind;
-    char phase[32];  /* "certs", "wait-control-plane"; may be empty */
-    char line[256];  /* one line of output, escaped, without secrets; may be empty */
-    int32_t percent; /* 0..100, or -1 where it is not known */
+    char phase[32];          /* "certs", "wait-control-plane"; may be empty */
+    char line[256];          /* one line of output, escaped, without secrets; may be empty */
+    int32_t percent;         /* 0..100, or -1 where it is not known */
     enum reason_kind reason; /* of a line that code acts on */
 };
 

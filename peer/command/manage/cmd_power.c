@@ -3,7 +3,7 @@
 #include "peer/command/base/operate.h"
 #include "peer/command/base/unmanaged.h"
 
-#define NAMES_BYTES     ((size_t)COMMAND_REBOOT_ARGS * STEP_NAME_BYTES)
+#define NAMES_BYTES ((size_t)COMMAND_REBOOT_ARGS * STEP_NAME_BYTES)
 
 static bool is_reboot(const struct operating *op)
 {

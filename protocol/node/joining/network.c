@@ -5,7 +5,7 @@
 #include "protocol/node/joining/joining_state.h"
 
 #define LISTEN_MS  3000
-#define FIELDS_MAX 32    /* a newer kpeer may send more */
+#define FIELDS_MAX 32 /* a newer kpeer may send more */
 
 enum stated { STATED_NOTHING = 0, STATED_DEFAULT = 1, STATED_OTHER = 2, STATED_PROMISE = 4 };
 

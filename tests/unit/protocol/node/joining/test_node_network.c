@@ -20,7 +20,7 @@
 #define PEERS     3
 
 static struct cluster {
-    enum step_network network;  /* what the Nodes have */
+    enum step_network network;   /* what the Nodes have */
     const struct identity *mute; /* of a peer whose answer is late */
     bool has_cni_file;
     bool ran[PEERS][STEP_KIND_COUNT], without_flannel[PEERS][STEP_KIND_COUNT];
