@@ -89,6 +89,9 @@ int file_remove(const char *path, struct err *err);
  * KPEER_EREFUSED. An absent path is success. The first failure is returned; the rest is still removed. */
 int file_remove_tree(const char *path, bool itself, struct err *err);
 
+/* As file_remove_tree with `itself`, but stops with KPEER_ETIMEOUT once clock_ms() has passed `until_ms`. */
+int file_remove_tree_until(const char *path, uint64_t until_ms, struct err *err);
+
 /* As file_remove_tree, but removes only directories that hold no files. */
 void file_remove_empty_dirs(const char *path);
 

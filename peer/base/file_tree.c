@@ -14,11 +14,14 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "protocol/base/clock.h"
 
 #define DEPTH_MAX 512 /* each level holds a file descriptor */
 
 struct removal {
     bool keep_files;
+    uint64_t until_ms; /* 0: no limit */
+    bool is_late;
     dev_t device;
     int errnum; /* of the first failure */
     char where[320];
@@ -81,23 +84,35 @@ static void remove_entry(struct removal *r, int parent, const char *name, const 
             note_failure(r, errnum == ENOTEMPTY ? ENAMETOOLONG : errnum, path);
         return;
     }
-    for (; child; child = next_name(d)) {
+    for (; child && !r->is_late; child = next_name(d)) {
         char below[sizeof r->where];
         snprintf(below, sizeof below, "%.250s/%.68s", path, child); /* only for the error message */
         remove_entry(r, fd, child, below, depth + 1, true);
+        r->is_late = r->until_ms && clock_ms() > r->until_ms;
     }
-    if (itself && unlinkat(parent, name, AT_REMOVEDIR) != 0)
+    if (itself && !r->is_late && unlinkat(parent, name, AT_REMOVEDIR) != 0)
         note_failure(r, errno, path);
 }
 
-int file_remove_tree(const char *path, bool itself, struct err *err)
+static int remove_tree(struct removal r, const char *path, bool itself, struct err *err)
 {
-    struct removal r = {.keep_files = false};
     remove_entry(&r, AT_FDCWD, path, path, 0, itself);
+    if (r.is_late)
+        return err_set(err, KPEER_ETIMEOUT, "%s is not completely removed yet", path);
     if (r.errnum != EBUSY)
         return r.errnum ? err_errno(err, r.errnum, "cannot remove %s", r.where) : 0;
     err_set(err, KPEER_EREFUSED, "%s is a mount point: nothing in it was deleted", r.where);
     return err_hint(err, "to see what is mounted there: `findmnt %.200s`", r.where);
+}
+
+int file_remove_tree(const char *path, bool itself, struct err *err)
+{
+    return remove_tree((struct removal){.until_ms = 0}, path, itself, err);
+}
+
+int file_remove_tree_until(const char *path, uint64_t until_ms, struct err *err)
+{
+    return remove_tree((struct removal){.until_ms = until_ms}, path, true, err);
 }
 
 void file_remove_empty_dirs(const char *path)

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -15,6 +16,7 @@
 
 #define LINE_BYTES    512
 #define LIST_MAX      ((size_t)VOLUME_LIST_MAX * LINE_BYTES)
+#define DELETED_WORD  "deleted=" /* and a Unix time, among the flags */
 #define OWNERS_HEADER "# kpeer volumes 1: ID CLAIM UID NODE CLUSTER FLAGS"
 
 static const struct {
@@ -46,9 +48,13 @@ static bool read_owner(char *line, struct volume *v)
         !read_field(&line, v->claim, sizeof v->claim) || !read_field(&line, v->uid, sizeof v->uid) ||
         !read_field(&line, v->node, sizeof v->node) || !read_field(&line, v->cluster, sizeof v->cluster))
         return false;
-    for (const char *word; (word = strsep(&line, " ")) != NULL;)
+    for (const char *word; (word = strsep(&line, " ")) != NULL;) {
+        const char *deleted = text_after(word, DELETED_WORD);
+        if (deleted)
+            v->deleted_s = strtoull(deleted, NULL, 10) & INT64_MAX / 2;
         for (size_t i = 0; i < COUNT_OF(flag_words); i++)
             v->flags |= strcmp(word, flag_words[i].word) == 0 ? flag_words[i].flag : 0;
+    }
     return true;
 }
 
@@ -158,6 +164,8 @@ static void print_owner(FILE *out, const struct volume *v)
     for (size_t i = 0; i < COUNT_OF(flag_words); i++)
         if (v->flags & flag_words[i].flag)
             fprintf(out, " %s", flag_words[i].word);
+    if (v->deleted_s)
+        fprintf(out, " " DELETED_WORD "%llu", (unsigned long long)v->deleted_s);
     fputc('\n', out);
 }
 
@@ -209,6 +217,15 @@ bool volumes_is_moving(const struct volume_store *store, const char *id)
     return faccessat(store->fd, TEXTF("%s" VOLUMES_MOVING, id), F_OK, 0) == 0;
 }
 
+bool volumes_read_mark(const struct volume_store *store, const char *id, char out[static VOLUME_STAMP_BYTES])
+{
+    if (!volumes_is_moving(store, id))
+        return false;
+    cleanup_free char *token = file_text(TEXTF("%s/%s" VOLUMES_MOVING, store->path, id), VOLUME_STAMP_BYTES);
+    mem_clip_text(out, VOLUME_STAMP_BYTES, token && token[0] && volume_is_word(token) ? token : "-");
+    return true;
+}
+
 /* A pod gets a volume by a bind mount, whose source ends in the random id. */
 bool volumes_is_mounted(const char *mounts, const char *id)
 {
@@ -243,7 +260,28 @@ int volumes_move(struct volume_store *store, const char *id, struct volume *reco
     if (rc != 0)
         return rc;
     volume_drop(&store->records, id);
+    struct volume *directory = volume_find(&store->directories, id);
+    if (directory)
+        memcpy(directory->id, record->id, sizeof directory->id);
     return volumes_save(store, err);
+}
+
+int volumes_retire(struct volume_store *store, const char *id, const char *claim, struct err *err)
+{
+    struct volume record = {.flags = VOLUME_RELEASED | VOLUME_RETAIN};
+
+    mem_clip_text(record.claim, sizeof record.claim, claim);
+    return volumes_move(store, id, &record, err);
+}
+
+int volumes_discard(struct volume_store *store, const char *id, char path[static PATH_MAX], struct err *err)
+{
+    volumes_path(store, TEXTF("%s" VOLUMES_TRASH, id), path);
+    if (renameat(store->fd, id, AT_FDCWD, path) || fsync(store->fd))
+        return err_errno(err, errno, "cannot delete %s/%s", store->path, id);
+    volume_drop(&store->records, id);
+    volume_drop(&store->directories, id);
+    return 0;
 }
 
 size_t volumes_in_use(const char *path, char *claims, size_t room)
@@ -257,7 +295,8 @@ size_t volumes_in_use(const char *path, char *claims, size_t room)
         const char *id = store.directories.item[i].id;
         const struct volume *record = volume_find(&store.records, id);
         bool has_claim = record && record->claim[0];
-        if (has_records && !has_claim && !volumes_is_moving(&store, id))
+        bool is_needed = has_claim && !record->deleted_s;
+        if (has_records && !is_needed && !volumes_is_moving(&store, id))
             continue;
         const char *name = has_claim ? record->claim : TEXTF("local-%s", id);
         if (strlen(claims) + strlen(name) + 5 < room)

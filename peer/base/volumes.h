@@ -13,12 +13,16 @@
 #define VOLUMES_DIR    "/var/lib/kpeer-volumes"
 #define VOLUMES_OWNERS VOLUMES_DIR "/owners"
 #define VOLUMES_BACKUP VOLUMES_DIR "/backup" /* temporary copies during a backup */
-/* While the file ID.moving exists, only the move changes that volume's directory and record. */
+/* While the file ID.moving exists, only the move changes that volume's directory and record. It holds the
+ * move's token, by which the master tells whether an operation still works on it. */
 #define VOLUMES_MOVING   ".moving"
+#define VOLUMES_SCRATCH  "moving" /* a directory for the incomplete data of a move or restore */
+#define VOLUMES_TRASH    ".trash" /* the ending of a directory that is being deleted */
 #define VOLUMES_DISABLED "its kpeer.yaml has volumes: false"
 
-/* How many volumes in the directory `path` hold a claim's data. The first few claims ("default/data-web-0,
- * …") go into `claims`. If the records are unreadable, every volume counts. */
+/* How many volumes in the directory `path` hold a claim's data, without those of deleted claims that expire.
+ * The first few claims ("default/data-web-0, …") go into `claims`. If the records are unreadable, every
+ * volume counts. */
 size_t volumes_in_use(const char *path, char *claims, size_t room);
 
 struct volume_store {
@@ -44,6 +48,9 @@ bool volumes_is_empty(const struct volume_store *store, const char *id);
 
 bool volumes_is_moving(const struct volume_store *store, const char *id);
 
+/* The token in the volume's mark. False: it has no mark. */
+bool volumes_read_mark(const struct volume_store *store, const char *id, char out[static VOLUME_STAMP_BYTES]);
+
 /* `mounts` is the text of a mountinfo file. */
 bool volumes_is_mounted(const char *mounts, const char *id);
 
@@ -51,7 +58,15 @@ bool volumes_is_mounted(const char *mounts, const char *id);
 int volumes_create(const struct volume_store *store, char id[static APPS_VOLUME_BYTES], struct err *err);
 
 /* Renames the directory `id` to a random name, which no PersistentVolume has, and saves `record` for it.
- * record->id gets that name. */
+ * record->id and store->directories get that name. */
 int volumes_move(struct volume_store *store, const char *id, struct volume *record, struct err *err);
+
+/* volumes_move for a copy of `claim` that is not the live one. It is released, and stays until a user deletes
+ * it. */
+int volumes_retire(struct volume_store *store, const char *id, const char *claim, struct err *err);
+
+/* Renames the directory for its deletion, so that nothing ever takes a part of the data for the volume, and
+ * drops its record. The caller removes `path`, and saves the records. The agent removes what is left. */
+int volumes_discard(struct volume_store *store, const char *id, char path[static PATH_MAX], struct err *err);
 
 #endif

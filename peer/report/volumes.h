@@ -10,4 +10,7 @@
  * host, as the acting master, has compared its volumes with the API. NULL: out of memory. */
 json_t *report_volumes(const struct volumes_host *hosts, size_t count);
 
+/* The row of the report whose volume `claim` is bound to; NULL: none is listed. */
+const json_t *report_live_volume(const json_t *report, const char *claim);
+
 #endif

@@ -51,6 +51,7 @@ struct reason {
         REASON_WEAKENS,     /* a line of progress: a fix weakens the host's security */
         REASON_RETRYING,    /* a line of progress: an error, after which the step tries again */
         REASON_OWN_COMMAND, /* the hint says how to repeat the command, with other arguments */
+        REASON_NO_ROOM,     /* the disk of the host in `subject` cannot take the volumes */
     } kind;
     char subject[128];
 };

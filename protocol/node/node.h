@@ -40,6 +40,7 @@ enum volumes_answer { VOLUMES_SILENT, VOLUMES_SLOW, VOLUMES_LISTED, VOLUMES_DOWN
 struct volumes_host {
     char name[STEP_NAME_BYTES];
     enum volumes_answer answer;
+    bool acting;         /* it is the acting master, so its view of the API counts */
     bool checked;        /* this host acts as the master, and has compared them with the API */
     const uint8_t *note; /* protocol/wire/volumes.h; NULL: none */
     size_t note_bytes;

@@ -16,6 +16,7 @@ void volume_list_fini(struct volume_list *list)
 void volume_note_fini(struct volume_note *note)
 {
     volume_list_fini(&note->list);
+    volume_list_fini(&note->bindings);
 }
 
 struct volume *volume_add(struct volume_list *list, const struct volume *volume)
@@ -66,31 +67,62 @@ void volume_stamp(const struct volume *record, char out[static VOLUME_STAMP_BYTE
 }
 
 static const struct schema_field volume_fields[] = {
-    SCHEMA_FIELD(volume, id, .valid = apps_is_volume),   SCHEMA_FIELD(volume, claim, .valid = volume_is_word),
-    SCHEMA_FIELD(volume, uid, .valid = volume_is_word),  SCHEMA_FIELD(volume, stamp),
-    SCHEMA_FIELD(volume, node, .valid = volume_is_word), SCHEMA_FIELD(volume, flags),
+    SCHEMA_FIELD(volume, id, .valid = apps_is_volume),
+    SCHEMA_FIELD(volume, claim, .valid = volume_is_word),
+    SCHEMA_FIELD(volume, uid, .valid = volume_is_word),
+    SCHEMA_FIELD(volume, stamp),
+    SCHEMA_FIELD(volume, node, .valid = volume_is_word),
+    SCHEMA_FIELD(volume, flags),
     SCHEMA_FIELD(volume, used_bytes, .max = INT64_MAX),
+    SCHEMA_FIELD(volume, deleted_s, .max = INT64_MAX / 2),
 };
-static const struct schema volume_schema = SCHEMA(volume, volume_fields, .fields_max = FIELDS_MAX);
+static const struct schema volume_schema =
+    SCHEMA(volume, volume_fields, .fields_min = 7, .fields_max = FIELDS_MAX);
+
+static const struct schema_field binding_fields[] = {
+    SCHEMA_FIELD(volume, id, .valid = apps_is_volume),
+    SCHEMA_FIELD(volume, claim, .valid = volume_is_word),
+    SCHEMA_FIELD(volume, node, .valid = volume_is_word),
+    SCHEMA_FIELD(volume, flags),
+};
+static const struct schema binding_schema = SCHEMA(volume, binding_fields, .fields_max = FIELDS_MAX);
+
+static void put_volumes(struct pack_writer *w, const struct schema *schema, const struct volume_list *list)
+{
+    pack_put_array(w, list->count);
+    for (size_t i = 0; i < list->count; i++)
+        schema_put(w, schema, &list->item[i]);
+}
+
+static void read_volumes(struct pack_reader *r, const struct schema *schema, struct volume_list *list)
+{
+    uint32_t count = pack_array(r, 0, VOLUME_LIST_MAX);
+    for (uint32_t i = 0; i < count && !pack_bad(r); i++) {
+        struct volume v = {0};
+        schema_read(r, schema, &v);
+        if (!pack_bad(r) && !volume_add(list, &v))
+            pack_fail(r, KPEER_ELIMIT, "too many volumes");
+    }
+}
 
 static void put_list(struct pack_writer *w, const void *value)
 {
-    const struct volume_note *note = value;
-    pack_put_array(w, note->list.count);
-    for (size_t i = 0; i < note->list.count; i++)
-        schema_put(w, &volume_schema, &note->list.item[i]);
+    put_volumes(w, &volume_schema, &((const struct volume_note *)value)->list);
 }
 
 static void read_list(struct pack_reader *r, void *value)
 {
-    struct volume_note *note = value;
-    uint32_t count = pack_array(r, 0, VOLUME_LIST_MAX);
-    for (uint32_t i = 0; i < count && !pack_bad(r); i++) {
-        struct volume v = {0};
-        schema_read(r, &volume_schema, &v);
-        if (!pack_bad(r) && !volume_add(&note->list, &v))
-            pack_fail(r, KPEER_ELIMIT, "too many volumes");
-    }
+    read_volumes(r, &volume_schema, &((struct volume_note *)value)->list);
+}
+
+static void put_bindings(struct pack_writer *w, const void *value)
+{
+    put_volumes(w, &binding_schema, &((const struct volume_note *)value)->bindings);
+}
+
+static void read_bindings(struct pack_reader *r, void *value)
+{
+    read_volumes(r, &binding_schema, &((struct volume_note *)value)->bindings);
 }
 
 static const struct schema_field note_fields[] = {
@@ -99,6 +131,11 @@ static const struct schema_field note_fields[] = {
     SCHEMA_CUSTOM("list", put_list, read_list),
     SCHEMA_FIELD(volume_note, dynamic),
     SCHEMA_FIELD(volume_note, refusal),
+    SCHEMA_FIELD(volume_note, abandoned),
+    SCHEMA_FIELD(volume_note, keep_s),
+    SCHEMA_FIELD(volume_note, unlisted),
+    SCHEMA_FIELD(volume_note, has_bindings),
+    SCHEMA_CUSTOM("bindings", put_bindings, read_bindings),
 };
 static const struct schema note_schema =
     SCHEMA(volume_note, note_fields, .depth = 4, .fields_min = 3, .fields_max = FIELDS_MAX);

@@ -1,6 +1,8 @@
 /*
  * What the acting master and a host exchange about the host's volumes. Pure.
  *
+ * The PersistentVolume decides which host has the live copy, and the host's record whose data that is.
+ *
  * An order lists the host's PersistentVolumes as the API has them. The report lists what the host has on
  * record for them, and for the directories that the API does not know. The master copies each record into an
  * annotation of its PersistentVolume, the stamp. A PersistentVolume whose stamp differs from the host's
@@ -32,17 +34,21 @@ enum volume_flag {
     VOLUME_MOVING = 1 << 10, /* it is being moved to or from this host, and must be left alone */
     /* In an order: create it for `claim`. In a report: it exists, and needs its PersistentVolume. */
     VOLUME_NEW = 1 << 11,
+    /* In orders only: */
+    VOLUME_SCRATCH = 1 << 12,   /* its data is not kept after its claim */
+    VOLUME_ELSEWHERE = 1 << 13, /* its PersistentVolume is on another host, so this host's copy is not live */
 };
 
 struct volume {
     char id[APPS_VOLUME_BYTES];         /* the name of its directory */
     char claim[VOLUME_CLAIM_BYTES];     /* empty: none, or unknown */
     char uid[VOLUME_UID_BYTES];         /* the claim's; may be empty */
-    char stamp[VOLUME_STAMP_BYTES];     /* in orders */
+    char stamp[VOLUME_STAMP_BYTES];     /* in orders; with VOLUME_MOVING: the token of that move */
     char node[STEP_NAME_BYTES];         /* in records: where the data was written; may be empty */
     char cluster[VOLUME_CLUSTER_BYTES]; /* likewise: a digest of the cluster's CA */
     uint32_t flags;
     uint64_t used_bytes; /* for `kpeer volumes` */
+    uint64_t deleted_s;  /* Unix time since which a deleted claim's data is kept; else 0 */
 };
 
 struct volume_list {
@@ -57,6 +63,13 @@ struct volume_note {
     struct volume_list list;
     bool dynamic;      /* in an order: create no spare volumes; in a report: true, for kpeer 0.8 */
     char refusal[160]; /* in a report: why the host creates no new volumes; else empty */
+    char abandoned[VOLUME_STAMP_BYTES]; /* in an order: the token of a move that no operation will clean up */
+
+    /* For `kpeer volumes`: */
+    uint32_t keep_s;             /* how long this host keeps the data of deleted claims */
+    uint32_t unlisted;           /* the oldest deleted claims, which do not fit in `list` */
+    bool has_bindings;           /* this host has asked the API … */
+    struct volume_list bindings; /* … for all PersistentVolumes: id, node, flags, and claim if that fits */
 };
 
 #define cleanup_volumes     __attribute__((cleanup(volume_list_fini)))

@@ -69,8 +69,8 @@ struct host_data {
 
     struct migration request; /* of the running task */
     data_version volume, scratch;
-    data_version abandoned; /* stays on a host that was down during a restore */
     uint32_t mark, receipt; /* each is the ID of a move */
+    bool is_installing;     /* the scratch copy replaces the volume, whatever happens to the move */
     uint64_t disk_missing_until_ms;
 };
 

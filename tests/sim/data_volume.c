@@ -1,4 +1,5 @@
-/* The actions follow master.c, host.c and restore.c of peer/executor/backup/move, for one volume. */
+/* The actions follow master.c, host.c, restore.c and abandoned.c of peer/executor/backup/move, for one
+ * volume. */
 #include "tests/sim/data.h"
 
 #define DISK_MISSING_MS 10000
@@ -10,9 +11,65 @@ static bool has_disk(const struct world *w, const struct host *h)
     return w->now_ms >= h->data->disk_missing_until_ms;
 }
 
+/* ---- the periodic pass ---- */
+
+static void finish_other_move(struct world *w, uint32_t id)
+{
+    struct data *d = w->data;
+    const struct move_order *o = &d->move;
+    if (!o->id || o->id == id)
+        return;
+    bool may_be_installed = o->restores && o->phase == MOVE_STOPPED;
+    bool is_committed = o->phase == MOVE_COMMITTED || o->phase == MOVE_MOVED ||
+                        (may_be_installed && o->target->data->receipt == o->id);
+    if (d->volume_held && is_committed)
+        d->volume_host = o->target;
+    d->volume_held &= !is_committed && may_be_installed && o->source == o->target;
+    d->move.id = 0;
+}
+
+static void finish_installation(struct host *h)
+{
+    if (h->data->is_installing) {
+        h->data->volume = h->data->scratch;
+        h->data->scratch = 0;
+    }
+    h->data->is_installing = false;
+}
+
+/* A copy that is not live gets another name, and so leaves the model. */
+static void settle_host(struct world *w, struct host *h)
+{
+    finish_installation(h);
+    if (w->data->move.id && h->data->mark == w->data->move.id)
+        return;
+    h->data->mark = h->data->scratch = 0;
+    if (w->data->move.id)
+        return;
+    if (h == w->data->volume_host)
+        w->data->volume_held = false;
+    else
+        h->data->volume = 0;
+}
+
+static void run_pass(struct world *w)
+{
+    for (EACH_HOST(master, w)) {
+        const struct operation *o = host_runs(w, master) ? master->node->operation : NULL;
+        if (!o || !o->term || !o->plan || !etcd_find(w, master))
+            continue;
+        bool is_moving = o->plan->state != OPERATION_ENDED && operation_type_of(o->plan->kind)->reconciled;
+        finish_other_move(w, is_moving ? o->plan->id : 0);
+        for (EACH_HOST(h, w))
+            if (host_runs(w, h) && !wire_parted(w, master, h))
+                settle_host(w, h);
+    }
+}
+
 void volume_run_clients(struct world *w)
 {
     struct data *d = w->data;
+    run_pass(w);
     const struct host *h = d->volume_host;
     if (d->volume_held || !host_runs(w, h) || !has_disk(w, h))
         return;
@@ -26,8 +83,7 @@ void volume_check_end(struct world *w)
     if (w->data->volume_held)
         broken(w, 14, "the volume's pods are still stopped");
     for (const EACH_HOST(h, w))
-        if (h->data->mark || h->data->scratch ||
-            (h->data->volume && h->data->volume != h->data->abandoned && h != w->data->volume_host))
+        if (h->data->mark || h->data->scratch || (h->data->volume && h != w->data->volume_host))
             broken(w, 14, "%s still has a mark or a copy of the volume", h->name);
 }
 
@@ -53,6 +109,8 @@ static int advance_order(struct world *w, const struct host *h, unsigned from, e
 static int select_volume(struct world *w, struct host *h, const struct task *t)
 {
     struct migration *m = &h->data->request;
+    if (etcd_find(w, h))
+        finish_other_move(w, m->id);
     memcpy(m->source, w->data->volume_host->name, sizeof m->source);
     memset(m->volume[0], 'a', sizeof m->volume[0] - 1);
     m->volume_count = t->task == TASK_RESTORE_CHECK || strcmp(m->source, m->target) != 0;
@@ -65,6 +123,7 @@ static int create_order(struct world *w, struct host *h, const struct task *t)
     int code = need_order(w, h, ANY_PHASE);
     if (code != KPEER_ENOTFOUND)
         return code;
+    finish_other_move(w, m->id);
     if (host_named(w, m->source) != w->data->volume_host)
         return KPEER_ESTATE;
     w->data->move = (struct move_order){m->id, MOVE_COPYING, t->task == TASK_RESTORE_BEGIN,
@@ -107,8 +166,6 @@ static int rebind_volume(struct world *w, struct host *h, const struct task *t)
     if (!code) {
         w->data->volume_host = aborts ? w->data->move.source : w->data->move.target;
         w->data->volume_held = false;
-        if (!aborts && h->data->request.source_down)
-            w->data->move.source->data->abandoned = w->data->move.source->data->volume;
     }
     return code;
 }
@@ -140,8 +197,11 @@ static int mark_volume(struct world *w, struct host *h, const struct task *t)
     int code = need_order(w, h, IN(MOVE_COPYING));
     if (code)
         return code;
-    if (!o->restores && (h->data->volume != 0) != (h == o->source))
+    finish_installation(h);
+    if (!o->restores && h == o->source && !h->data->volume)
         return KPEER_EREFUSED;
+    if (!o->restores && h != o->source)
+        h->data->volume = 0; /* an earlier copy gets another name */
     h->data->scratch = 0;
     h->data->mark = o->id;
     return 0;
@@ -176,6 +236,7 @@ static int retire_volume(struct world *w, struct host *h, const struct task *t)
     if (code || !h->data->scratch)
         return code;
     h->data->volume = 0;
+    h->data->is_installing = true;
     if (!h->node->operation->plan->code && orders_have_consent(w, t->plan, ""))
         w->data->volume_acknowledged = h->data->scratch;
     return 0;
@@ -186,6 +247,7 @@ static int install_copy(struct world *w, struct host *h, const struct task *t)
     if (h->data->scratch)
         h->data->volume = h->data->scratch;
     h->data->scratch = 0;
+    h->data->is_installing = false;
     return h->data->volume ? 0 : KPEER_EIO;
 }
 
@@ -208,7 +270,7 @@ static int clean_volume(struct world *w, struct host *h, const struct task *t)
     const struct move_order *o = &w->data->move;
     int code = has_disk(w, h) ? need_order(w, h, IN(MOVE_MOVED) | IN(MOVE_ABORTED)) : KPEER_EIO;
     if (code || h->data->mark != o->id)
-        return code;
+        return code == KPEER_ENOTFOUND ? 0 : code;
     if (h != (o->phase == MOVE_MOVED ? o->target : o->source) && (!o->restores || o->phase == MOVE_MOVED))
         h->data->volume = 0;
     if (!o->restores && !has_good_copy(w))

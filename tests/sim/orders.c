@@ -94,7 +94,8 @@ void orders_start(struct world *w, struct host *h)
 void orders_cancel(struct world *w, struct host *h)
 {
     const struct operation_plan *p = h->node->operation->plan;
-    uint32_t force = p && p->kind == OPERATION_REPAIR && pick(w, 4) == 0 ? OPTION_FORCE : 0;
+    bool may_force = p && (p->kind == OPERATION_REPAIR || operation_type_of(p->kind)->reconciled);
+    uint32_t force = may_force && pick(w, 4) == 0 ? OPTION_FORCE : 0;
     tell(w, h, "is told to cancel%s", force ? ", without a cleanup" : "");
     send_order(w, h, &(struct operation_order){ORDER_CANCEL, .id = p ? p->id : 1, .options = force});
 }

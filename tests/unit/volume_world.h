@@ -19,11 +19,13 @@
 
 #include "peer/base/text.h"
 #include "peer/base/volumes.h"
+#include "peer/executor/apps/storage/host_volumes.h"
 #include "peer/executor/checks/preflight/host.h"
 #include "peer/executor/kube/objects.h"
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/host/kubeadm/kubeadm.h"
 #include "peer/executor/reconcile/reconcile.h"
+#include "peer/report/volumes.h"
 #include "protocol/base/mem.h"
 #include "tests/unit/fake_api.h"
 #include "tests/unit/temp_root.h"
@@ -167,7 +169,9 @@ static inline int apply_write(const struct web_request *request, const char *nam
     if (creates ? find(name_of(body)) != NULL : !find(name))
         return creates ? WEB_CONFLICT : WEB_NOT_FOUND;
     world.writes++;
-    if (creates)
+    if (strcmp(request->method, "PUT") == 0)
+        erase(name);
+    if (creates || strcmp(request->method, "PUT") == 0)
         json_array_append(world.objects, body);
     else if (strcmp(request->method, "DELETE") == 0)
         delete_object(name);
@@ -364,6 +368,39 @@ static inline size_t count_events(const char *reason)
     for (size_t i = 0; i < json_array_size(world.objects); i++)
         count += strcmp(jpath_text(json_array_get(world.objects, i), "reason"), reason) == 0;
     return count;
+}
+
+/* The order of a move of this volume to node2, which an operation works on. */
+static inline void add_order(struct pv pv, const char *token, const char *phase)
+{
+    json_auto_t *details = json_pack("{s:s,s:s,s:s,s:s,s:s,s:i,s:i,s:[{s:s,s:s}]}", "token", token, "source", "node1",
+        "source_address", "", "target", "node2", "target_address", "", "port", 0, "ready_pods", 0, "volumes", "id",
+        strchr(pv.name, '-') + 1, "claim", "a/data");
+    cleanup_free char *text = json_dumps(details, 0);
+    world.move_id = 1;
+    json_array_append_new(world.objects, json_pack("{s:s,s:{s:s},s:{s:s,s:s,s:s}}", "kind", "ConfigMap", "metadata",
+        "name", "kpeer-move", "data", "id", "1", "phase", phase, "details", text));
+}
+
+/* What `kpeer volumes` gets of this host, which is the acting master. The caller releases it. */
+static inline json_t *list_volumes(void)
+{
+    struct step_result result = {0};
+    struct step step = {.kind = STEP_VOLUMES};
+    mem_clip_text(step.node_name, sizeof step.node_name, world.node);
+    assert_int_equal(host_list_volumes(&world.ctx, &step, &result, NULL), 0);
+    struct volumes_host host = {
+        .answer = VOLUMES_LISTED, .acting = true, .note = result.blob, .note_bytes = result.blob_bytes};
+    mem_clip_text(host.name, sizeof host.name, world.node);
+    json_t *report = report_volumes(&host, 1);
+    step_result_fini(&result);
+    return report;
+}
+
+static inline void assert_listed(struct pv pv, const char *state)
+{
+    json_auto_t *report = list_volumes();
+    assert_string_equal(jpath_text(jpath_find(json_object_get(report, "volumes"), "name", pv.name), "state"), state);
 }
 
 static inline bool exists(const char *path)

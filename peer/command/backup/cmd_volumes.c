@@ -2,6 +2,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/mounts.h"
@@ -16,6 +17,8 @@
 #include "protocol/wire/migration.h"
 
 #define PREFIX        "local-"
+#define KUBELET_CONF  "/etc/kubernetes/kubelet.conf"
+#define STATUS_MS     5000
 #define MOUNTINFO_MAX ((size_t)16 * 1024 * 1024)
 
 static int check_claim(const char *claim, struct err *err)
@@ -38,12 +41,45 @@ static const char *read_volume(const struct call *call, struct err *err)
     return operate_need_root(call, err) ? NULL : id;
 }
 
+static int refuse_live(const char *id, const char *claim, struct err *err)
+{
+    err_set(err, KPEER_EREFUSED, PREFIX "%s is bound to the claim %s", id, claim);
+    return err_hint(err, "to see which volumes no claim uses: `sudo kpeer volumes`");
+}
+
+static int refuse_moving(const char *id, struct err *err)
+{
+    err_set(err, KPEER_EREFUSED, PREFIX "%s is part of a move or restore that has not finished", id);
+    return err_hint(err, "to see what it waits for: `sudo kpeer status`");
+}
+
+enum binding { BINDING_UNKNOWN, BINDING_NONE, BINDING_ELSEWHERE };
+
+/* The PersistentVolume decides whether the copy on this host is live, whatever the host's record says. */
+static int check_binding(const struct call *call, const char *id, enum binding *out, struct err *err)
+{
+    json_auto_t *report = NULL;
+    json_auto_t *status = NULL;
+    *out = BINDING_UNKNOWN;
+    if (volumes_ask(call, false, &report, err) || command_ask(call, "status", NULL, STATUS_MS, &status, err))
+        return err->code == KPEER_ENOAGENT ? 0 : err->code;
+    const json_t *bindings = json_object_get(report, "bindings");
+    const json_t *binding = jpath_find(bindings, "name", TEXTF(PREFIX "%s", id));
+    if (binding && jpath_is(binding, "host", jpath_text(status, "name")))
+        return refuse_live(id, jpath_text(binding, "claim"), err);
+    if (json_is_array(bindings))
+        *out = binding ? BINDING_ELSEWHERE : BINDING_NONE;
+    return 0;
+}
+
 /* Opens the store for a volume that no claim and no pod uses. Close the store also after a failure. */
-static int open_unbound(struct volume_store *store, const char *id, struct err *err)
+static int open_unbound(const struct call *call, struct volume_store *store, const char *id, struct err *err)
 {
     cleanup_free char *mounts = NULL;
     *store = (struct volume_store){.fd = -1};
-    if (mounts_check_path("", VOLUMES_DIR, err) != 0)
+    enum binding binding = BINDING_UNKNOWN;
+    bool force = command_flag(call, "force");
+    if (mounts_check_path("", VOLUMES_DIR, err) != 0 || check_binding(call, id, &binding, err) != 0)
         return err->code;
     int code = volumes_open(store, VOLUMES_DIR, err);
     if (code == KPEER_ENOTFOUND || (!code && !volume_find(&store->directories, id))) {
@@ -55,17 +91,22 @@ static int open_unbound(struct volume_store *store, const char *id, struct err *
     if (code)
         return code;
     const struct volume *record = volume_find(&store->records, id);
-    if (record && (record->flags & VOLUME_BOUND)) {
-        err_set(err, KPEER_EREFUSED, PREFIX "%s is bound to the claim %s", id, record->claim);
-        return err_hint(err, "delete that claim first; to keep its data, set the volume's reclaim policy to "
-                             "Retain before");
-    }
+    if (volumes_is_moving(store, id) && !force)
+        return refuse_moving(id, err);
+    if (record && (record->flags & VOLUME_BOUND) && binding != BINDING_ELSEWHERE)
+        return refuse_live(id, record->claim, err);
     if (volumes_is_mounted(mounts, id)) {
         err_set(err, KPEER_EREFUSED, PREFIX "%s is still mounted", id);
         return err_hint(err, "stop the pod that uses it; to find that pod: `findmnt | grep %s`", id);
     }
     if (!record && volumes_is_empty(store, id))
         return err_set(err, KPEER_EREFUSED, PREFIX "%s is unused and holds no data", id);
+    bool has_node = access(KUBELET_CONF, F_OK) == 0;
+    if (binding == BINDING_UNKNOWN && has_node && !force && !(record && record->deleted_s)) {
+        err_set(err, KPEER_EREFUSED, "cannot ask the Kubernetes API whether a claim uses " PREFIX "%s", id);
+        return err_hint(
+            err, "to see why: `sudo kpeer why`; if you are sure that no claim needs the data, add --force");
+    }
     return 0;
 }
 
@@ -86,7 +127,7 @@ static int give_volume(struct call *call, struct err *err)
     struct volume_store store = {.fd = -1};
     struct volume record = {.flags = VOLUME_RETAIN};
     mem_clip_text(record.claim, sizeof record.claim, claim);
-    int code = open_unbound(&store, id, err);
+    int code = open_unbound(call, &store, id, err);
     if (!code)
         code = volumes_move(&store, id, &record, err);
     volumes_close(&store);
@@ -99,15 +140,18 @@ static int give_volume(struct call *call, struct err *err)
     fprintf(call->out.to,
             "The data is now in " PREFIX
             "%s, reserved for %s.\nApply that claim when `kubectl get pv` shows the "
-            "volume.\n" VOLUMES_CLAIM_EXISTS,
+            "volume.\n",
             record.id, claim);
+    fprintf(call->out.to, VOLUMES_CLAIM_EXISTS, claim, TEXTF(PREFIX "%s", record.id));
     return 0;
 }
 
 static int confirm_removal(const struct call *call, const char *id, struct err *err)
 {
     struct volume_store store = {.fd = -1};
-    int code = open_unbound(&store, id, err);
+    if (command_flag(call, "yes"))
+        return 0;
+    int code = open_unbound(call, &store, id, err);
     volumes_close(&store); /* the agent must not wait for the user */
     if (code)
         return code;
@@ -123,15 +167,13 @@ static int remove_volume(struct call *call, struct err *err)
     char path[PATH_MAX];
     int code = id ? confirm_removal(call, id, err) : err->code;
     if (!code)
-        code = open_unbound(&store, id, err);
-    if (!code) {
-        volumes_path(&store, id, path);
+        code = open_unbound(call, &store, id, err);
+    if (!code)
+        code = volumes_discard(&store, id, path, err);
+    if (!code)
         code = file_remove_tree(path, true, err);
-    }
-    if (!code) {
-        volume_drop(&store.records, id);
+    if (!code)
         code = volumes_save(&store, err);
-    }
     volumes_close(&store);
     if (code)
         return code;
@@ -164,6 +206,9 @@ static int move_volume(struct call *call, struct err *err)
 }
 
 #define FORCE "even if a pod is lost or cannot run there, a budget forbids it, or the disk gets nearly full"
+#define FLAG_UNASKED                                                                                         \
+    {                                                                                                        \
+        "force", NULL, "even if it is part of a move, or the Kubernetes API does not answer"}
 
 const struct command cmd_volumes[] = {
     {.name = "volumes give",
@@ -172,6 +217,7 @@ const struct command cmd_volumes[] = {
      .args = "VOLUME NAMESPACE/CLAIM",
      .min_args = 2,
      .max_args = 2,
+     .flags = FLAGS(FLAG_UNASKED),
      .example = "  sudo kpeer volumes give local-0123456789ab shop/data-db-0"},
     {.name = "volumes move",
      .summary = "move a claim's data and pods to another host",
@@ -187,7 +233,7 @@ const struct command cmd_volumes[] = {
      .args = "VOLUME",
      .min_args = 1,
      .max_args = 1,
-     .flags = FLAGS(FLAG_YES),
+     .flags = FLAGS(FLAG_UNASKED, FLAG_YES),
      .example = "  sudo kpeer volumes remove local-0123456789ab"},
     {.name = "volumes restore",
      .summary = "get a claim's data from the backup repository",

@@ -15,11 +15,9 @@
 #define RESERVE_MS 90000
 #define POLL_MS    1000
 
-enum column { HOST, NAME, CLAIM, USED, STATE, BACKUP, POLICY, PATH, COLUMNS };
+enum column { HOST, NAME, CLAIM, USED, STATE, BACKUP, POLICY, PATH, EXPIRES, COLUMNS };
 
-static const struct writer_column columns[COLUMNS] = {{"HOST", false},  {"VOLUME", false}, {"CLAIM", false},
-                                                      {"USED", false},  {"STATE", false},  {"BACKUP", false},
-                                                      {"POLICY", true}, {"PATH", true}};
+#define DELETED_SHOWN 5 /* claims whose restore is advised */
 
 int volumes_ask(const struct call *call, bool recheck, json_t **out, struct err *err)
 {
@@ -44,6 +42,12 @@ static int list_without_agent(const struct call *call, json_t **out, struct err 
     fputs("No agent runs here, so only this host's volumes are listed.\n", stderr);
     *out = report_volumes(&host, 1);
     return *out ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
+}
+
+int volumes_find(const struct call *call, bool recheck, json_t **out, struct err *err)
+{
+    int code = volumes_ask(call, recheck, out, err);
+    return code == KPEER_ENOAGENT && geteuid() == 0 ? list_without_agent(call, out, err) : code;
 }
 
 /* ---- the table ---- */
@@ -78,15 +82,19 @@ static enum writer_tint tint_of(const json_t *volume)
 {
     if (jpath_is(volume, "state", "bound"))
         return TINT_GOOD;
-    if (jpath_is(volume, "state", "unused"))
+    if (jpath_is(volume, "state", "unused") || jpath_is(volume, "state", "deleted"))
         return TINT_DIM;
     return jpath_is(volume, "state", "missing") ? TINT_BAD : TINT_WARN;
 }
 
 static int print_table(const struct call *call, const json_t *volumes, struct err *err)
 {
-    static const char *const fields[COLUMNS] = {"host",  "name", "claim",          "",
-                                                "state", "",     "reclaim_policy", "path"};
+    static const char *const fields[COLUMNS] = {"host", "name",           "claim", "",       "state",
+                                                "",     "reclaim_policy", "path",  "expires"};
+    const struct writer_column columns[COLUMNS] = {
+        {"HOST", false},  {"VOLUME", false}, {"CLAIM", false},
+        {"USED", false},  {"STATE", false},  {"BACKUP", false},
+        {"POLICY", true}, {"PATH", true},    {"EXPIRES", !jpath_find(volumes, "state", "deleted")}};
     size_t rows = json_array_size(volumes);
     cleanup_free struct writer_cell *cells = calloc(rows * COLUMNS + 1, sizeof *cells);
     if (!cells)
@@ -109,46 +117,122 @@ static int print_table(const struct call *call, const json_t *volumes, struct er
 
 /* ---- what to do ---- */
 
-static void print_advice(FILE *to, const json_t *volume)
+static const json_t *find_copy(const json_t *report, const char *claim)
 {
-    const json_t *commands = json_object_get(volume, "commands");
+    json_each (volume, json_object_get(report, "volumes"))
+        if (jpath_is(volume, "claim", claim) && jpath_text(volume, "commands.restore")[0])
+            return volume;
+    return NULL;
+}
+
+/* A copy on another host has its own advice. */
+static void advise_on_missing(FILE *to, const json_t *report, const json_t *volume)
+{
     const char *claim = jpath_text(volume, "claim");
-    const char *name = jpath_text(volume, "name");
     const char *host = jpath_text(volume, "host");
-    if (jpath_is(volume, "state", "missing") && *jpath_text(volume, "backup.made"))
+    if (*jpath_text(volume, "backup.made"))
         fprintf(to, "\nThe claim %s has no data on %s. To restore it:\n  sudo kpeer volumes restore %s\n",
                 claim, host, claim);
-    else if (jpath_is(volume, "state", "missing"))
+    else if (!find_copy(report, claim))
         fprintf(to,
                 "\nThe claim %s has no data: %s does not exist on %s.\nRestore that directory, or delete the "
                 "claim and apply it again.\n",
                 claim, jpath_text(volume, "path"), host);
-    else if (jpath_is(volume, "state", "reserved"))
+}
+
+static void advise_on_unused(FILE *to, const json_t *report, const json_t *volume)
+{
+    const char *claim = jpath_text(volume, "claim");
+    const char *name = jpath_text(volume, "name");
+    const char *host = jpath_text(volume, "host");
+    const char *remove = jpath_text(volume, "commands.remove");
+    const json_t *live = report_live_volume(report, claim);
+    if (*jpath_text(volume, "commands.restore")) {
+        fprintf(to, "\nThe claim %s has no data on %s, but %s has a copy. To use that copy:\n  %s\n", claim,
+                jpath_text(live, "host"), host, jpath_text(volume, "commands.restore"));
+    } else if (jpath_is(volume, "state", "reserved")) {
+        fprintf(to, "\n%s is reserved for %s: apply that claim again to get its data back.\n", name, claim);
+        fprintf(to, VOLUMES_CLAIM_EXISTS, claim, name);
+        if (remove[0])
+            fprintf(to, "To delete the reserved data instead, on %s:\n  %s\n", host, remove);
+    } else if (live && remove[0]) {
         fprintf(to,
-                "\n%s is reserved for %s: apply that claim again to get its data back.\n" VOLUMES_CLAIM_EXISTS
-                "To delete the reserved data instead, on %s:\n  %s\n",
-                name, claim, host, jpath_text(commands, "remove"));
-    else if (json_is_object(commands))
+                "\n%s on %s has other data of %s, whose live copy is on %s. It may have writes that the live "
+                "copy lacks.\nIf you do not need them, run on %s:\n  %s\n",
+                name, host, claim, jpath_text(live, "host"), host, remove);
+    } else if (remove[0]) {
         fprintf(to,
                 "\nNo claim uses the data in %s on %s. To give it to a claim or delete it, run there:\n  "
                 "%s\n  %s\n",
-                name, host, jpath_text(commands, "give"), jpath_text(commands, "remove"));
+                name, host, jpath_text(volume, "commands.give"), remove);
+    } else if (json_is_array(json_object_get(report, "bindings"))) {
+        fprintf(to, "\nKeep %s on %s: the host with the live copy of its claim does not answer.\n", name,
+                host);
+    }
 }
 
-static void print_problems(FILE *to, const json_t *hosts)
+static void print_advice(FILE *to, const json_t *report, const json_t *volume)
 {
-    json_each (host, hosts)
+    if (jpath_is(volume, "state", "missing"))
+        advise_on_missing(to, report, volume);
+    else if (json_is_object(json_object_get(volume, "commands")) && !jpath_is(volume, "state", "deleted"))
+        advise_on_unused(to, report, volume);
+}
+
+static void advise_on_deleted(FILE *to, const json_t *report)
+{
+    size_t count = 0;
+    json_each (volume, json_object_get(report, "volumes")) {
+        const char *claim = jpath_text(volume, "claim");
+        if (!jpath_is(volume, "state", "deleted") || count++ >= DELETED_SHOWN)
+            continue;
+        if (count == 1)
+            fputs(
+                "\nThe data of a deleted claim is kept until it expires, or until its disk needs the room.\n",
+                to);
+        if (*jpath_text(volume, "commands.restore"))
+            fprintf(to, "To get %s back:\n  %s\n", claim, jpath_text(volume, "commands.restore"));
+        else if (report_live_volume(report, claim))
+            fprintf(to,
+                    "%s was created again. To see what would give it its earlier data:\n"
+                    "  sudo kpeer volumes restore %s --from %s --dry-run\n",
+                    claim, claim, jpath_text(volume, "name"));
+    }
+    if (count > DELETED_SHOWN)
+        fprintf(to, "The same command works for the other %zu.\n", count - DELETED_SHOWN);
+}
+
+static void print_problems(FILE *to, const json_t *report)
+{
+    const json_t *hosts = json_object_get(report, "hosts");
+    json_each (host, hosts) {
         if (!jpath_is(host, "state", "listed"))
             fprintf(to, "\nVolumes of %s are not listed: %s\n", jpath_text(host, "name"),
                     jpath_text(host, "problem"));
+        if (jpath_number(host, "unlisted"))
+            fprintf(to, "\nThe oldest %lld deleted claims of %s are not listed.\n",
+                    jpath_number(host, "unlisted"), jpath_text(host, "name"));
+    }
+    const char *before = "\n";
+    json_each (binding, json_object_get(report, "bindings")) {
+        const char *claim = jpath_text(binding, "claim");
+        if (jpath_is(jpath_find(hosts, "name", jpath_text(binding, "host")), "state", "listed"))
+            continue;
+        fprintf(to, "%sThe live copy of %s is on %s, which is not listed.\n", before,
+                claim[0] ? claim : jpath_text(binding, "name"), jpath_text(binding, "host"));
+        before = "";
+    }
+    if (!json_is_array(json_object_get(report, "bindings")) &&
+        json_array_size(json_object_get(report, "volumes")))
+        fputs("\nkpeer could not ask the Kubernetes API, so it does not know which copies are in use.\n"
+              "The states above are the hosts' last records: delete nothing because of them.\n",
+              to);
 }
 
 int volumes_list(struct call *call, struct err *err)
 {
     json_auto_t *report = NULL;
-    int code = volumes_ask(call, true, &report, err);
-    if (code == KPEER_ENOAGENT && geteuid() == 0)
-        code = list_without_agent(call, &report, err);
+    int code = volumes_find(call, true, &report, err);
     if (code)
         return code;
     const json_t *volumes = json_object_get(report, "volumes");
@@ -163,8 +247,9 @@ int volumes_list(struct call *call, struct err *err)
     else
         fputs("No volumes.\n", call->out.to);
     json_each (volume, volumes)
-        print_advice(call->out.to, volume);
-    print_problems(call->out.to, hosts);
+        print_advice(call->out.to, report, volume);
+    advise_on_deleted(call->out.to, report);
+    print_problems(call->out.to, report);
     return code;
 }
 
@@ -208,11 +293,12 @@ json_t *volumes_after_restore(const struct call *call, bool new_host, FILE *to)
     json_t *affected = json_array();
     json_each (volume, volumes) {
         if (jpath_is(volume, "state", "reserved") || jpath_is(volume, "state", "missing") ||
-            jpath_is(volume, "state", "orphaned")) {
-            print_advice(to, volume);
+            jpath_is(volume, "state", "orphaned") ||
+            (jpath_is(volume, "state", "released") && *jpath_text(volume, "commands.restore"))) {
+            print_advice(to, report, volume);
             json_array_append(affected, volume);
         }
     }
-    print_problems(to, json_object_get(report, "hosts"));
+    print_problems(to, report);
     return affected;
 }

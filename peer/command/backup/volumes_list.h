@@ -4,13 +4,16 @@
 
 #include "peer/command/base/command.h"
 
-/* The advice for a claim that is to get a reserved volume. */
+/* The advice for a claim that is to get the data of a volume. Its arguments are their names. */
 #define VOLUMES_CLAIM_EXISTS                                                                                 \
-    "If the claim already has another volume, delete the claim first. That also deletes the data\n"          \
-    "in the other volume, unless you have set that volume's reclaim policy to Retain.\n"
+    "If the claim already has another volume, see what would replace it:\n  sudo kpeer volumes restore %s "  \
+    "--from %s --dry-run\n"
 
 /* *out is as of report_volumes. `recheck`: the master compares this host's volumes with the API again. */
 int volumes_ask(const struct call *call, bool recheck, json_t **out, struct err *err);
+
+/* As volumes_ask. Without an agent, the report has only this host, and no bindings. */
+int volumes_find(const struct call *call, bool recheck, json_t **out, struct err *err);
 
 /* `kpeer volumes` without arguments. */
 int volumes_list(struct call *call, struct err *err);

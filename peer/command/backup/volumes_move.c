@@ -96,7 +96,7 @@ static long long bytes_on(const json_t *volumes, const char *host)
     long long bytes = 0;
 
     json_each (volume, volumes)
-        if (jpath_is(volume, "host", host))
+        if (jpath_is(volume, "host", host) && !jpath_is(volume, "state", "deleted"))
             bytes += jpath_number(volume, "used_bytes");
     return bytes;
 }
@@ -156,10 +156,15 @@ static int move_anywhere(struct call *call, const json_t *report, const char *cl
 
 static int refuse_unbound(const json_t *volume, struct err *err)
 {
-    if (!*jpath_text(volume, "claim") || jpath_is(volume, "state", "missing"))
+    if (!*jpath_text(volume, "claim") || jpath_is(volume, "state", "missing") ||
+        jpath_is(volume, "state", "deleted"))
         return 0;
     err_set(err, KPEER_EREFUSED, "volume %s has data of claim %s, but is %s, and cannot move",
             jpath_text(volume, "name"), jpath_text(volume, "claim"), jpath_text(volume, "state"));
+    if (!*jpath_text(volume, "commands.remove"))
+        return err_hint(err,
+                        "see why it is needed: `sudo kpeer volumes`; or leave it on this disk: `sudo kpeer "
+                        "leave --move-volumes --abandon-volumes`");
     return err_hint(err,
                     "delete it: `sudo kpeer volumes remove %s`; or leave it on this disk: `sudo kpeer leave "
                     "--move-volumes --abandon-volumes`",

@@ -211,6 +211,7 @@ struct executor_config {
     bool never_renames;             /* hostnames: keep, or the name is set */
     bool tell_firewall;             /* tell the rules that miss, and add none */
     bool services;                  /* give Services of type LoadBalancer the hosts' addresses */
+    uint32_t keep_deleted_ms;       /* the data of a deleted claim */
     bool volumes;                   /* have volumes for claims ready on this host */
     bool encrypt_secrets;           /* a cluster that is created here encrypts Secrets in etcd */
     char root[EXECUTOR_PATH_BYTES]; /* what is looked at as the host's root folder; empty: "/". Tests only */

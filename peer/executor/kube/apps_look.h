@@ -31,10 +31,13 @@ struct apps_look {
     bool again;  /* something is unfinished, and no change of the API will announce its end */
     bool owes;   /* not all reservations of volumes are known to be complete */
     bool has_reports;
-    uint32_t move_id;        /* of the move or restore that an operation still works on; 0: none */
-    struct err volume_error; /* of the last volume_write that failed */
-    bool api_is_silent;      /* that write got no response */
-    struct apps_node *node;  /* by name */
+    uint32_t move_id; /* of the move or restore that an operation still works on; 0: none */
+    bool knows_move;  /* the API was asked for that move's order, before the volumes were listed */
+    char move_token[VOLUME_STAMP_BYTES]; /* of that order; empty: there is none */
+    json_t *move_volumes;                /* their ids, which only that move may change */
+    struct err volume_error;             /* of the last volume_write that failed */
+    bool api_is_silent;                  /* that write got no response */
+    struct apps_node *node;              /* by name */
     size_t nodes;
     char missed[APPS_MISSED_MAX][STEP_ADDRESS_BYTES]; /* the addresses of members whose agent is silent */
     size_t missed_count;

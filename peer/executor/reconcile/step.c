@@ -12,6 +12,7 @@
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/host/node/node_settings.h"
 #include "peer/executor/host/network/policy.h"
+#include "peer/executor/backup/move/abandoned.h"
 #include "peer/executor/cluster/power/power.h"
 #include "peer/executor/reconcile/reconcile.h"
 #include "peer/executor/apps/storage/volumes.h"
@@ -140,6 +141,13 @@ static int prune_users(struct apps_look *l, struct err *err)
     return users_prune(l->ctx, err);
 }
 
+static int keep_volumes(struct apps_look *l, struct err *err)
+{
+    int kept = volumes_keep(l, err);
+    int released = abandoned_release(l, err);
+    return released ? released : kept;
+}
+
 static const struct part {
     int (*run)(struct apps_look *l, struct err *err);
     const char *lists[2];
@@ -151,7 +159,8 @@ static const struct part {
     {registries_secret_grant, {NULL}, API_ONCE},
     {serving_approve, {APPS_REQUESTS_PATH}, API_ONCE},
     {policy_apply_setting, {NULL}, API_ONCE},
-    {volumes_keep, {APPS_VOLUMES_PATH, APPS_CLASSES_PATH}, API_ONCE},
+    {abandoned_finish, {NULL}, API_ONCE},
+    {keep_volumes, {APPS_VOLUMES_PATH, APPS_CLASSES_PATH}, API_ONCE},
     {power_release_nodes, {NULL}, API_ONCE},
     {node_settings_apply, {NODE_SETTINGS_NODES}, API_ONCE},
 };
@@ -203,6 +212,7 @@ int kube_apps(struct exec_ctx *ctx, const struct step *step, struct step_result 
         volume_note_fini(&l.node[i].volume_report);
         volume_note_fini(&l.node[i].volume_order);
     }
+    json_decref(l.move_volumes);
     free(l.node);
     return rc;
 }

@@ -188,7 +188,7 @@ static void begin_look(struct node *n)
         apps_put_host(&w, &h);
     }
     put_missed(n, &w);
-    pack_put_uint(&w, current_move(n));
+    pack_put_uint(&w, a->move);
     pack_put_bool(&w, a->limited);
     /* A look without some reports asks no host anything: the next one does. */
     a->look_ms = n->now_ms + (!a->waited ? REST_MS : a->changed ? SOON_MS : AGAIN_MS);
@@ -379,6 +379,24 @@ static void apps_result(struct node *n, const struct running *run, const struct 
 
 /* ---- the tick ---- */
 
+/* A look finishes what an operation has left of a move. One that is under way would take a new move for that.
+ */
+static void follow_move(struct node *n)
+{
+    struct apps *a = n->apps;
+    uint32_t before = a->move;
+    a->move = current_move(n);
+    if (a->move == before)
+        return;
+    if (a->step && a->move)
+        out_cancel(n, a->step);
+    if (!before)
+        return;
+    a->rounds = 0;
+    for (EACH_MEMBER(m, n))
+        apps_recheck(n, m);
+}
+
 static void apps_tick(struct node *n)
 {
     struct apps *a = n->apps;
@@ -396,6 +414,7 @@ static void apps_tick(struct node *n)
         return;
     }
     follow_hosts(n);
+    follow_move(n);
     if (a->until_ms)
         await_reports(n);
     if (!limited && !a->watch && n->now_ms >= a->watch_ms) {

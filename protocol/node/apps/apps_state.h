@@ -38,6 +38,7 @@ struct apps {
     bool changed;       /* the cluster has, since the last look began */
     uint32_t rounds;    /* looks that followed from reports */
     uint32_t failures;  /* in a row */
+    uint32_t move;      /* the id of the move or restore of volumes that an operation works on; 0: none */
     uint32_t host_step; /* that carries out an order here; 0: none */
 };
 

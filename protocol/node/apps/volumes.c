@@ -88,6 +88,7 @@ static struct volumes_host describe_host(struct node *n, const struct member *m)
 {
     struct volumes_host host = {.answer = m->volumes->answer};
     memcpy(host.name, m->self ? n->cfg.name : m->profile.name, sizeof host.name);
+    host.acting = peer_id_equal(&m->id, &n->acting.id);
     host.checked = m->apps->checked && node_is_acting(n);
     host.note = m->volumes->note ? out_copy(n, m->volumes->note, m->volumes->note_bytes) : NULL;
     host.note_bytes = host.note ? m->volumes->note_bytes : 0;

@@ -38,6 +38,8 @@ bool operation_refuses(struct node *n, uint64_t request);
 /* ---- operation_run.c ---- */
 
 const struct operation_type *operation_type_of(enum operation_kind kind); /* NULL: of a newer kpeer */
+/* Whether its cleanup is stuck, and any other operation may take its place. */
+bool operation_is_replaceable(const struct operation_plan *p);
 /* Continues a plan that is new or was confirmed. */
 void operation_proceed(struct node *n);
 /* Ends the steps and begins the cleanup. */

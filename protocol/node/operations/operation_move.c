@@ -153,7 +153,8 @@ static const struct operation_step cleanup[] = {
 };
 
 const struct operation_type operation_move = {OPERATION_TABLES(steps, cleanup), .timeout_ms = TIMEOUT_MS,
-                                              .admit = admit_host, .ended = explain_failure};
+                                              .reconciled = true, .admit = admit_host,
+                                              .ended = explain_failure};
 
 /* ---- volumes restore ---- */
 
@@ -200,4 +201,5 @@ static const struct operation_step restore_cleanup[] = {
 };
 
 const struct operation_type operation_restore_volumes = {OPERATION_TABLES(restore_steps, restore_cleanup),
-                                                         .timeout_ms = TIMEOUT_MS, .admit = admit_host};
+                                                         .timeout_ms = TIMEOUT_MS, .reconciled = true,
+                                                         .admit = admit_host};

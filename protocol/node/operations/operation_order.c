@@ -48,11 +48,12 @@ static void inherit_host(struct operation_host *h, const struct operation_host *
 
 static void inherit_plan(struct operation_plan *p, const struct operation_plan *last)
 {
-    p->cluster.changes = last->stuck ? last->cluster.changes : 0;
+    bool takes_changes = last->stuck && !operation_is_replaceable(last);
+    p->cluster.changes = takes_changes ? last->cluster.changes : 0;
     for (size_t i = 0; i < last->host_count; i++)
         for (size_t j = 0; j < p->host_count; j++)
             if (peer_id_equal(&last->host[i].id, &p->host[j].id))
-                inherit_host(&p->host[j], &last->host[i], last->stuck);
+                inherit_host(&p->host[j], &last->host[i], takes_changes);
 }
 
 static int start_plan(struct node *n, const struct member *from, const struct operation_order *order,
@@ -133,7 +134,7 @@ struct rpc_reply operation_take_order(struct node *n, const struct member *from,
         return rpc_done(KPEER_ESTATE, "the operation has already ended", "");
     else if (!type)
         return rpc_done(KPEER_EVERSION, "the master has an older kpeer", "`sudo kpeer upgrade --kpeer`");
-    else if (p && p->state != OPERATION_ENDED && !operation_yields(p) &&
+    else if (p && p->state != OPERATION_ENDED && !operation_yields(p) && !operation_is_replaceable(p) &&
              !(p->stuck && p->kind == order->kind && type->resumes) && !FAULT(SECOND_OPERATION))
         return operation_refusal(p);
     else if (start_plan(n, from, order, &err))

@@ -21,6 +21,12 @@ const struct operation_type *operation_type_of(enum operation_kind kind)
     return kind < OPERATION_KIND_COUNT ? types[kind] : NULL;
 }
 
+bool operation_is_replaceable(const struct operation_plan *p)
+{
+    const struct operation_type *type = operation_type_of(p->kind);
+    return p->stuck && type && type->reconciled;
+}
+
 /* ---- the position in the tables ---- */
 
 /* NULL: beyond the end. */
@@ -137,6 +143,8 @@ void operation_proceed(struct node *n)
         bool confirms = s && s->confirms && p->state == OPERATION_CHECKING;
         p->checked |= confirms && !p->code;
         if (!s && p->state >= OPERATION_CLEANING) {
+            if (!p->stuck)
+                n->operation->over_ms = n->now_ms;
             p->stuck = p->state == OPERATION_CLEANING && remaining_changes(n, p);
             p->state = p->stuck ? OPERATION_CLEANING : OPERATION_ENDED;
             p->step = p->round = 0;

@@ -62,8 +62,9 @@ struct operation_type {
     const struct operation_step *steps, *cleanup;
     size_t step_count, cleanup_count;
     uint32_t timeout_ms;
-    bool expires; /* it is not resumed after a pause longer than its timeout */
-    bool resumes; /* a new one takes over the changes of one whose cleanup is stuck */
+    bool expires;    /* it is not resumed after a pause longer than its timeout */
+    bool resumes;    /* a new one takes over the changes of one whose cleanup is stuck */
+    bool reconciled; /* any operation replaces one whose cleanup is stuck: the periodic pass does the rest */
     /* For each host of a new plan: sets its rank (the lowest goes first), skips it, or refuses to start. */
     int (*admit)(const struct step_context *c, struct err *err);
     void (*ended)(const struct step_context *c); /* its steps, before the cleanup; may be NULL */

@@ -51,6 +51,7 @@ struct operation {
     uint64_t driver_ms; /* since when this host is it; 0: it is not */
     uint64_t term;      /* 0: it has not taken the plan over yet */
     uint64_t step_ms;   /* when the step began, or when a stuck cleanup is retried */
+    uint64_t over_ms;   /* when the plan ended, or its cleanup got stuck */
     uint32_t cleanup_failures;
     struct operation_plan *parked;    /* a scheduled backup that is the plan again after a dry run */
     uint64_t start_ms;                /* no scheduled backup starts before this */

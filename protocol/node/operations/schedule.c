@@ -46,6 +46,16 @@ static void resume_parked(struct node *n)
     }
 }
 
+static bool may_schedule(const struct node *n)
+{
+    const struct operation *o = n->operation;
+    if (!o->plan)
+        return true;
+    if (operation_is_replaceable(o->plan))
+        return n->now_ms >= o->over_ms + RESULT_MS;
+    return o->plan->state == OPERATION_ENDED && node_operation_idle_ms(n, n->now_ms) >= RESULT_MS;
+}
+
 /* A scheduled one waits for other operations. A user's is refused, which the command learns when it repeats
  * the order, and then waits like a scheduled one. */
 static void start_upload(struct node *n, const struct backup_order *due)
@@ -53,12 +63,10 @@ static void start_upload(struct node *n, const struct backup_order *due)
     struct operation *o = n->operation;
     const struct operation_order order = {ORDER_START, due->plan, OPERATION_BACKUP,
                                           .options = due->request ? 0 : OPTION_SCHEDULED};
-    bool is_idle =
-        !o->plan || (o->plan->state == OPERATION_ENDED && node_operation_idle_ms(n, n->now_ms) >= RESULT_MS);
     if (!due->request && n->now_ms < o->start_ms)
         return;
     o->start_ms = n->now_ms + RETRY_MS;
-    int code = due->request || is_idle ? operation_take_order(n, n->self, &order).code : 0;
+    int code = due->request || may_schedule(n) ? operation_take_order(n, n->self, &order).code : 0;
     if ((code && due->request) || (o->plan && o->plan->id == order.id))
         repository_schedule(n, code != 0);
 }

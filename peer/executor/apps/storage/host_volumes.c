@@ -1,28 +1,29 @@
 /*
- * The host's record decides who gets a directory and when it is deleted, because the API may have been rolled
- * back. The API's word counts where its stamp shows that it knows the present record
+ * The PersistentVolume decides which host has the live copy, and each order brings the records and marks into
+ * line with that. The host's record decides who gets a directory and when it is deleted, because the API may
+ * have been rolled back. The API's word counts where its stamp shows that it knows the present record
  * (protocol/wire/volumes.h).
  */
 #include "peer/executor/apps/storage/host_volumes.h"
 
-#include <errno.h>
 #include <fcntl.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/mounts.h"
 #include "peer/base/text.h"
+#include "peer/executor/apps/storage/volume_expiry.h"
+#include "peer/executor/apps/storage/volume_install.h"
 #include "peer/executor/base/files.h"
 #include "protocol/base/mem.h"
 
 #define CA_CERT    "/etc/kubernetes/pki/ca.crt"
-#define MOUNT_UNIT "/etc/systemd/system/var-lib-kpeer\\x2dvolumes.mount"
 #define CLAIMED    (VOLUME_BOUND | VOLUME_RELEASED)
 #define OWED_MAX   32 /* in one report; the next one has the rest */
 #define MIB_SHIFT  20
@@ -34,84 +35,13 @@ struct sync {
     struct volume_store store;
     char *mounts; /* NULL: unknown */
     const char *node;
+    const char *abandoned; /* the token of a move whose marks no longer count */
     char cluster[VOLUME_CLUSTER_BYTES];
     struct apps_report *report;
     struct volume_note *found;
 };
 
 /* ---- the disk ---- */
-
-/* Exists once the directory has been seen to be a mount point. */
-#define DISK_MARKER(ctx) TEXTF("%s/executor/volumes-disk", (ctx)->cfg->state_dir)
-
-static bool is_in_fstab(const struct exec_ctx *ctx, const char *path)
-{
-    FILE *fstab = setmntent(exec_at(ctx, "/etc/fstab"), "re");
-    size_t n = strlen(path);
-    bool found = false;
-    for (const struct mntent *m; fstab && !found && (m = getmntent(fstab)) != NULL;)
-        found = strncmp(m->mnt_dir, path, n) == 0 && m->mnt_dir[n + strspn(m->mnt_dir + n, "/")] == '\0';
-    if (fstab)
-        endmntent(fstab);
-    return found;
-}
-
-static bool is_mount_point(const char *mounts, const char *path)
-{
-    char point[PATH_MAX];
-    for (const char *line = mounts; line; line = strchr(line + 1, '\n'))
-        if (sscanf(line, "%*s %*s %*s %*s %4095s", point) == 1 && strcmp(point, path) == 0)
-            return true;
-    return false;
-}
-
-/* Without its disk, new volumes would land on the root disk and existing ones would seem lost. */
-static int check_disk(const struct exec_ctx *ctx, const char *mounts, struct err *err)
-{
-    const char *marker = DISK_MARKER(ctx);
-    char target[PATH_MAX];
-    const char *path = VOLUMES_DIR;
-    struct stat st;
-    int rc = mounts_check_path(ctx->cfg->root, VOLUMES_DIR, err);
-    if (rc != 0)
-        return rc;
-    if (lstat(exec_at(ctx, VOLUMES_DIR), &st) == 0 && S_ISLNK(st.st_mode)) {
-        size_t root = strlen(ctx->cfg->root);
-        if (!realpath(exec_at(ctx, VOLUMES_DIR), target))
-            return err_set(err, KPEER_ESTATE, VOLUMES_DIR " links to a missing directory: mount its disk");
-        path = strncmp(target, ctx->cfg->root, root) == 0 ? target + root : target;
-    }
-    if (!mounts)
-        return 0;
-    if (is_mount_point(mounts, path))
-        return access(marker, F_OK) == 0 ? 0 : file_put(marker, "", 0, S_IRUSR, (uid_t)-1, (gid_t)-1, err);
-    const char *source = access(marker, F_OK) == 0 ? marker : NULL;
-    if (files_exists(ctx, MOUNT_UNIT))
-        source = MOUNT_UNIT;
-    if (is_in_fstab(ctx, path))
-        source = "its line in /etc/fstab";
-    return source
-               ? err_set(err, KPEER_ESTATE,
-                         "the disk for " VOLUMES_DIR " is not mounted: mount it, or remove %s if it is gone",
-                         source)
-               : 0;
-}
-
-static int open_store(const struct exec_ctx *ctx, bool create, struct volume_store *store, struct err *err)
-{
-    const char *path = exec_at(ctx, VOLUMES_DIR);
-    if (create && mkdir(path, S_IRWXU) != 0 && errno != EEXIST)
-        return err_errno(err, errno, "cannot create the directory " VOLUMES_DIR);
-    return volumes_open(store, path, err);
-}
-
-int host_volumes_open(const struct exec_ctx *ctx, struct volume_store *store, struct err *err)
-{
-    cleanup_free char *mounts = files_text(ctx, "/proc/1/mountinfo");
-    *store = (struct volume_store){.fd = -1};
-    int rc = check_disk(ctx, mounts, err);
-    return rc ? rc : open_store(ctx, true, store, err);
-}
 
 static void refuse_new(struct sync *s, const char *reason)
 {
@@ -202,6 +132,7 @@ static struct volume record_from(const struct sync *s, const struct volume *api)
 {
     struct volume record = *api;
     record.stamp[0] = '\0';
+    record.deleted_s = 0;
     record.flags &= CLAIMED | VOLUME_RETAIN | VOLUME_DELETING;
     mem_clip_text(record.node, sizeof record.node, s->node);
     mem_clip_text(record.cluster, sizeof record.cluster, s->cluster);
@@ -228,23 +159,78 @@ static int report_volume(struct sync *s, const char *id, uint32_t flags, struct 
     return add_to(&s->found->list, &v, err);
 }
 
+/* ---- marks ---- */
+
+static bool is_moving(const struct sync *s, const char *id)
+{
+    char token[VOLUME_STAMP_BYTES];
+    return volumes_read_mark(&s->store, id, token) && strcmp(token, s->abandoned) != 0;
+}
+
+static struct file_list list_marks(const struct sync *s)
+{
+    return file_list(s->store.path, "????????????" VOLUMES_MOVING);
+}
+
+static int report_moving(struct sync *s, struct err *err)
+{
+    cleanup_list struct file_list marks = list_marks(s);
+    for (size_t i = 0; i < marks.count; i++) {
+        const char *id = TEXTF("%.*s", APPS_VOLUME_BYTES - 1, marks.of[i].name);
+        if (!apps_is_volume(id) || !is_moving(s, id))
+            continue;
+        int rc = report_volume(s, id, VOLUME_MOVING, err);
+        if (rc != 0)
+            return rc;
+        volumes_read_mark(&s->store, id, volume_find(&s->found->list, id)->stamp);
+    }
+    return 0;
+}
+
+/* A move marks its volumes before it writes to the scratch directory. The data there is never the only copy.
+ */
+static void remove_scratch(const struct sync *s)
+{
+    for (size_t i = 0; i < s->found->list.count; i++)
+        if (s->found->list.item[i].flags & VOLUME_MOVING)
+            return;
+    (void)file_remove_tree(TEXTF("%s/" VOLUMES_SCRATCH, s->store.path), true, NULL);
+}
+
+/* After the records are saved: until then, only its mark may show that a directory is in use. */
+static void remove_abandoned_marks(const struct sync *s)
+{
+    cleanup_list struct file_list marks = list_marks(s);
+    for (size_t i = 0; i < marks.count; i++) {
+        const char *id = TEXTF("%.*s", APPS_VOLUME_BYTES - 1, marks.of[i].name);
+        if (apps_is_volume(id) && !is_moving(s, id))
+            (void)file_remove(marks.of[i].path, NULL);
+    }
+}
+
 /* ---- volumes that the API has ---- */
 
-/* False: the directory is still there. */
-static bool delete_directory(struct sync *s, const char *id)
+/* For a claim that was deleted with the policy Delete. `deleted_s` is from the record before this order.
+ * False: the PersistentVolume has to stay. */
+static bool release_directory(struct sync *s, const struct volume *api, uint64_t deleted_s)
 {
     char path[PATH_MAX];
     struct err why = {0};
-    volumes_path(&s->store, id, path);
-    if (!s->mounts || volumes_is_mounted(s->mounts, id)) {
-        exec_say(s->ctx, "volumes", -1, VOLUMES_DIR "/%s: its claim is gone, but it is still mounted", id);
+    volumes_path(&s->store, api->id, path);
+    if (!s->mounts || volumes_is_mounted(s->mounts, api->id)) {
+        exec_say(s->ctx, "volumes", -1, VOLUMES_DIR "/%s: its claim is gone, but it is still mounted",
+                 api->id);
         return false;
+    }
+    if (volume_expiry_applies(s->ctx, api) && has_data(s, api->id)) {
+        volume_find(&s->store.records, api->id)->deleted_s = deleted_s ? deleted_s : (uint64_t)time(NULL);
+        return true;
     }
     if (file_remove_tree(path, true, &why) != 0) {
-        exec_say(s->ctx, "volumes", -1, VOLUMES_DIR "/%s: %s", id, why.text);
+        exec_say(s->ctx, "volumes", -1, VOLUMES_DIR "/%s: %s", api->id, why.text);
         return false;
     }
-    volume_drop(&s->store.records, id);
+    volume_drop(&s->store.records, api->id);
     return true;
 }
 
@@ -259,7 +245,7 @@ static int move_data_away(struct sync *s, struct volume record, const struct vol
     if (rc == 0)
         exec_say(s->ctx, "volumes", -1, "local-%s was bound to %s: the data of %s is now in local-%s", id,
                  api->claim, record.claim, record.id);
-    return rc ? rc : add_to(&s->store.directories, &record, err);
+    return rc ? rc : add_to(&s->store.directories, api, err);
 }
 
 enum verdict {
@@ -285,6 +271,7 @@ static enum verdict judge_binding(const struct volume *record, const struct volu
 static int sync_claimed(struct sync *s, const struct volume *api, struct err *err)
 {
     const struct volume *old = volume_find(&s->store.records, api->id);
+    uint64_t deleted_s = old ? old->deleted_s : 0;
     struct volume record = record_from(s, api);
     enum verdict verdict = has_data(s, api->id) ? judge_binding(old, api) : ACCEPT;
     uint32_t flags = verdict == MOVE ? VOLUME_MOVED : 0;
@@ -296,7 +283,7 @@ static int sync_claimed(struct sync *s, const struct volume *api, struct err *er
     if (rc == 0)
         rc = set_record(s, &record, err);
     if ((record.flags & (VOLUME_RELEASED | VOLUME_RETAIN)) == VOLUME_RELEASED && rc == 0 &&
-        delete_directory(s, api->id))
+        release_directory(s, api, deleted_s))
         flags = VOLUME_MISSING;
     return rc ? rc : report_volume(s, api->id, flags | (api->flags & VOLUME_NEW), err);
 }
@@ -336,6 +323,18 @@ static int sync_unclaimed(struct sync *s, const struct volume *api, struct err *
     return 0;
 }
 
+/* The copy gets another name, so that it blocks no move back, and no restored API makes it live again. */
+static int sync_elsewhere(struct sync *s, const struct volume *api, struct err *err)
+{
+    if (!volume_find(&s->store.directories, api->id))
+        return 0;
+    if (has_data(s, api->id))
+        return volumes_retire(&s->store, api->id, api->claim, err);
+    if (unlinkat(s->store.fd, api->id, AT_REMOVEDIR) == 0)
+        volume_drop(&s->store.records, api->id);
+    return 0;
+}
+
 /* ---- directories that the API does not have ---- */
 
 /* An empty one is deleted, not offered again: an older backup or a clone may have a volume of that name. */
@@ -347,7 +346,7 @@ static int sync_unlisted(struct sync *s, const struct volume_list *api, struct e
     for (size_t i = 0; rc == 0 && i < s->store.directories.count; i++) {
         const char *id = s->store.directories.item[i].id;
         struct volume *record = volume_find(&s->store.records, id);
-        if (volume_find(api, id) || volumes_is_moving(&s->store, id))
+        if (volume_find(api, id) || is_moving(s, id))
             continue;
         if (!has_data(s, id) && unlinkat(s->store.fd, id, AT_REMOVEDIR) == 0) {
             volume_drop(&s->store.records, id);
@@ -365,8 +364,10 @@ static int sync_all(struct sync *s, const struct volume_list *api, struct err *e
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < api->count; i++) {
         const struct volume *v = &api->item[i];
-        if (volumes_is_moving(&s->store, v->id))
-            rc = report_volume(s, v->id, VOLUME_MOVING, err);
+        if (is_moving(s, v->id))
+            continue;
+        if (v->flags & VOLUME_ELSEWHERE)
+            rc = sync_elsewhere(s, v, err);
         else if (v->flags & VOLUME_NEW)
             rc = sync_new(s, *v, err);
         else if (!volume_find(&s->store.directories, v->id))
@@ -400,23 +401,34 @@ static int sync_store(struct sync *s, const struct apps_order *order, const stru
     bool needed = spare > 0 || from_api->list.count > 0;
     if (!s->ctx->cfg->volumes)
         refuse_new(s, VOLUMES_DISABLED);
-    int rc = open_store(s->ctx, needed, &s->store, err);
+    int rc = volume_disk_open(s->ctx, needed, &s->store, err);
     if (rc != 0)
         return rc == KPEER_ENOTFOUND && !needed ? 0 : rc;
+    if (volume_install_finish(&s->store, err) != 0 || report_moving(s, err) != 0)
+        return err->code;
+    remove_scratch(s);
+    volume_expiry_run(s->ctx, &s->store);
     measure_disk(s);
-    rc = sync_all(s, &from_api->list, err);
-    if (rc == 0)
-        rc = volumes_save(&s->store, err);
-    if (rc == 0 && !from_api->dynamic)
+    if (sync_all(s, &from_api->list, err) != 0)
+        return err->code;
+    volume_expiry_run(s->ctx, &s->store); /* on a full disk, this makes room for the records */
+    if (volumes_save(&s->store, err) != 0)
+        return err->code;
+    remove_abandoned_marks(s);
+    if (!from_api->dynamic)
         create_spares(s, spare);
-    return rc;
+    return 0;
 }
 
 void host_volumes_sync(struct exec_ctx *ctx, const struct apps_order *order,
                        const struct volume_note *from_api, struct apps_report *report,
                        struct volume_note *found)
 {
-    struct sync s = {.ctx = ctx, .store.fd = -1, .node = from_api->node, .report = report};
+    struct sync s = {.ctx = ctx,
+                     .store.fd = -1,
+                     .node = from_api->node,
+                     .abandoned = from_api->abandoned,
+                     .report = report};
     struct err why = {0};
     found->dynamic = true;
     if (!from_api->node[0])
@@ -425,7 +437,7 @@ void host_volumes_sync(struct exec_ctx *ctx, const struct apps_order *order,
     s.found = found;
     s.mounts = files_text(ctx, "/proc/1/mountinfo");
     read_cluster(ctx, s.cluster);
-    if (check_disk(ctx, s.mounts, &why) != 0 || sync_store(&s, order, from_api, &why) != 0) {
+    if (volume_disk_check(ctx, s.mounts, &why) != 0 || sync_store(&s, order, from_api, &why) != 0) {
         exec_say(ctx, "volumes", -1, "%s", why.text);
         mem_clip_words(found->problem, sizeof found->problem, why.text);
         volume_list_fini(&found->list);
@@ -447,7 +459,8 @@ static int list_store(struct sync *s, struct err *err)
         struct volume *record = volume_find(&s->store.records, id);
         if (record)
             record->flags &= ~(uint32_t)VOLUME_MISSING;
-        rc = report_volume(s, id, record || has_data(s, id) ? VOLUME_DATA : 0, err);
+        uint32_t flags = volumes_is_moving(&s->store, id) ? VOLUME_MOVING : 0;
+        rc = report_volume(s, id, flags | (record || has_data(s, id) ? VOLUME_DATA : 0), err);
     }
     for (size_t i = 0; rc == 0 && i < s->store.records.count; i++) {
         const struct volume *record = &s->store.records.item[i];
@@ -463,7 +476,7 @@ void host_volumes_find(struct exec_ctx *ctx, struct volume_note *found)
     struct err why = {0};
     s.mounts = files_text(ctx, "/proc/1/mountinfo");
     read_cluster(ctx, s.cluster);
-    if (check_disk(ctx, s.mounts, &why) != 0 || list_store(&s, &why) != 0)
+    if (volume_disk_check(ctx, s.mounts, &why) != 0 || list_store(&s, &why) != 0)
         mem_clip_words(found->problem, sizeof found->problem, why.text);
     volumes_close(&s.store);
     free(s.mounts);
@@ -478,7 +491,7 @@ void host_tidy_volumes(struct exec_ctx *ctx)
     size_t kept = 0;
     if (ctx->dry_run)
         return;
-    (void)unlink(DISK_MARKER(ctx));
+    volume_disk_forget(ctx);
     if (mounts_check_path(ctx->cfg->root, VOLUMES_DIR, NULL) != 0)
         return;
     (void)file_remove_tree(exec_at(ctx, VOLUMES_BACKUP), true, NULL);

@@ -6,6 +6,7 @@
 
 #define VOLUME(name)  TEXTF(APPS_VOLUMES_PATH "/%s", name)
 #define SAVED_PREFIX  "kpeer-rebind-"
+#define SAVED_LABEL   "kpeer/rebind"
 #define SAVED(name)   TEXTF(API_SYSTEM "/configmaps/" SAVED_PREFIX "%s", name)
 #define SELECTED_NODE "volume.kubernetes.io/selected-node"
 #define NO_HOST       "held_by_kpeer" /* a valid label value, but no valid host name */
@@ -64,8 +65,9 @@ static int delete_volume(struct exec_ctx *ctx, const json_t *volume, const json_
 {
     const char *name = apps_name(volume), *uid = jpath_text(volume, "metadata.uid");
     cleanup_free char *text = json_dumps(next, JSON_COMPACT);
-    json_auto_t *saved = json_pack("{s:s,s:s,s:{s:s+},s:{s:s}}", "apiVersion", "v1", "kind", "ConfigMap",
-                                   "metadata", "name", SAVED_PREFIX, name, "data", "volume", text);
+    json_auto_t *saved =
+        json_pack("{s:s,s:s,s:{s:s+,s:{s:s}},s:{s:s}}", "apiVersion", "v1", "kind", "ConfigMap", "metadata",
+                  "name", SAVED_PREFIX, name, "labels", SAVED_LABEL, "true", "data", "volume", text);
     json_auto_t *options = json_pack("{s:{s:s}}", "preconditions", "uid", uid);
     json_auto_t *unprotect = json_pack("{s:{s:s,s:n}}", "metadata", "uid", uid, "finalizers");
     const struct api_request request = {
@@ -110,4 +112,29 @@ int rebind_volume(struct exec_ctx *ctx, const char *name, const char *host, bool
     if (!held) /* on a bound claim, the annotation only informs */
         (void)update_claim(ctx, jpath_at(volume, "spec.claimRef"), host, NULL);
     return api_delete(ctx, API_RETRY, SAVED(name), err);
+}
+
+/* While the old PersistentVolume exists, it decides: the rebind is dropped. */
+int rebind_finish(struct exec_ctx *ctx, const char *name, struct err *err)
+{
+    json_auto_t *saved = NULL;
+    json_auto_t *volume = NULL;
+    int code = api_get(ctx, API_OPTIONAL, SAVED(name), &saved, err);
+
+    if (code || !saved)
+        return code;
+    code = rebind_read(ctx, name, &volume, err);
+    return code ? code : rebind_volume(ctx, name, volume_host_of(volume), rebind_is_held(volume), err);
+}
+
+int rebind_finish_all(struct exec_ctx *ctx, struct err *err)
+{
+    json_auto_t *list = json_array();
+    int code = api_list(ctx, API_ONCE, API_SYSTEM "/configmaps?labelSelector=kpeer%2Frebind", list, err);
+
+    json_each_while (saved, list, !code) {
+        const char *name = text_after(apps_name(saved), SAVED_PREFIX);
+        code = name ? rebind_finish(ctx, name, err) : 0;
+    }
+    return code == KPEER_ENOTFOUND ? 0 : code;
 }

@@ -19,6 +19,10 @@ int rebind_read(struct exec_ctx *ctx, const char *name, json_t **out, struct err
  * it, and no kubelet mounts it. Running pods keep their mounts. Errors as of rebind_read. */
 int rebind_volume(struct exec_ctx *ctx, const char *name, const char *host, bool held, struct err *err);
 
+/* Finishes the volume's rebind if one was interrupted, or that of every volume. None may be in progress. */
+int rebind_finish(struct exec_ctx *ctx, const char *name, struct err *err);
+int rebind_finish_all(struct exec_ctx *ctx, struct err *err);
+
 bool rebind_is_held(const json_t *volume);
 
 #endif

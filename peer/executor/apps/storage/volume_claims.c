@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/executor/apps/storage/deleted_claims.h"
 #include "peer/executor/apps/storage/volume_class.h"
 #include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/kube/api/api.h"
@@ -160,6 +161,8 @@ static void create_volume(const struct claim *c, const struct apps_node *node)
         jpath_at(c->object, "spec.accessModes"), "storageClassName", apps_name(c->class), "mountOptions",
         json_object_get(c->class, "mountOptions"), "claimRef", "uid", c->volume.uid);
     bool complete = json_object_update_recursive(json_object_get(object, "spec"), spec) == 0;
+    json_object_set_new(jpath_at(object, "metadata.annotations"), VOLUME_CLAIM,
+                        deleted_claims_describe(c->object));
     if (volume_write(c->look, "POST", APPS_VOLUMES_PATH, complete ? object : NULL))
         exec_say(c->look->ctx, "volumes", -1, "created %s on %s for claim %s", apps_name(object), c->selected,
                  c->volume.claim);
@@ -246,6 +249,18 @@ static void expand_claim(struct claim *c)
         volume_write(c->look, "PATCH", TEXTF("%s/status", c->path), status);
 }
 
+/* Also while the claim is being deleted, and whatever its class is by now. */
+static void annotate_volume(struct apps_look *l, const json_t *claim)
+{
+    const char *name = jpath_text(claim, "spec.volumeName");
+    const json_t *volume =
+        text_after(name, VOLUME_PREFIX) ? apps_find_item(l, "PersistentVolume", name) : NULL;
+    struct volume v;
+    if (volume_read(volume, &v) && jpath_is(claim, "metadata.uid", v.uid) &&
+        !jpath_contains(l->move_volumes, v.id))
+        deleted_claims_annotate(l, claim, volume);
+}
+
 static void serve_claim(struct apps_look *l, const json_t *object)
 {
     const char *class = apps_annotation(object, BETA_CLASS);
@@ -270,8 +285,11 @@ static void serve_claim(struct apps_look *l, const json_t *object)
 
 void volume_claims_serve(struct apps_look *l)
 {
-    json_each (object, l->items)
-        if (jpath_is(object, "kind", "PersistentVolumeClaim") &&
-            !jpath_text(object, "metadata.deletionTimestamp")[0])
+    json_each (object, l->items) {
+        if (!jpath_is(object, "kind", "PersistentVolumeClaim"))
+            continue;
+        annotate_volume(l, object);
+        if (!jpath_text(object, "metadata.deletionTimestamp")[0])
             serve_claim(l, object);
+    }
 }

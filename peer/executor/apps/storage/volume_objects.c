@@ -54,6 +54,8 @@ bool volume_read(const json_t *object, struct volume *out)
         out->flags |= VOLUME_DELETING;
     if (!jpath_is(spec, "persistentVolumeReclaimPolicy", "Delete"))
         out->flags |= VOLUME_RETAIN;
+    if (strcmp(apps_annotation(object, VOLUME_CLAIM), VOLUME_EPHEMERAL) == 0)
+        out->flags |= VOLUME_SCRATCH;
     return true;
 }
 

@@ -9,6 +9,8 @@
 #define VOLUME_HOST_LABEL   "kpeer/host"
 #define VOLUME_USED_LABEL   "kpeer/used" /* set with the stamp: a claim's selector cannot read annotations */
 #define VOLUME_STAMP        "kpeer/recorded"
+#define VOLUME_CLAIM        "kpeer/claim" /* see deleted_claims.h */
+#define VOLUME_EPHEMERAL    "ephemeral"   /* its value for a claim that belongs to a pod */
 #define VOLUME_MANAGED_BY   "app.kubernetes.io/managed-by"
 #define VOLUME_CLASS        "local"
 #define VOLUME_PROVISIONER  "kpeer"

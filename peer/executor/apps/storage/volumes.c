@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "peer/base/volumes.h"
+#include "peer/executor/apps/storage/deleted_claims.h"
 #include "peer/executor/apps/storage/volume_capacity.h"
 #include "peer/executor/apps/storage/volume_claims.h"
 #include "peer/executor/apps/storage/volume_class.h"
@@ -88,8 +89,7 @@ static void follow_claimed(struct plan *p, const json_t *object, const struct vo
     if (record->flags & VOLUME_MISSING) {
         text_format(text, sizeof text,
                     "the directory " VOLUMES_DIR
-                    "/%s does not exist on %.63s: restore it there, or delete this "
-                    "claim and create it again",
+                    "/%s does not exist on %.63s: to see where its data is, run sudo kpeer volumes",
                     api->id, volume_host_of(object));
         volume_post_event(p->look, api, "Warning", "VolumeMissing", text);
     }
@@ -154,10 +154,12 @@ static bool needs_order(const struct apps_node *node, const struct volume *api)
         return !node->volume_report.problem[0];
     if (record->flags & VOLUME_MOVING)
         return false;
+    if (!(record->flags & CLAIMED)) /* its last order did not have this volume yet */
+        return !(record->flags & VOLUME_MISSING);
     expected.flags |= record->flags & VOLUME_MISSING;
     expected.flags |= record->flags & VOLUME_PROTECT ? VOLUME_RETAIN : 0;
     volume_stamp(record, expected.stamp);
-    return (record->flags & CLAIMED) && !is_stamped(&expected, &expected); /* it has changed since */
+    return !is_stamped(&expected, &expected); /* it has changed since */
 }
 
 /* A host that cannot record a new claim offers no volume. A volume with a stamp is no spare: it has data. */
@@ -204,23 +206,41 @@ static void finish_order(const struct plan *p, struct apps_node *node)
 
 /* ---- new volumes ---- */
 
-/* A host that was down while a claim was restored elsewhere still has a directory with the volume's name.
- * That copy cannot get a PersistentVolume, and must not go to a later claim of the same name. */
+/* A host reports the token of each move that has marked a volume there. A move writes its order before the
+ * first mark, so a token that the API no longer has is that of a move which is over. One order names one. */
+static void abandon_move(struct apps_look *l, struct apps_node *node)
+{
+    for (size_t i = 0; i < node->volume_report.list.count && l->knows_move; i++) {
+        const struct volume *v = &node->volume_report.list.item[i];
+        if (!(v->flags & VOLUME_MOVING) || !v->stamp[0] || strcmp(v->stamp, l->move_token) == 0)
+            continue;
+        memcpy(node->volume_order.abandoned, v->stamp, sizeof v->stamp);
+        node->ordered = l->again = true;
+    }
+}
+
+/* A host that has missed the end of a move or restore still has a directory with the volume's name. That copy
+ * cannot get a PersistentVolume, and must not go to a later claim of the same name. */
 static void release_copies(struct apps_look *l, struct apps_node *node)
 {
     for (size_t i = 0; i < node->volume_report.list.count; i++) {
-        struct volume copy = node->volume_report.list.item[i];
-        if (!(copy.flags & VOLUME_OWED))
+        const struct volume *copy = &node->volume_report.list.item[i];
+        bool is_abandoned = (copy->flags & VOLUME_MOVING) && copy->stamp[0] &&
+                            strcmp(copy->stamp, node->volume_order.abandoned) == 0;
+        if ((!(copy->flags & VOLUME_OWED) && !is_abandoned) || jpath_contains(l->move_volumes, copy->id))
             continue;
-        const char *name = TEXTF(VOLUME_PREFIX "%s", copy.id);
-        const char *host = volume_host_of(apps_find_item(l, "PersistentVolume", name));
-        if (!host[0] || strcmp(host, node->host.name) == 0)
+        const json_t *object = apps_find_item(l, "PersistentVolume", TEXTF(VOLUME_PREFIX "%s", copy->id));
+        const char *host = volume_host_of(object);
+        struct volume api;
+        if (!volume_read(object, &api) || !host[0] || strcmp(host, node->host.name) == 0)
             continue;
-        exec_say(l->ctx, "volumes", -1, "%s is on %s now: the copy on %s is kept as a released volume", name,
-                 host, node->host.name);
-        volume_stamp(&copy, copy.stamp);
-        copy.flags = VOLUME_RELEASED | VOLUME_RETAIN;
-        volume_add_to_order(node, &copy);
+        exec_say(l->ctx, "volumes", -1, "%s is on %s: any copy on %s is kept as a released volume",
+                 apps_name(object), host, node->host.name);
+        if (copy->claim[0])
+            api = *copy;
+        volume_stamp(&api, api.stamp);
+        api.flags = VOLUME_ELSEWHERE | VOLUME_RELEASED | VOLUME_RETAIN;
+        volume_add_to_order(node, &api);
         node->ordered = true;
     }
 }
@@ -231,7 +251,7 @@ static void create_reserved(struct apps_look *l, struct apps_node *node)
 {
     for (size_t i = 0; i < node->volume_report.list.count && node->report.disk_mb; i++) {
         struct volume v = node->volume_report.list.item[i];
-        if (!(v.flags & VOLUME_OWED) || volume_is_in_api(l, v.id))
+        if (!(v.flags & VOLUME_OWED) || volume_is_in_api(l, v.id) || jpath_contains(l->move_volumes, v.id))
             continue;
         volume_stamp(&v, v.stamp);
         v.flags |= VOLUME_RETAIN;
@@ -288,9 +308,11 @@ int volumes_keep(struct apps_look *l, struct err *err)
     struct plan p = make_plan(l);
     for (size_t i = 0; i < l->nodes; i++)
         memcpy(l->node[i].volume_order.node, l->node[i].host.name, sizeof l->node[i].host.name);
+    deleted_claims_remember(l);
     json_each (item, l->items)
         plan_volume(&p, item);
     for (size_t i = 0; i < l->nodes; i++) {
+        abandon_move(l, &l->node[i]);
         release_copies(l, &l->node[i]);
         create_reserved(l, &l->node[i]);
     }

@@ -7,11 +7,12 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/executor/apps/storage/host_volumes.h"
+#include "peer/executor/apps/storage/volume_expiry.h"
+#include "peer/executor/apps/storage/volume_install.h"
 #include "peer/executor/backup/move/content.h"
 #include "peer/executor/backup/move/migrate.h"
 #include "peer/executor/backup/move/transfer.h"
@@ -21,12 +22,11 @@
 #include "peer/executor/host/packages/packages.h"
 #include "peer/executor/kube/api/api.h"
 
-#define SCRATCH      MIGRATE_SCRATCH
-#define MARK(t, id)  exec_at((t)->ctx, TEXTF(VOLUMES_DIR "/%s" VOLUMES_MOVING, id))
-#define TOKEN_MAX    64
-#define MEASURE_MS   120000
-#define PEER_MS      60000
-#define RESERVE_PART 0.15 /* the kubelet evicts pods if less of its disk is free */
+#define SCRATCH     VOLUMES_SCRATCH
+#define MARK(t, id) exec_at((t)->ctx, TEXTF(VOLUMES_DIR "/%s" VOLUMES_MOVING, id))
+#define TOKEN_MAX   64
+#define MEASURE_MS  120000
+#define PEER_MS     60000
 
 bool migrate_is_this_host(const struct migrate_task *t, const char *name)
 {
@@ -56,17 +56,15 @@ bool migrate_is_marked_target(const struct migrate_task *t)
     return false;
 }
 
-/* Data that a restore replaces gets a name that no claim is bound to. */
+/* Data that is not the live copy gets a name that no claim is bound to. */
 static int retire_volume(const struct migrate_task *t, struct volume_store *store, size_t index,
                          struct err *err)
 {
-    struct volume record = {.flags = VOLUME_RELEASED | VOLUME_RETAIN};
+    const char *claim = jpath_text(json_array_get(t->order.volumes, index), "claim");
 
-    mem_clip_text(record.claim, sizeof record.claim,
-                  jpath_text(json_array_get(t->order.volumes, index), "claim"));
-    return volume_find(&store->directories, id_at(t, index))
-               ? volumes_move(store, id_at(t, index), &record, err)
-               : 0;
+    if (!volume_find(&store->directories, id_at(t, index)))
+        return 0;
+    return volumes_retire(store, id_at(t, index), claim, err);
 }
 
 static int remove_scratch(const struct migrate_task *t, struct err *err)
@@ -77,11 +75,11 @@ static int remove_scratch(const struct migrate_task *t, struct err *err)
 
 /* ---- checks ---- */
 
-static int check_directory(const struct volume_store *store, const char *id, bool is_source, struct err *err)
+static int need_directory(const struct volume_store *store, const char *id, struct err *err)
 {
-    if ((volume_find(&store->directories, id) != NULL) == is_source)
+    if (volume_find(&store->directories, id))
         return 0;
-    err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s %s", id, is_source ? "does not exist" : "exists already");
+    err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s does not exist", id);
     return err_hint(err, "to see which host has the data: `sudo kpeer volumes`");
 }
 
@@ -108,29 +106,65 @@ static int measure_volumes(struct migrate_task *t, struct err *err)
     return 0;
 }
 
-int migrate_check_space(const struct migrate_task *t, struct volume_store *store, struct err *err)
+uint64_t migrate_count_bytes(const struct migrate_task *t)
 {
-    struct statvfs disk, kubelet;
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i <= t->request.more_count; i++)
+        if (migrate_is_this_host(t, migration_part(&t->request, i).target))
+            bytes += migration_part(&t->request, i).used_bytes;
+    return bytes;
+}
+
+static uint64_t reserve_of(const struct migrate_task *t)
+{
+    const struct volume_room room = volume_disk_room(t->ctx);
+
+    return t->force ? room.least : room.reserve;
+}
+
+/* Only volumes that have a PersistentVolume count toward the limit. */
+static bool can_take_volumes(const struct migrate_task *t, const struct volume_store *store)
+{
+    cleanup_volumes struct volume_list counted = {0};
     struct volume added = {0};
+
+    for (size_t i = 0; i < store->records.count; i++)
+        if (!store->records.item[i].deleted_s && !volume_add(&counted, &store->records.item[i]))
+            return false;
+    mem_clip_text(added.claim, sizeof added.claim, t->request.claim);
+    for (size_t i = 0; i < t->request.volume_count; i++)
+        if (!volume_has_room(&counted, added.claim) || !volume_add(&counted, &added))
+            return false;
+    return true;
+}
+
+static int check_room(const struct migrate_task *t, const struct volume_store *store, uint64_t bytes,
+                      struct err *err)
+{
+    uint64_t available = volume_disk_room(t->ctx).available, reserve = reserve_of(t);
 
     if (!t->ctx->cfg->volumes)
         return err_set(err, KPEER_EREFUSED, "it has the setting volumes: false");
-    mem_clip_text(added.claim, sizeof added.claim, t->request.claim);
-    for (size_t i = 0; i < t->request.volume_count; i++)
-        if (!volume_has_room(&store->records, added.claim) || !volume_add(&store->records, &added))
-            return err_set(err, KPEER_EREFUSED, "it has too many volumes");
-    if (fstatvfs(store->fd, &disk))
-        return err_errno(err, errno, "cannot measure the disk of " VOLUMES_DIR);
-    bool shared =
-        statvfs(exec_at(t->ctx, "/var/lib/kubelet"), &kubelet) == 0 && kubelet.f_fsid == disk.f_fsid;
-    double reserve = shared && !t->force ? RESERVE_PART * (double)(disk.f_blocks * disk.f_frsize) : 0;
-    double available = (double)(disk.f_bavail * disk.f_frsize), needed = (double)t->request.used_bytes;
-    if (needed + reserve < available)
+    if (!can_take_volumes(t, store))
+        return err_set(err, KPEER_EREFUSED, "it has too many volumes");
+    if (bytes + reserve <= available || bytes + reserve <= available + volume_expiry_measure(t->ctx, store))
         return 0;
-    err_set(err, KPEER_EREFUSED, "%s is free in " VOLUMES_DIR ", but the data needs %s%s",
-            TEXT_SIZE(available), TEXT_SIZE(needed),
-            reserve > 0 ? TEXTF(" and the kubelet %s", TEXT_SIZE(reserve)) : "");
+    err_set(err, KPEER_EREFUSED,
+            "%s is free in " VOLUMES_DIR ", but the data needs %s, and %s must stay free",
+            TEXT_SIZE(available), TEXT_SIZE(bytes), TEXT_SIZE(reserve));
     return err_hint(err, "free up space there, or choose another host");
+}
+
+int migrate_check_space(const struct migrate_task *t, const struct volume_store *store, uint64_t bytes,
+                        struct err *err)
+{
+    char own[STEP_NAME_BYTES];
+
+    if (check_room(t, store, bytes, err) == 0)
+        return 0;
+    node_name_read(t->ctx, own);
+    return err_reason(err, REASON_NO_ROOM, own);
 }
 
 int migrate_check_host(struct migrate_task *t, struct err *err)
@@ -139,34 +173,37 @@ int migrate_check_host(struct migrate_task *t, struct err *err)
     bool is_source = migrate_is_this_host(t, t->request.source);
     int code = host_volumes_open(t->ctx, &store, err);
 
-    for (size_t i = 0; !code && i < t->request.volume_count; i++)
-        code = check_directory(&store, t->request.volume[i], is_source, err);
+    for (size_t i = 0; !code && is_source && i < t->request.volume_count; i++)
+        code = need_directory(&store, t->request.volume[i], err);
     if (!code && !exec_has_program("rsync")) {
         code = packages_check_program(t->ctx, "rsync", err);
         text_append(t->notes, sizeof t->notes, "\n", "rsync will be installed");
     }
     if (code || !is_source)
-        return code ? code : migrate_check_space(t, &store, err);
+        return code ? code : migrate_check_space(t, &store, t->request.used_bytes, err);
     volumes_close(&store);
     return measure_volumes(t, err);
 }
 
 /* ---- copying ---- */
 
-/* The host's record, not the API, decides whose data a directory holds. */
-static int mark_volume(const struct migrate_task *t, const struct volume_store *store, size_t index,
+/* The host's record, not the API, decides whose data a directory holds. The target of a move may still have a
+ * copy from an earlier one. */
+static int mark_volume(const struct migrate_task *t, struct volume_store *store, size_t index,
                        struct err *err)
 {
     const char *id = id_at(t, index);
     const struct volume *record = volume_find(&store->records, id);
-    int code =
-        t->order.restores ? 0 : check_directory(store, id, migrate_is_this_host(t, t->order.source), err);
 
-    if (!code && record && record->uid[0] &&
-        !jpath_is(json_array_get(t->order.volumes, index), "uid", record->uid))
-        code = err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s holds the data of another claim, %s", id,
+    if (record && record->uid[0] && !jpath_is(json_array_get(t->order.volumes, index), "uid", record->uid))
+        return err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s holds the data of another claim, %s", id,
                        record->claim);
-    return code ? code : file_put_text(MARK(t, id), t->order.token, S_IRUSR, err);
+    if (!t->order.restores) {
+        bool is_source = migrate_is_this_host(t, t->order.source);
+        if (is_source ? need_directory(store, id, err) : retire_volume(t, store, index, err))
+            return err->code;
+    }
+    return file_put_text(MARK(t, id), t->order.token, S_IRUSR, err);
 }
 
 static bool takes_part(const struct migrate_task *t, size_t index)
@@ -187,34 +224,41 @@ int migrate_prepare(struct migrate_task *t, struct err *err)
         code = remove_scratch(t, err);
     if (!code)
         code = host_volumes_open(t->ctx, &store, err);
+    if (!code)
+        code = volume_install_finish(&store, err);
     for (size_t i = 0; !code && id_at(t, i); i++)
         code = takes_part(t, i) ? mark_volume(t, &store, i, err) : 0;
-    return code;
+    if (code || migrate_count_bytes(t) == 0)
+        return code;
+    return volume_expiry_make_room(t->ctx, &store, migrate_count_bytes(t) + reserve_of(t), err);
 }
 
-/* The copies get no record yet, so those of an abandoned move are never given to a claim. */
+/* A task that is repeated finds the copies installed already. */
+static int check_copies(const struct migrate_task *t, const struct volume_store *store, struct err *err)
+{
+    for (size_t i = 0; id_at(t, i); i++) {
+        struct stat st;
+        if (migrate_is_this_host(t, order_target(&t->order, i)) &&
+            fstatat(store->fd, TEXTF(SCRATCH "/%s", id_at(t, i)), &st, AT_SYMLINK_NOFOLLOW) != 0 &&
+            need_directory(store, id_at(t, i), err))
+            return err->code;
+    }
+    return 0;
+}
+
 int migrate_install(const struct migrate_task *t, struct err *err)
 {
     cleanup_volume_store struct volume_store store = {.fd = -1};
     json_auto_t *receipt =
         json_pack("{s:{s:{s:s}}}", "metadata", "annotations", ORDER_RECEIPT, t->order.token);
-    int code = host_volumes_open(t->ctx, &store, err);
     char own[STEP_NAME_BYTES];
 
-    node_name_read(t->ctx, own);
-    for (size_t i = 0; !code && id_at(t, i); i++) {
-        const char *copy = TEXTF(SCRATCH "/%s", id_at(t, i));
-        if (strcmp(own, order_target(&t->order, i)) != 0)
-            continue;
-        if (t->order.restores && faccessat(store.fd, copy, F_OK, 0) &&
-            volume_find(&store.directories, id_at(t, i)))
-            continue; /* the task is repeated */
-        code = t->order.restores ? retire_volume(t, &store, i, err) : 0;
-        if (!code && (renameat2(store.fd, copy, store.fd, id_at(t, i), RENAME_NOREPLACE) || fsync(store.fd)))
-            code = err_errno(err, errno, "cannot create " VOLUMES_DIR "/%s", id_at(t, i));
-    }
+    if (host_volumes_open(t->ctx, &store, err) || volume_install_finish(&store, err) ||
+        check_copies(t, &store, err) || volume_install_all(&store, err))
+        return err->code;
     volumes_close(&store);
-    return code ? code : api_patch(t->ctx, API_KUBELET, API_NODE(own), receipt, err);
+    node_name_read(t->ctx, own);
+    return api_patch(t->ctx, API_KUBELET, API_NODE(own), receipt, err);
 }
 
 int migrate_copy(struct migrate_task *t, struct err *err)
@@ -231,6 +275,7 @@ int migrate_copy(struct migrate_task *t, struct err *err)
         .directory = TEXTF("%s", exec_at(t->ctx, is_source ? VOLUMES_DIR : VOLUMES_DIR "/" SCRATCH)),
         .ids = o->ids,
         .final = order_is(o, ORDER_STOPPED),
+        .reserve_bytes = reserve_of(t),
         .total_bytes = t->request.used_bytes};
 
     if (o->restores || (!transfer.final && !order_is(o, ORDER_COPYING)))
@@ -240,7 +285,7 @@ int migrate_copy(struct migrate_task *t, struct err *err)
             (!is_source && files_exists(t->ctx, TEXTF(VOLUMES_DIR "/%s", id_at(t, i)))))
             return err_set(err, KPEER_ESTATE, "the copy of " VOLUMES_DIR "/%s was interrupted", id_at(t, i));
     if (is_source)
-        return strcmp(o->source, o->target) == 0 ? 0 : transfer_serve(&transfer, err);
+        return transfer_serve(&transfer, err);
     int code = file_make_dirs(transfer.directory, S_IRWXU, err);
     if (!code)
         code = transfer_fetch(&transfer, err);
@@ -255,7 +300,7 @@ static int record_owner(const struct migrate_task *t, struct volume_store *store
 {
     const json_t *entry = json_array_get(t->order.volumes, index);
     struct volume record = {.flags = VOLUME_BOUND | (jpath_flag(entry, "retain") ? VOLUME_RETAIN : 0)};
-    int code = check_directory(store, id_at(t, index), true, err);
+    int code = need_directory(store, id_at(t, index), err);
 
     mem_clip_text(record.id, sizeof record.id, id_at(t, index));
     mem_clip_text(record.claim, sizeof record.claim, jpath_text(entry, "claim"));
@@ -267,22 +312,19 @@ static int record_owner(const struct migrate_task *t, struct volume_store *store
     return code ? code : volumes_save(store, err);
 }
 
-/* The rename keeps a power cut from leaving a part of the data under the volume's name. */
 static int discard_volume(const struct migrate_task *t, const char *id, struct err *err)
 {
     cleanup_volume_store struct volume_store store = {.fd = -1};
-    int code = transfer_check_unmounted(t->ctx, t->order.ids, err);
+    char path[PATH_MAX] = "";
 
-    if (!code)
-        code = host_volumes_open(t->ctx, &store, err);
-    if (!code && volume_find(&store.directories, id) &&
-        (renameat(store.fd, id, store.fd, SCRATCH) || fsync(store.fd)))
-        code = err_errno(err, errno, "cannot delete " VOLUMES_DIR "/%s", id);
+    if (transfer_check_unmounted(t->ctx, t->order.ids, err) || host_volumes_open(t->ctx, &store, err))
+        return err->code;
+    if (volume_find(&store.directories, id) && volumes_discard(&store, id, path, err))
+        return err->code;
     volume_drop(&store.records, id);
-    if (!code)
-        code = volumes_save(&store, err);
+    (void)volumes_save(&store, NULL); /* on a full disk, the next order drops the record */
     volumes_close(&store);
-    return code ? code : remove_scratch(t, err);
+    return path[0] ? file_remove_tree(path, true, err) : 0;
 }
 
 /* The store is opened first, because a missing disk would hide the mark. */

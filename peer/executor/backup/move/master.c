@@ -145,17 +145,23 @@ int migrate_stop(struct migrate_task *t, struct err *err)
     return code ? code : order_advance(t->ctx, &t->order, ORDER_STOPPED, err);
 }
 
-static int commit_order(struct exec_ctx *ctx, struct order *o, struct err *err)
+int migrate_check_receipts(struct exec_ctx *ctx, const struct order *o, struct err *err)
 {
-    int code = order_is(o, ORDER_STOPPED) ? 0 : order_refuse(o, err);
+    int code = 0;
 
     for (size_t i = 0; !code && i < json_array_size(o->ids); i++) {
         json_auto_t *node = NULL;
         code = api_get(ctx, API_RETRY, API_NODE(order_target(o, i)), &node, err);
-        if (!code && (o->restores || strcmp(o->source, o->target) != 0) &&
-            strcmp(apps_annotation(node, ORDER_RECEIPT), o->token) != 0)
+        if (!code && strcmp(apps_annotation(node, ORDER_RECEIPT), o->token) != 0)
             code = err_set(err, KPEER_ESTATE, "%s has not verified its copy", order_target(o, i));
     }
+    return code;
+}
+
+static int commit_order(struct exec_ctx *ctx, struct order *o, struct err *err)
+{
+    int code = order_is(o, ORDER_STOPPED) ? migrate_check_receipts(ctx, o, err) : order_refuse(o, err);
+
     return code ? code : order_advance(ctx, o, ORDER_COMMITTED, err);
 }
 
@@ -204,14 +210,21 @@ static int await_users(struct migrate_task *t, struct err *err)
     return 0;
 }
 
-int migrate_end(struct migrate_task *t, struct err *err)
+int migrate_delete_order(const struct migrate_task *t, struct err *err)
 {
     json_auto_t *patch = json_pack("{s:{s:{s:n}}}", "metadata", "annotations", ORDER_RECEIPT);
     int code = 0;
 
-    if (!order_is(&t->order, ORDER_ABORTED))
-        code = order_is(&t->order, ORDER_MOVED) ? await_users(t, err) : order_refuse(&t->order, err);
     for (size_t i = 0; !code && i < json_array_size(t->order.ids); i++)
         code = api_patch(t->ctx, API_OPTIONAL, API_NODE(order_target(&t->order, i)), patch, err);
     return code ? code : order_delete(t->ctx, err);
+}
+
+int migrate_end(struct migrate_task *t, struct err *err)
+{
+    int code = 0;
+
+    if (!order_is(&t->order, ORDER_ABORTED))
+        code = order_is(&t->order, ORDER_MOVED) ? await_users(t, err) : order_refuse(&t->order, err);
+    return code ? code : migrate_delete_order(t, err);
 }

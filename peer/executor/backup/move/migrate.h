@@ -33,8 +33,6 @@ step_function migrate_step;
 
 /* ---- shared with restore.h ---- */
 
-#define MIGRATE_SCRATCH "moving" /* in the directory of volumes */
-
 struct volume_store;
 
 void migrate_add_notes(struct migrate_task *t, const json_t *notes);
@@ -43,10 +41,19 @@ int migrate_count_ready(const json_t *pods);
 /* Holds the volumes, and waits until their pods are gone. */
 int migrate_hold(const struct migrate_task *t, json_t *budgets, struct err *err);
 
+/* KPEER_ESTATE: a target has not confirmed that it has the data. */
+int migrate_check_receipts(struct exec_ctx *ctx, const struct order *o, struct err *err);
+/* Deletes the receipts, and then the order. */
+int migrate_delete_order(const struct migrate_task *t, struct err *err);
+
 bool migrate_is_this_host(const struct migrate_task *t, const char *name);
 /* Whether this host is a target, and has marked its volumes. */
 bool migrate_is_marked_target(const struct migrate_task *t);
-int migrate_check_space(const struct migrate_task *t, struct volume_store *store, struct err *err);
+/* Whether this host can take the request's volumes, with so many bytes. REASON_NO_ROOM: its disk cannot. */
+int migrate_check_space(const struct migrate_task *t, const struct volume_store *store, uint64_t bytes,
+                        struct err *err);
+/* What the request puts on this host. */
+uint64_t migrate_count_bytes(const struct migrate_task *t);
 /* Moves the copies out of the scratch directory, and confirms that to the master. */
 int migrate_install(const struct migrate_task *t, struct err *err);
 

@@ -1,6 +1,10 @@
 #include "peer/executor/backup/move/order.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <sodium.h>
+#include <sys/file.h>
+#include <unistd.h>
 
 #include "peer/executor/kube/api/access.h"
 #include "peer/executor/kube/api/api.h"
@@ -10,6 +14,7 @@
 
 #define NAME    "kpeer-move"
 #define PATH    PROBE_PATH "/configmaps/" NAME
+#define LOCK    "/run/kpeer-move.lock"
 #define DETAILS "{s:s,s:s,s:s,s:s,s:s,s:i,s:i,s:O}"
 
 void order_fini(struct order *o)
@@ -20,15 +25,26 @@ void order_fini(struct order *o)
     json_decref(o->details);
 }
 
-int order_read(struct exec_ctx *ctx, uint32_t id, struct order *o, struct err *err)
+int order_lock(const struct exec_ctx *ctx, bool waits, struct err *err)
 {
-    int code = api_get(ctx, API_OPTIONAL, PATH, &o->object, err);
+    int lock = open(exec_at(ctx, LOCK), O_RDONLY | O_CREAT | O_CLOEXEC, S_IRUSR);
 
-    if (code)
+    if (lock < 0)
+        return err_errno(err, errno, "cannot open " LOCK);
+    if (flock(lock, waits ? LOCK_EX : LOCK_EX | LOCK_NB) == 0)
+        return lock;
+    int code = errno == EWOULDBLOCK ? err_set(err, KPEER_ESTATE, "a task of a move is running")
+                                    : err_errno(err, errno, "cannot lock " LOCK);
+    close(lock);
+    return code;
+}
+
+int order_read_any(struct exec_ctx *ctx, unsigned how, struct order *o, struct err *err)
+{
+    int code = api_get(ctx, how | API_OPTIONAL, PATH, &o->object, err);
+
+    if (code || !o->object)
         return code;
-    if (!jpath_is(o->object, "data.id", TEXTF("%u", id)))
-        return err_set(err, KPEER_ENOTFOUND,
-                       "the ConfigMap " PROBE_NAMESPACE "/" NAME " of this move is gone");
     o->details = json_loads(jpath_text(o->object, "data.details"), 0, NULL);
     o->ids = json_array();
     bool valid = json_unpack(o->details, DETAILS, "token", &o->token, "source", &o->source, "source_address",
@@ -40,6 +56,20 @@ int order_read(struct exec_ctx *ctx, uint32_t id, struct order *o, struct err *e
     }
     o->restores = json_object_get(json_array_get(o->volumes, 0), "snapshot") != NULL;
     return valid ? 0 : err_set(err, KPEER_EINVAL, "the ConfigMap " PROBE_NAMESPACE "/" NAME " is invalid");
+}
+
+bool order_has_id(const struct order *o, uint32_t id)
+{
+    return jpath_is(o->object, "data.id", TEXTF("%u", id));
+}
+
+int order_read(struct exec_ctx *ctx, uint32_t id, struct order *o, struct err *err)
+{
+    int code = order_read_any(ctx, API_RETRY, o, err);
+
+    if (code || order_has_id(o, id))
+        return code;
+    return err_set(err, KPEER_ENOTFOUND, "the ConfigMap " PROBE_NAMESPACE "/" NAME " of this move is gone");
 }
 
 const char *order_source(const struct order *o, size_t index)

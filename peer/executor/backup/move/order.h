@@ -40,6 +40,15 @@ void order_fini(struct order *o);
 /* KPEER_ENOTFOUND: the move with this id has no order. */
 int order_read(struct exec_ctx *ctx, uint32_t id, struct order *o, struct err *err);
 
+/* The order of whichever move has one; o->object stays NULL if there is none. `how` as in api.h. */
+int order_read_any(struct exec_ctx *ctx, unsigned how, struct order *o, struct err *err);
+
+bool order_has_id(const struct order *o, uint32_t id);
+
+/* Makes this host's tasks and its periodic pass exclude each other. Returns a descriptor that holds the lock
+ * until it is closed, or an error: without `waits`, KPEER_ESTATE if a task has it. */
+int order_lock(const struct exec_ctx *ctx, bool waits, struct err *err);
+
 /* The hosts of one volume. In a restore each has its own, and with several parts the order's are empty. */
 const char *order_source(const struct order *o, size_t index);
 const char *order_target(const struct order *o, size_t index);
@@ -49,7 +58,7 @@ bool order_is(const struct order *o, const char *phase);
 /* Returns KPEER_ESTATE, for a task that does not fit the phase. */
 int order_refuse(const struct order *o, struct err *err);
 
-/* On a master. order_create replaces the order of an abandoned move. order_advance fails if the order has
+/* On a master. order_advance fails if the order has
  * changed since it was read. */
 int order_create(struct exec_ctx *ctx, uint32_t id, const struct order *o, struct err *err);
 int order_advance(struct exec_ctx *ctx, struct order *o, const char *phase, struct err *err);

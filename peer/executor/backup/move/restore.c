@@ -132,10 +132,10 @@ static void record_origin(struct exec_ctx *ctx, const json_t *entry)
         (void)api_patch(ctx, API_BRIEF, RESTORE_CLAIM_PATH(claim), patch, NULL);
 }
 
-int restore_commit(struct migrate_task *t, struct err *err)
+int restore_create_missing(const struct migrate_task *t, struct err *err)
 {
     const json_t *entry;
-    int code = migrate_commit(t, err);
+    int code = 0;
 
     for (size_t i = 0; !code && (entry = json_array_get(t->order.volumes, i)) != NULL; i++) {
         json_t *manifest = json_object_get(entry, "manifest");
@@ -146,6 +146,13 @@ int restore_commit(struct migrate_task *t, struct err *err)
             record_origin(t->ctx, entry);
     }
     return code;
+}
+
+int restore_commit(struct migrate_task *t, struct err *err)
+{
+    int code = migrate_commit(t, err);
+
+    return code ? code : restore_create_missing(t, err);
 }
 
 /* ---- the target ---- */
@@ -159,13 +166,8 @@ int restore_check_host(struct migrate_task *t, struct err *err)
     for (size_t i = 0; t->request.missing && i < t->request.volume_count; i++)
         if (volume_find(&store.directories, t->request.volume[i]))
             return err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s exists already", t->request.volume[i]);
-    uint64_t bytes = 0;
-    for (size_t i = 0; i <= t->request.more_count; i++)
-        if (migrate_is_this_host(t, migration_part(&t->request, i).target))
-            bytes += migration_part(&t->request, i).used_bytes;
     /* The size may be too high, and restic is stopped before the disk is full. */
-    t->request.used_bytes = t->force ? 0 : bytes;
-    return migrate_check_space(t, &store, err);
+    return migrate_check_space(t, &store, t->force ? 0 : migrate_count_bytes(t), err);
 }
 
 int restore_install(struct migrate_task *t, struct err *err)

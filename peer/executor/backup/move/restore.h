@@ -20,6 +20,9 @@ migrate_function restore_stop;       /* master: holds the volumes, and stops the
 migrate_function restore_install;    /* target: exchanges the directories */
 migrate_function restore_commit;     /* master: creates what is missing in the API, and rebinds */
 
+/* The part of restore_commit that creates the PersistentVolumes and claims which do not exist. */
+int restore_create_missing(const struct migrate_task *t, struct err *err);
+
 /* One volume of the order; `order` is that of the repository. */
 int restore_fetch_volume(struct exec_ctx *ctx, const json_t *order, const json_t *entry, struct err *err);
 

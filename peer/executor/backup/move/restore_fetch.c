@@ -13,7 +13,7 @@
 
 #define SPARSE_MINOR 15
 #define RESUME_MINOR 17 /* it downloads only what the target lacks */
-#define SALVAGED     MIGRATE_SCRATCH "/salvaged"
+#define SALVAGED     VOLUMES_SCRATCH "/salvaged"
 #define UNREADABLE   "ignoring error for "
 
 /* Another host may have written the snapshot, so no link in it is followed. */
@@ -74,7 +74,7 @@ static int keep_salvaged(struct exec_ctx *ctx, const char *partial, const char *
 /* The directory gets its name in the scratch directory only when it is complete and on disk. */
 int restore_fetch_volume(struct exec_ctx *ctx, const json_t *order, const json_t *entry, struct err *err)
 {
-    const char *scratch = TEXTF("%s", exec_at(ctx, VOLUMES_DIR "/" MIGRATE_SCRATCH)),
+    const char *scratch = TEXTF("%s", exec_at(ctx, VOLUMES_DIR "/" VOLUMES_SCRATCH)),
                *claim = jpath_text(entry, "claim");
     const char *complete = TEXTF("%s/%s", scratch, jpath_text(entry, "id")),
                *partial = TEXTF("%s.partial", complete);

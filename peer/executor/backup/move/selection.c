@@ -70,7 +70,6 @@ static int check_foreign(const struct search *x, const char *claim, const json_t
     return 0;
 }
 
-/* A volume that an abandoned move has left held can "move" to its own host, which releases it. */
 static int add_claim(const struct search *x, const char *name, struct err *err)
 {
     const char *claim = TEXTF("%s/%s", x->space, name);
@@ -86,7 +85,7 @@ static int add_claim(const struct search *x, const char *name, struct err *err)
     const char *host = jpath_text(volume, "metadata.labels." VOLUME_HOST_LABEL);
     if (!m->source[0])
         mem_clip_text(m->source, sizeof m->source, host);
-    if (strcmp(host, m->target) == 0 && !rebind_is_held(volume) && jpath_at(volume, "metadata.uid"))
+    if (strcmp(host, m->target) == 0)
         return 0;
     if (strcmp(host, m->source) != 0) {
         json_array_append_new(x->s->notes,

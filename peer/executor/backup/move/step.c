@@ -1,29 +1,24 @@
-#include <errno.h>
-#include <fcntl.h>
-#include <sys/file.h>
-
 #include "peer/base/file.h"
+#include "peer/executor/backup/move/abandoned.h"
 #include "peer/executor/backup/move/restore.h"
-
-#define LOCK "/run/kpeer-move.lock"
 
 static const struct task {
     migrate_function *run;
-    enum { READS_NO_ORDER, NEEDS_ORDER, NEEDS_RESTORE_ORDER, DONE_WITHOUT_ORDER } order;
+    enum { STARTS_MOVE, READS_NO_ORDER, NEEDS_ORDER, NEEDS_RESTORE_ORDER, DONE_WITHOUT_ORDER } order;
 } tasks[TASK_KIND_COUNT] = {
-    [TASK_MOVE_CHECK] = {migrate_check, READS_NO_ORDER},
+    [TASK_MOVE_CHECK] = {migrate_check, STARTS_MOVE},
     [TASK_MOVE_CHECK_HOST] = {migrate_check_host, READS_NO_ORDER},
-    [TASK_MOVE_BEGIN] = {migrate_begin, READS_NO_ORDER},
+    [TASK_MOVE_BEGIN] = {migrate_begin, STARTS_MOVE},
     [TASK_MOVE_PREPARE] = {migrate_prepare, NEEDS_ORDER},
     [TASK_MOVE_COPY] = {migrate_copy, NEEDS_ORDER},
     [TASK_MOVE_STOP] = {migrate_stop, NEEDS_ORDER},
     [TASK_MOVE_COMMIT] = {migrate_commit, NEEDS_ORDER},
     [TASK_MOVE_ABORT] = {migrate_abort, DONE_WITHOUT_ORDER},
-    [TASK_MOVE_CLEAN] = {migrate_clean, NEEDS_ORDER},
+    [TASK_MOVE_CLEAN] = {migrate_clean, DONE_WITHOUT_ORDER},
     [TASK_MOVE_END] = {migrate_end, DONE_WITHOUT_ORDER},
-    [TASK_RESTORE_CHECK] = {restore_check, READS_NO_ORDER},
+    [TASK_RESTORE_CHECK] = {restore_check, STARTS_MOVE},
     [TASK_RESTORE_CHECK_HOST] = {restore_check_host, READS_NO_ORDER},
-    [TASK_RESTORE_BEGIN] = {restore_begin, READS_NO_ORDER},
+    [TASK_RESTORE_BEGIN] = {restore_begin, STARTS_MOVE},
     [TASK_RESTORE_FETCH] = {restore_fetch, NEEDS_RESTORE_ORDER},
     [TASK_RESTORE_STOP] = {restore_stop, NEEDS_RESTORE_ORDER},
     [TASK_RESTORE_INSTALL] = {restore_install, NEEDS_RESTORE_ORDER},
@@ -33,12 +28,15 @@ static const struct task {
 /* One at a time, so that no task of an earlier phase changes a verified copy. */
 static int run_task(const struct task *task, struct migrate_task *t, struct err *err)
 {
-    cleanup_fd int lock = open(exec_at(t->ctx, LOCK), O_RDONLY | O_CREAT | O_CLOEXEC, S_IRUSR);
+    cleanup_fd int lock = order_lock(t->ctx, true, err);
+    int code = 0;
 
-    if (lock < 0 || flock(lock, LOCK_EX))
-        return err_errno(err, errno, "cannot lock " LOCK);
-    int code = task->order == READS_NO_ORDER ? 0 : order_read(t->ctx, t->request.id, &t->order, err);
-
+    if (lock < 0)
+        return lock;
+    if (task->order == STARTS_MOVE)
+        code = abandoned_finish_other(t->ctx, t->request.id, err);
+    else if (task->order != READS_NO_ORDER)
+        code = order_read(t->ctx, t->request.id, &t->order, err);
     if (code == KPEER_ENOTFOUND && task->order == DONE_WITHOUT_ORDER)
         return 0;
     if (!code && task->order == NEEDS_RESTORE_ORDER && !t->order.restores)

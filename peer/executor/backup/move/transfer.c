@@ -13,6 +13,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/rate.h"
+#include "peer/base/space.h"
 #include "peer/base/text.h"
 #include "peer/base/volumes.h"
 #include "peer/executor/backup/move/content.h"
@@ -154,11 +155,11 @@ static int report_progress(void *arg, pid_t group, uint64_t *end_ms, struct err 
 {
     const struct fetch *f = arg;
 
-    (void)group, (void)end_ms, (void)err;
+    (void)group, (void)end_ms;
     if (!f->t->final)
         exec_say(f->t->ctx, NULL, -1, "copied %s",
                  RATE_TEXT(f->tunnel.received_bytes, f->t->total_bytes, clock_ms() - f->began_ms));
-    return 0;
+    return space_check(&(struct space_guard){f->t->directory, f->t->reserve_bytes}, 0, err);
 }
 
 /* Files are compared by content, or by size and time. A changed file is sent whole:

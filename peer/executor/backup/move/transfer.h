@@ -12,10 +12,11 @@
 struct transfer {
     struct exec_ctx *ctx;
     struct tunnel_route route;
-    const char *directory; /* on this host; each volume is a subdirectory */
-    const json_t *ids;     /* their names */
-    bool final;            /* the volumes are not in use: compare their content until nothing differs */
-    uint64_t total_bytes;  /* for the progress */
+    const char *directory;  /* on this host; each volume is a subdirectory */
+    const json_t *ids;      /* their names */
+    bool final;             /* the volumes are not in use: compare their content until nothing differs */
+    uint64_t reserve_bytes; /* the target stops before less of its disk is free */
+    uint64_t total_bytes;   /* for the progress */
 };
 
 /* On the source, until the target has finished. A final transfer fails if a volume is mounted. */

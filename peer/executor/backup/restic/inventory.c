@@ -1,5 +1,6 @@
 #include "peer/executor/backup/restic/inventory.h"
 
+#include "peer/executor/apps/storage/deleted_claims.h"
 #include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/hooks.h"
@@ -13,23 +14,6 @@
 #define REST_MAX_MS 300000
 #define MARGIN_MS   500
 #define NAMES_BYTES (STEP_CLAIMS_BYTES / 2 - 64) /* of one list in the summary */
-
-/* What creates the claim again: without what Kubernetes has added, but with Helm's labels and annotations. */
-static json_t *manifest_of(const json_t *claim)
-{
-    json_t *annotations = json_deep_copy(jpath_at(claim, "metadata.annotations")), *value;
-    const char *key;
-    void *next;
-
-    json_object_foreach_safe (annotations, next, key, value) {
-        if (strstr(key, ".kubernetes.io/"))
-            json_object_del(annotations, key);
-    }
-    return json_pack("{s:{s:s,s:O*,s:o*},s:{s:O*,s:O*,s:O*}}", "metadata", "name", apps_name(claim), "labels",
-                     jpath_at(claim, "metadata.labels"), "annotations", annotations, "spec", "accessModes",
-                     jpath_at(claim, "spec.accessModes"), "resources", jpath_at(claim, "spec.resources"),
-                     "storageClassName", jpath_at(claim, "spec.storageClassName"));
-}
 
 /* Not the claims that the user has excluded, ephemeral ones, or those of `kpeer verify`. */
 static bool needs_backup(const json_t *claim)
@@ -51,11 +35,11 @@ int inventory_list(struct exec_ctx *ctx, json_t *claims, struct err *err)
         struct volume v;
         if (!volume_read(volume, &v) || !jpath_is(object, "metadata.uid", v.uid) || !needs_backup(object))
             continue;
-        if (json_array_append_new(claims,
-                                  json_pack("{s:s,s:s,s:s,s:s,s:b,s:o,s:I}", "claim", v.claim, "id", v.id,
-                                            "uid", v.uid, "host", volume_host_of(volume), "retain",
-                                            (v.flags & VOLUME_RETAIN) != 0, "manifest", manifest_of(object),
-                                            "limit_ms", (json_int_t)ctx->cfg->backup_pause_ms)))
+        if (json_array_append_new(claims, json_pack("{s:s,s:s,s:s,s:s,s:b,s:o,s:I}", "claim", v.claim, "id",
+                                                    v.id, "uid", v.uid, "host", volume_host_of(volume),
+                                                    "retain", (v.flags & VOLUME_RETAIN) != 0, "manifest",
+                                                    claim_manifest(object), "limit_ms",
+                                                    (json_int_t)ctx->cfg->backup_pause_ms)))
             return err_set(err, KPEER_ENOMEM, "out of memory");
     }
     return 0;

@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/executor/apps/storage/host_volumes.h"
+#include "peer/executor/apps/storage/tree_size.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/checks/drift/state.h"
 #include "protocol/check/probe.h"
@@ -68,7 +68,7 @@ void set_aside_check(const struct exec_ctx *ctx, struct step_result *result)
         uint64_t bytes = 0;
 
         if (jpath_number(size, "day") != day) {
-            bool is_whole = host_measure_tree(path, clock_ms() + MEASURE_MS, &bytes);
+            bool is_whole = tree_size(path, clock_ms() + MEASURE_MS, &bytes);
             json_object_update_new(size, json_pack("{s:I,s:b,s:I}", "bytes", (json_int_t)bytes, "is_partial",
                                                    !is_whole, "day", day));
         }

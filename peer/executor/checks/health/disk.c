@@ -7,6 +7,7 @@
 #include "peer/base/mounts.h"
 #include "peer/base/text.h"
 #include "peer/executor/apps/storage/host_volumes.h"
+#include "peer/executor/apps/storage/volume_expiry.h"
 
 #define PERCENT      100
 #define FREE_PERCENT 20  /* by default the kubelet evicts pods below 15 % (imagefs.available) */
@@ -32,9 +33,9 @@ static void add_largest(struct exec_ctx *ctx, struct disk_usage *out)
         snprintf(large->name, sizeof large->name, "local-%s", v->id);
         mem_clip_text(large->claim, sizeof large->claim, v->claim);
         large->used_bytes = v->used_bytes;
-        text_append(out->warning, sizeof out->warning, i ? ", " : "; largest claims: ", "%s (%s%s)",
-                    v->claim[0] ? large->claim : large->name, v->flags & VOLUME_PARTIAL ? "over " : "",
-                    TEXT_SIZE(v->used_bytes));
+        text_append(out->warning, sizeof out->warning, i ? ", " : "; largest claims: ", "%s (%s%s%s)",
+                    v->claim[0] ? large->claim : large->name, v->deleted_s ? "deleted, " : "",
+                    v->flags & VOLUME_PARTIAL ? "over " : "", TEXT_SIZE(v->used_bytes));
     }
 }
 
@@ -43,6 +44,7 @@ void disk_check(struct exec_ctx *ctx, struct disk_usage *out)
     struct statvfs disk;
     if (mounts_check_path(ctx->cfg->root, VOLUMES_DIR, NULL) != 0)
         return;
+    volume_expiry_check(ctx);
     if (statvfs(exec_at(ctx, VOLUMES_DIR), &disk) != 0 && statvfs(exec_at(ctx, "/var/lib"), &disk) != 0)
         return;
     out->size_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;

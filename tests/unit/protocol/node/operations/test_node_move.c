@@ -97,6 +97,33 @@ static void test_a_verified_move_only_goes_forward(void **state)
     lose_target("commit1", "clean3 clean2 end1");
 }
 
+static void start_another_move(void)
+{
+    const struct operation_order order = {ORDER_START, 2, OPERATION_MOVE, .data = data,
+                                          .data_bytes = data_bytes};
+    world_feed(world, SOURCE, &(struct node_event){.kind = EV_OPERATE, .request = 2, .operation = &order});
+    world_run(world, MINUTE_MS);
+}
+
+/* The new plan takes over none of the changes, which are about other volumes. */
+static void test_a_stuck_cleanup_blocks_no_other_operation(void **state)
+{
+    start_move(TASK_MOVE_COMMIT, false);
+    start_another_move();
+    assert_int_equal(world->peer[SOURCE].reply_code, KPEER_ESTATE);
+    hangs = TASK_NONE;
+    world_stop(world, TARGET);
+    world_stop(world, MASTER);
+    world_start(world, MASTER);
+    world_run(world, 2 * MINUTE_MS);
+    assert_true(world->peer[MASTER].node->latest_plan->stuck);
+    start_another_move();
+    assert_int_equal(world->peer[SOURCE].reply_code, 0);
+    assert_int_equal(world->peer[MASTER].node->latest_plan->id, 2);
+    assert_int_equal(world->peer[MASTER].node->latest_plan->state, OPERATION_ENDED);
+    world_free(world);
+}
+
 static void test_a_worker_needs_the_console_role(void **state)
 {
     start_move(TASK_NONE, true);
@@ -109,6 +136,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pods_do_not_wait_for_a_dead_target),
         cmocka_unit_test(test_a_verified_move_only_goes_forward),
+        cmocka_unit_test(test_a_stuck_cleanup_blocks_no_other_operation),
         cmocka_unit_test(test_a_worker_needs_the_console_role),
     };
 

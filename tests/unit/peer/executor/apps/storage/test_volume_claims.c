@@ -218,7 +218,8 @@ static void test_a_moving_volume_is_left_alone(void **state)
     start_dynamic();
     add_claim("data", "{}");
     struct pv pv = write_data();
-    put_program(TEXTF("%s" VOLUMES_MOVING, pv.directory), "");
+    put_program(TEXTF("%s" VOLUMES_MOVING, pv.directory), "1234");
+    add_order(pv, "1234", "copying");
     delete_claim(pv);
     settle();
     erase(pv.name);

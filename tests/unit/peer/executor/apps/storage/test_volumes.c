@@ -2,7 +2,6 @@
 #include "peer/executor/apps/storage/host_volumes.h"
 #include "peer/executor/apps/storage/volumes.h"
 #include "peer/executor/reconcile/reconcile.h"
-#include "peer/report/volumes.h"
 #include "tests/unit/volume_world.h"
 
 #define DISK_MOUNT ROOT_MOUNT "23 22 8:17 / " VOLUMES_DIR " rw - ext4 /dev/sdb1 rw\n"
@@ -21,7 +20,7 @@ static void leave(void)
 
 /* ---- the ordinary life ---- */
 
-static void test_a_deleted_claim_takes_its_data_along(void **state)
+static void test_without_a_period_a_deleted_claim_takes_its_data_along(void **state)
 {
     restart_master();
     struct pv pv = use_volume("a", "uid-1");
@@ -359,24 +358,6 @@ static void test_many_volumes_keep_no_host_from_being_asked_for_ports(void **sta
 
 /* ---- the list ---- */
 
-static void assert_listed(struct pv pv, const char *state)
-{
-    struct step_result result = {0};
-    struct step step = {.kind = STEP_VOLUMES};
-    const char *found = "";
-    mem_clip_text(step.node_name, sizeof step.node_name, world.node);
-    assert_int_equal(host_list_volumes(&world.ctx, &step, &result, NULL), 0);
-    const struct volumes_host host = {
-        .answer = VOLUMES_LISTED, .note = result.blob, .note_bytes = result.blob_bytes};
-    json_auto_t *report = report_volumes(&host, 1);
-    const json_t *volumes = json_object_get(report, "volumes");
-    for (size_t i = 0; i < json_array_size(volumes); i++)
-        if (strcmp(jpath_text(json_array_get(volumes, i), "name"), pv.name) == 0)
-            found = jpath_text(json_array_get(volumes, i), "state");
-    assert_string_equal(found, state);
-    step_result_fini(&result);
-}
-
 static void test_each_state_is_listed(void **state)
 {
     restart_master();
@@ -397,24 +378,6 @@ static void test_each_state_is_listed(void **state)
     pv = use_volume("b", "uid-3");
     assert_int_equal(remove_tree(in_root(pv.directory)), 0);
     assert_listed(pv, "missing");
-}
-
-/* As after `kpeer volumes restore` onto another host while this one was down. */
-static void test_a_copy_of_another_hosts_volume_is_released(void **state)
-{
-    restart_master();
-    struct pv pv = use_volume("a", "uid-1");
-    merge(pv.name, "{\"metadata\": {\"labels\": {\"kpeer/host\": \"node2\"}}}");
-    json_auto_t *before = json_deep_copy(find(pv.name));
-    restart_master();
-    assert_listed(pv, "released");
-    assert_true(json_equal(find(pv.name), before));
-
-    erase(pv.name); /* the claim was deleted: a new one of that name must not get the old copy */
-    restart_master();
-    assert_int_equal(count_offered("a", NULL), 0);
-    assert_listed(pv, "released");
-    assert_true(exists(pv.file));
 }
 
 /* ---- the class ---- */
@@ -544,7 +507,7 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, open_world_with_spares, close_world)
     const struct CMUnitTest tests[] = {
-        TEST(test_a_deleted_claim_takes_its_data_along),
+        TEST(test_without_a_period_a_deleted_claim_takes_its_data_along),
         TEST(test_deletion_waits_for_the_pod_and_follows_no_link),
         TEST(test_a_user_can_rebind_and_delete_a_retained_volume),
         TEST(test_a_volume_that_may_hold_data_is_labeled),
@@ -564,7 +527,6 @@ int main(void)
         TEST(test_another_cluster_gets_no_data),
         TEST(test_many_volumes_keep_no_host_from_being_asked_for_ports),
         TEST(test_each_state_is_listed),
-        TEST(test_a_copy_of_another_hosts_volume_is_released),
         TEST(test_the_policy_of_the_class_counts),
         TEST(test_a_users_own_class_is_left_alone),
         TEST(test_a_disk_in_fstab_is_waited_for),

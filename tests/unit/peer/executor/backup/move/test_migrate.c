@@ -11,6 +11,7 @@
 #include "peer/base/jpath.h"
 #include "peer/base/volumes.h"
 #include "peer/executor/apps/storage/rebind.h"
+#include "peer/executor/backup/move/abandoned.h"
 #include "peer/executor/backup/move/migrate.h"
 #include "peer/executor/backup/move/transfer.h"
 #include "peer/executor/base/patience.h"
@@ -239,13 +240,55 @@ static void test_a_mounted_source_is_not_deleted(void **state)
     assert_string_not_equal(get_file(DATA("a")), "");
 }
 
-static void test_data_on_the_target_is_left_alone(void **state)
+static void test_an_earlier_copy_on_the_target_is_kept(void **state)
 {
+    cleanup_volume_store struct volume_store store = {.fd = -1};
+
     create_cluster();
     put_file(DATA("b"), "other", 0600);
-    assert_int_equal(run_actions(forward, COUNT_OF(forward)), 2);
-    assert_int_equal(run_actions(backward, COUNT_OF(backward)), COUNT_OF(backward));
-    assert_string_equal(get_file(DATA("b")), "other");
+    assert_int_equal(run_actions(forward, COUNT_OF(forward)), COUNT_OF(forward));
+    assert_string_equal(use_volume(), "b");
+    assert_int_equal(volumes_open(&store, in_root("/b" VOLUMES_DIR), NULL), 0);
+    const struct volume *copy = &store.records.item[0];
+    assert_int_equal(copy->flags, VOLUME_RELEASED | VOLUME_RETAIN);
+    assert_string_equal(get_file(TEXTF("/b" VOLUMES_DIR "/%s/data", copy->id)), "other");
+}
+
+static int finish_abandoned(void)
+{
+    static struct executor_config cfg;
+    struct exec_ctx ctx = {.cfg = &cfg};
+
+    snprintf(cfg.root, sizeof cfg.root, "%s/m", root);
+    patience_begin(&ctx, 0);
+    return abandoned_finish_other(&ctx, 0, &err);
+}
+
+/* The master fails at each write of the move, and then at each write of the pass that finishes it. */
+static void test_an_abandoned_move_leaves_a_usable_volume(void **state)
+{
+    size_t done = 0;
+
+    for (int writes = 3; done < COUNT_OF(forward); writes++) {
+        int code = KPEER_EIO;
+        for (int later = 0; code; later += 3) {
+            create_cluster();
+            writes_left = writes;
+            done = run_actions(forward, COUNT_OF(forward));
+            writes_left = later;
+            code = finish_abandoned();
+            use_volume();
+            writes_left = -1;
+            assert_int_equal(finish_abandoned(), 0);
+            const char *host = use_volume();
+            assert_true(host[0]);
+            if (done != BEFORE_COMMIT)
+                assert_string_equal(host, done < BEFORE_COMMIT ? "a" : "b");
+            cleanup_free char *objects = json_dumps(api, 0);
+            assert_null(strstr(objects, "/configmaps/"));
+            assert_null(strstr(objects, "deletionTimestamp"));
+        }
+    }
 }
 
 static void test_space_is_checked(void **state)
@@ -256,19 +299,20 @@ static void test_space_is_checked(void **state)
     assert_true(checked.used_bytes > request.used_bytes);
     assert_int_equal(run_action((struct action){TASK_MOVE_CHECK_HOST, "b"}), KPEER_EREFUSED);
     assert_non_null(strstr(err.text, "the data needs"));
+    assert_int_equal(err.reason.kind, REASON_NO_ROOM);
+    assert_string_equal(err.reason.subject, "b");
 }
 
-static void test_a_move_to_its_own_host_releases_a_volume(void **state)
+static void test_a_new_move_takes_the_place_of_an_abandoned_one(void **state)
 {
     create_cluster();
-    run_actions(forward, BEFORE_COMMIT - 1);
+    run_actions(forward, BEFORE_COMMIT);
     assert_string_equal(use_volume(), "");
     request.id++;
-    request.target[0] = 'a';
-    json_object_set_new(api, API_NODE("a"), json_object());
-    for (size_t i = 0; i < COUNT_OF(forward); i++)
-        assert_int_equal(run_action((struct action){forward[i].task, "a"}), 0);
-    assert_only_on("a", "m");
+    assert_int_equal(run_actions(forward, 1), 1);
+    assert_string_equal(use_volume(), "a");
+    assert_int_equal(run_actions(forward, COUNT_OF(forward)), COUNT_OF(forward));
+    assert_only_on("b", "a");
 }
 
 static void test_pods_stay_while_a_dead_host_counts_as_ready(void **state)
@@ -300,10 +344,11 @@ int main(void)
         cmocka_unit_test(test_master_fails_at_each_write),
         cmocka_unit_test(test_tasks_out_of_order_lose_nothing),
         cmocka_unit_test(test_a_mounted_source_is_not_deleted),
-        cmocka_unit_test(test_data_on_the_target_is_left_alone),
+        cmocka_unit_test(test_an_earlier_copy_on_the_target_is_kept),
+        cmocka_unit_test(test_an_abandoned_move_leaves_a_usable_volume),
         cmocka_unit_test(test_space_is_checked),
         cmocka_unit_test(test_pods_stay_while_a_dead_host_counts_as_ready),
-        cmocka_unit_test(test_a_move_to_its_own_host_releases_a_volume),
+        cmocka_unit_test(test_a_new_move_takes_the_place_of_an_abandoned_one),
     };
 
     return cmocka_run_group_tests(tests, NULL, remove_cluster);

@@ -1,0 +1,33 @@
+#include "peer/executor/apps/storage/tree_size.h"
+
+#include <ftw.h>
+
+#include "protocol/base/clock.h"
+
+#define OPEN_MAX    32 /* directories at a time */
+#define BLOCK_BYTES 512
+
+static struct {
+    uint64_t bytes, until_ms;
+    bool partial;
+} walk; /* nftw passes no argument */
+
+static int add_entry(const char *path, const struct stat *st, int type, struct FTW *where)
+{
+    (void)path;
+    (void)where;
+    walk.partial |= type == FTW_NS || type == FTW_DNR;
+    if (type != FTW_NS) {
+        uint64_t links = S_ISDIR(st->st_mode) || st->st_nlink == 0 ? 1 : st->st_nlink;
+        walk.bytes += (uint64_t)st->st_blocks * BLOCK_BYTES / links;
+    }
+    return clock_ms() > walk.until_ms;
+}
+
+bool tree_size(const char *path, uint64_t until_ms, uint64_t *bytes)
+{
+    walk = (__typeof__(walk)){.until_ms = until_ms};
+    int rc = nftw(path, add_entry, OPEN_MAX, FTW_PHYS | FTW_MOUNT);
+    *bytes = walk.bytes;
+    return rc == 0 && !walk.partial;
+}
