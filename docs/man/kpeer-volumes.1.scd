@@ -8,13 +8,13 @@ kpeer-volumes - list, move, restore, reassign or delete volumes
 
 *kpeer volumes* [_flags_]
 
-*kpeer volumes* *give* _volume_ _namespace_/_claim_ [_flags_]
+*kpeer volumes* *give* [*--force*] _volume_ _namespace_/_claim_ [_flags_]
 
 *kpeer volumes* *move* [*--dry-run*] [*--force*] [*--yes*] _namespace_/_claim_ _host_ [_flags_]
 
-*kpeer volumes* *remove* [*--yes*] _volume_ [_flags_]
+*kpeer volumes* *remove* [*--force*] [*--yes*] _volume_ [_flags_]
 
-*kpeer volumes* *restore* [*--from* _backup_] [*--only*] _namespace_/_claim_ [_host_] [_flags_]
+*kpeer volumes* *restore* [*--from* _backup_ | _volume_] [*--only*] _namespace_/_claim_ [_host_] [_flags_]
 
 *kpeer volumes* *restore* [*--from* _backup_] *--missing* | *--all* [_flags_]
 
@@ -24,10 +24,20 @@ Lists the volumes in _/var/lib/kpeer-volumes_ on all hosts, with their claim, us
 needs root. Each host reports its own volumes, so the command works on any host, even while the master is down. If no
 agent is running on this host, it lists only this host's volumes.
 
+The master adds the PersistentVolumes, which decide where a claim's live copy is. If it cannot, the command says so,
+shows the hosts' last records, and advises no deletion.
+
 A volume has one of these states:
 
 *bound*
-	A claim uses the volume.
+	The volume is a claim's live copy.
+
+*deleted*
+	The claim was deleted. Its data is kept until the time under _EXPIRES_, or until the disk needs the room. See
+	_keep_deleted_volumes_ in *kpeer.yaml*(5). A host keeps at most 2048 such volumes, and lists several hundred.
+
+*moving*
+	The volume is part of a move or restore that has not finished, and is not the live copy.
 
 *unused*
 	The directory is empty and has no claim, such as a spare volume of kpeer 0.2.0.
@@ -37,23 +47,24 @@ A volume has one of these states:
 	get the data back.
 
 *released*
-	The data was kept after its claim was deleted or got other data. A host that was down while the claim was restored
-	elsewhere lists its old copy under the name of the claim's current volume.
+	The data stays until you delete it. Its claim was deleted with the policy _Retain_, got other data, or has its live
+	copy on another host.
 
 *orphaned*
 	The data was written in another cluster or under another host name, or its claim is unknown. No claim gets it
 	automatically.
 
 *missing*
-	A claim is bound to the volume, but its directory does not exist. Restore the directory, or delete the claim and apply
-	it again.
+	A claim is bound to the volume, but its directory does not exist. The command names any other copy of its
+	data.
 
 A host spends at most 10 s on measuring its volumes. If it did not finish, the size begins with _>_. *-o wide* adds
 the reclaim policy and the path.
 
 Below the table, the command suggests what to run for each volume whose claim is gone. It also names the hosts whose
 volumes it could not list, with the reason. Run *give* and *remove* on the volume's host. Both refuse a volume that is
-bound or mounted.
+bound or mounted. Without *--force*, they also refuse one that is moving, and any but a _deleted_ one while this host
+has a Node and the API does not answer.
 
 *give* _volume_ _namespace_/_claim_
 	Reserves the volume's data for that claim. The volume gets a new name and the reclaim policy _Retain_. Apply the
@@ -72,7 +83,8 @@ bound or mounted.
 *restore* _namespace_/_claim_ [_host_]
 	Asks for confirmation, and restores the claim from the backup repository, together with the other claims that its pod
 	uses. By default, the data is restored on the claim's own host, if that host is ready. A deleted claim is created
-	again. The data that is replaced is kept as a _released_ volume.
+	again. The data that is replaced is kept as a _released_ volume. If no _host_ is named and the chosen one has no room,
+	kpeer tries the others on which the pods can run.
 
 # MOVING
 
@@ -109,7 +121,12 @@ kpeer treats claims as one application if they belong to the same pod, controlle
 differ only in a final number. For pods, it considers both the current ones and those in the backup. If an application
 has more than 64 claims or spans more than 16 hosts, kpeer restores it in parts, and prints a warning.
 
-Without *--from*, kpeer uses the newest backup. It refuses, and shows the other backups, if the newest one is doubtful
+Without *--from*, kpeer uses the claim's newest _deleted_ volume, unless the last backup of the claim is newer. That
+volume is restored on its own host. kpeer refuses, and shows the alternative, if it is less than half as large as
+another _deleted_ volume or as that backup. *--missing* prefers these volumes too; without a repository it restores all
+whose claims do not exist.
+
+Otherwise kpeer uses the newest backup. It refuses, and shows the other backups, if the newest one is doubtful
 for one of these reasons:
 
 - It is a backup of a claim that was deleted and recreated.
@@ -137,7 +154,7 @@ that claim's missing files. A restore that failed or was canceled starts from th
 
 - kpeer never gives a directory that contains data to another claim.
 - When kpeer deletes a volume, it never deletes the contents of a file system that is mounted inside it.
-- Except during a move, kpeer deletes data only if the claim that wrote it was deleted and had the reclaim policy
+- Except during a move, kpeer lets data expire only if the claim that wrote it was deleted and had the reclaim policy
   _Delete_. kpeer identifies that claim by its UID. It relies on the host's own record in
   _/var/lib/kpeer-volumes/owners_, because a restore can take the Kubernetes API back to an earlier state. If kpeer is
   in doubt, it sets the policy to _Retain_.
@@ -152,7 +169,8 @@ that claim's missing files. A restore that failed or was canceled starts from th
 
 *--from* _backup_
 	With *restore*: use the newest backup whose name starts with _backup_, such as _2026-12-27_. You can also pass
-	_latest_. This flag is required if the newest backup is doubtful, as described under RESTORING.
+	_latest_. This flag is required if the newest backup is doubtful, as described under RESTORING. For one claim, it
+	also takes the name of a volume that has data of that claim and is not its live copy.
 
 *--only*
 	With *restore*: restore only this claim, and not the other claims that its pod uses.
@@ -163,7 +181,7 @@ that claim's missing files. A restore that failed or was canceled starts from th
 *--force*
 	*move*, *restore*: continue even if a pod cannot run on _host_, a pod or Job would be lost, a PodDisruptionBudget
 	forbids the eviction, or less than 15% of the kubelet's disk would stay free. *restore* also skips its check that all
-	claims together have space.
+	claims together have space. 32 MiB always stay free. *give*, *remove*: see DESCRIPTION.
 
 *--yes*
 	Do not ask for confirmation.
@@ -172,12 +190,16 @@ For global flags, see *kpeer*(1).
 
 # OUTPUT
 
-With *-o json* the list is an object with two arrays.
+With *-o json* the list is an object with three arrays.
 
 *volumes* has _host_, _name_, _claim_, _state_, _used_bytes_, _used_is_complete_, _reclaim_policy_, _path_, _backup_
-(as a claim in *kpeer-backup*(1)) and _commands_ (_give_ and _remove_). A field that does not apply is null.
+(as a claim in *kpeer-backup*(1)), _deleted_, _expires_ and _commands_ (_give_, _remove_ and _restore_). A field that
+does not apply is null, and so is a command that could lose data that a claim needs.
 
-*hosts* has _name_, _state_ and _problem_. The state is _listed_, _down_, _older_ (up, but without an answer),
+*bindings* has _name_, _claim_ and _host_ of each bound PersistentVolume. It is null if the API did not answer. With
+many hundreds of claims, _claim_ is null.
+
+*hosts* has _name_, _state_, _problem_ and _unlisted_ (the number of _deleted_ volumes that did not fit). The state is _listed_, _down_, _older_ (up, but without an answer),
 _timeout_ or _problem_ (such as a disk that is not mounted).
 
 *give* prints _name_ and _claim_, and *remove* prints _removed_. *move* prints _claim_, _source_, _target_, _volumes_

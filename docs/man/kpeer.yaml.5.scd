@@ -310,6 +310,11 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 	host. Default: _true_.
 	Scope: _cluster_. Example: _volumes: false_.
 
+*keep_deleted_volumes*
+	How long a host keeps the data of a deleted claim, unless its disk needs the room. At most _45d_; _0s_ deletes the data
+	with its claim. A change also applies to data that is kept already. Default: _7d_.
+	Scope: _cluster_. Example: _keep_deleted_volumes: 30d_.
+
 *encrypt_secrets*
 	Whether a new cluster encrypts Secrets in etcd.
 	The key is on every master and in every backup. Default: _false_.

@@ -48,6 +48,12 @@ static const struct schema_field part_fields[] = {
 };
 static const struct schema part_schema = SCHEMA(migration_part, part_fields, .fields_max = 16);
 
+static const struct schema_field copy_fields[] = {
+    SCHEMA_FIELD(migration_copy, id, .valid = apps_is_volume),
+    SCHEMA_FIELD(migration_copy, claim, .valid = migration_is_claim),
+};
+static const struct schema copy_schema = SCHEMA(migration_copy, copy_fields, .fields_max = 16);
+
 static const struct schema_field fields[] = {
     SCHEMA_VERSION(1),
     SCHEMA_FIELD(migration, id),
@@ -65,7 +71,9 @@ static const struct schema_field fields[] = {
     SCHEMA_LIST(migration, more, more_count, .schema = &part_schema),
     SCHEMA_FIELD(migration, compares_digests),
     SCHEMA_FIELD(migration, source_leaves),
+    /* kpeer 0.8 rejects further fields, which is right where they are used. */
+    SCHEMA_LIST(migration, copy, copy_count, .schema = &copy_schema, .omitted = true),
+    SCHEMA_LIST(migration, full, full_count, .valid = field_name, .omitted = true),
 };
-_Static_assert(sizeof fields / sizeof *fields <= 16, "kpeer 0.3 rejects a migration with more fields");
 const struct schema migration_schema =
-    SCHEMA(migration, fields, .depth = 3, .fields_min = 9, .fields_max = 16);
+    SCHEMA(migration, fields, .depth = 3, .fields_min = 9, .fields_max = 32);

@@ -12,7 +12,15 @@
 #define MIGRATION_VOLUMES_MAX 64
 #define MIGRATION_BYTES       8192
 
-#define MIGRATION_PARTS_MAX 16
+#define MIGRATION_PARTS_MAX  16
+#define MIGRATION_COPIES_MAX 32
+#define MIGRATION_FULL_MAX   16
+
+/* Data of a claim that is on the target already, in a volume that no claim is bound to. */
+struct migration_copy {
+    char id[APPS_VOLUME_BYTES];
+    char claim[VOLUME_CLAIM_BYTES];
+};
 
 /* The claims of one host in a restore. */
 struct migration_part {
@@ -44,6 +52,13 @@ struct migration {
 
     bool compares_digests; /* always true in a move; kpeer 0.8 reads it */
     bool source_leaves;    /* after the move, so its Node is no domain of a spread constraint */
+
+    /* A restore from these needs no repository. The first is that of `claim`. Without `only`, the others are
+     * restored only if they share a pod with it. */
+    struct migration_copy copy[MIGRATION_COPIES_MAX];
+    size_t copy_count;
+    char full[MIGRATION_FULL_MAX][STEP_NAME_BYTES]; /* hosts that had no room in an earlier attempt */
+    size_t full_count;
 };
 
 extern const struct schema migration_schema;

@@ -96,8 +96,11 @@ void schema_put_field(struct pack_writer *w, const struct schema_field *f, const
 
 void schema_put(struct pack_writer *w, const struct schema *s, const void *value)
 {
-    pack_put_array(w, s->count);
-    for (size_t i = 0; i < s->count; i++)
+    size_t count = s->count;
+    while (count > 0 && s->field[count - 1].omitted && load_number(value, s->field[count - 1].count) == 0)
+        count--;
+    pack_put_array(w, count);
+    for (size_t i = 0; i < count; i++)
         schema_put_field(w, &s->field[i], value);
 }
 

@@ -41,10 +41,11 @@ struct schema_field {
     void (*read)(struct pack_reader *r, void *value);
 
     /* Options. */
-    int64_t min;                     /* of an integer … */
-    uint64_t max;                    /* … 0 for an unsigned one: whatever it can hold */
-    size_t least, most;              /* elements of a list (`most` 0: its capacity), or bytes of a blob */
-    bool same_count;                 /* an earlier list has the same `count`, and they must agree */
+    int64_t min;        /* of an integer … */
+    uint64_t max;       /* … 0 for an unsigned one: whatever it can hold */
+    size_t least, most; /* elements of a list (`most` 0: its capacity), or bytes of a blob */
+    bool same_count;    /* an earlier list has the same `count`, and they must agree */
+    bool omitted;       /* a list among the last fields is not sent while it and those after it are empty */
     bool (*valid)(const char *text); /* protocol/wire/field.h */
     bool optional;                   /* an empty text is valid too; a blob that is NULL is nil */
     const struct schema *schema;     /* of a struct */

@@ -373,13 +373,15 @@ static inline size_t count_events(const char *reason)
 /* The order of a move of this volume to node2, which an operation works on. */
 static inline void add_order(struct pv pv, const char *token, const char *phase)
 {
-    json_auto_t *details = json_pack("{s:s,s:s,s:s,s:s,s:s,s:i,s:i,s:[{s:s,s:s}]}", "token", token, "source", "node1",
-        "source_address", "", "target", "node2", "target_address", "", "port", 0, "ready_pods", 0, "volumes", "id",
-        strchr(pv.name, '-') + 1, "claim", "a/data");
+    json_auto_t *details =
+        json_pack("{s:s,s:s,s:s,s:s,s:s,s:i,s:i,s:[{s:s,s:s}]}", "token", token, "source", "node1",
+                  "source_address", "", "target", "node2", "target_address", "", "port", 0, "ready_pods", 0,
+                  "volumes", "id", strchr(pv.name, '-') + 1, "claim", "a/data");
     cleanup_free char *text = json_dumps(details, 0);
     world.move_id = 1;
-    json_array_append_new(world.objects, json_pack("{s:s,s:{s:s},s:{s:s,s:s,s:s}}", "kind", "ConfigMap", "metadata",
-        "name", "kpeer-move", "data", "id", "1", "phase", phase, "details", text));
+    json_array_append_new(world.objects,
+                          json_pack("{s:s,s:{s:s},s:{s:s,s:s,s:s}}", "kind", "ConfigMap", "metadata", "name",
+                                    "kpeer-move", "data", "id", "1", "phase", phase, "details", text));
 }
 
 /* What `kpeer volumes` gets of this host, which is the acting master. The caller releases it. */
@@ -400,7 +402,8 @@ static inline json_t *list_volumes(void)
 static inline void assert_listed(struct pv pv, const char *state)
 {
     json_auto_t *report = list_volumes();
-    assert_string_equal(jpath_text(jpath_find(json_object_get(report, "volumes"), "name", pv.name), "state"), state);
+    assert_string_equal(jpath_text(jpath_find(json_object_get(report, "volumes"), "name", pv.name), "state"),
+                        state);
 }
 
 static inline bool exists(const char *path)

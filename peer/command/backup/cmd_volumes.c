@@ -208,7 +208,8 @@ static int move_volume(struct call *call, struct err *err)
 #define FORCE "even if a pod is lost or cannot run there, a budget forbids it, or the disk gets nearly full"
 #define FLAG_UNASKED                                                                                         \
     {                                                                                                        \
-        "force", NULL, "even if it is part of a move, or the Kubernetes API does not answer"}
+        "force", NULL, "even if it is part of a move, or the Kubernetes API does not answer"                 \
+    }
 
 const struct command cmd_volumes[] = {
     {.name = "volumes give",
@@ -236,14 +237,14 @@ const struct command cmd_volumes[] = {
      .flags = FLAGS(FLAG_UNASKED, FLAG_YES),
      .example = "  sudo kpeer volumes remove local-0123456789ab"},
     {.name = "volumes restore",
-     .summary = "get a claim's data from the backup repository",
+     .summary = "get a claim's data back, from its host or from the backup repository",
      .run = restore_volumes,
      .args = "NAMESPACE/CLAIM [HOST]",
      .max_args = 2,
      .flags =
          FLAGS({"dry-run", NULL, "only run the checks"},
                {"force", NULL, FORCE "; skips the check that all claims have space"},
-               {"from", "BACKUP", "the backup's time, or its start (default: the newest)"},
+               {"from", "BACKUP", "a backup's time or its start, or a volume's name (default: the newest)"},
                {"only", NULL, "not the other claims of the same pod"},
                {"missing", NULL, "every claim whose data is lost"}, {"all", NULL, "every claim"}, FLAG_YES),
      .example = "  sudo kpeer volumes restore shop/data-db-0\n  sudo kpeer volumes restore --missing"},

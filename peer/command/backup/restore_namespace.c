@@ -24,7 +24,7 @@ struct restoration {
     char made[BACKUP_NAME_BYTES];
     struct progress progress;
     struct err volumes_error;
-    json_t *claims; /* {NAMESPACE/NAME: true}: those that got no data from restore_volumes */
+    json_t *claims; /* {NAMESPACE/NAME: VOLUME}: those that got no data from restore_volumes */
     bool has_restored_data;
 };
 
@@ -98,20 +98,20 @@ static void list_claims(const struct restoration *r)
     json_each (item, json_object_get(r->plan, "items")) {
         const char *name = text_after(jpath_text(item, "name"), CLAIM_ITEM);
         if (name && !jpath_is(item, "result", "skipped") && !jpath_flag(item, "retained"))
-            json_object_set_new(r->claims, TEXTF("%s/%s", r->space, name), json_true());
+            json_object_set_new(r->claims, TEXTF("%s/%s", r->space, name),
+                                json_string(jpath_text(item, "object.spec.volumeName")));
     }
 }
 
 /* Only ^C is an error: other failures must not stop the objects. */
 static int restore_volumes(struct restoration *r, bool dry_run, struct err *err)
 {
-    json_auto_t *repository = backup_repository_status(r->call);
     struct call call = *r->call;
 
     call.cfg.dry_run = dry_run;
     list_claims(r);
     size_t count = json_object_size(r->claims);
-    if (!repository || !count)
+    if (!count)
         return 0;
     r->volumes_error.code = volumes_restore_namespace(&call, r->made, r->claims, &r->volumes_error);
     r->has_restored_data = json_object_size(r->claims) < count;

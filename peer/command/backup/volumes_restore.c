@@ -1,12 +1,11 @@
 #include "peer/command/backup/volumes_restore.h"
 
-#include <sodium.h>
-
 #include "peer/base/text.h"
 #include "peer/command/backup/backup_repository.h"
+#include "peer/command/backup/copies.h"
+#include "peer/command/backup/restore_kept.h"
 #include "peer/command/backup/restore_pods.h"
 #include "peer/command/backup/volumes_list.h"
-#include "peer/command/backup/volumes_move.h"
 #include "peer/command/base/operate.h"
 #include "peer/command/base/progress.h"
 #include "protocol/base/hint.h"
@@ -16,111 +15,23 @@
 #define HOSTS_MS  1800000
 #define POLL_MS   2000
 
-struct restoring {
-    struct call *call;
-    struct migration request;
-    uint32_t options;
-    bool awaits_hosts;
-    bool by_application;  /* else by host */
-    bool confirmed;       /* after a dry run of all batches */
-    bool follows_cluster; /* whose objects are restored from the same backup */
-    json_t *wanted;       /* {CLAIM: true}; NULL: all */
-    struct err failure;   /* of a claim; the others are restored all the same */
-    struct err doubt;     /* about the backup of a claim; likewise */
-    json_t *done;         /* for -o json, one entry for each operation; may be NULL */
-    json_t *restored;     /* {CLAIM: true}, also in a dry run; may be NULL */
-};
-
-static void say_line(const struct restoring *r, const char *text)
-{
-    progress_say(&(struct progress){.out = &r->call->out}, TINT_NONE, "%s", text);
-}
-
-static bool is_same_claim(const struct operating *op)
-{
-    const struct migration running = volumes_planned(op), *wanted = op->ctx;
-
-    return strcmp(running.claim, wanted->claim) == 0 &&
-           (!wanted->target[0] || strcmp(running.target, wanted->target) == 0) &&
-           backup_name_matches(running.from, wanted->from);
-}
-
-static int ask_user(struct call *call, struct err *err)
-{
-    return command_confirm(call, "Restore the data?", "these claims were not changed", "add --yes", err);
-}
-
-static int confirm_restore(struct operating *op, struct err *err)
-{
-    operate_show_notes(op);
-    return op->order.options & OPTION_ASK ? ask_user(op->call, err) : 0;
-}
-
-static void report_restore(const struct restoring *r, const struct migration *m)
-{
-    char targets[ERR_TEXT_BYTES] = "", sources[ERR_TEXT_BYTES] = "";
-    json_t *hosts = json_array();
-    uint64_t bytes = 0;
-
-    for (size_t i = 0; i <= m->more_count; i++) {
-        const struct migration_part part = migration_part(m, i);
-        bytes += part.used_bytes;
-        json_array_append_new(hosts, json_string(part.target));
-        text_append(targets, sizeof targets, ", ", "%s", part.target);
-        if (part.source[0] && !m->missing && !part.source_down)
-            text_append(sources, sizeof sources, ", ", "%s", part.source);
-    }
-    json_array_append_new(r->done, json_pack("{s:s,s:i,s:s,s:s,s:o,s:I}", "claim", m->claim, "volumes",
-                                             (int)m->volume_count, "backup", m->from, "host", m->target,
-                                             "hosts", hosts, "bytes", (json_int_t)bytes));
-    if (r->options & OPTION_DRY_RUN)
-        return;
-    say_line(r, TEXTF("the data of %zu claim%s is on %s", m->volume_count, m->volume_count == 1 ? "" : "s",
-                      targets));
-    if (sources[0])
-        say_line(
-            r, TEXTF("any replaced data is kept on %s until you delete it: see sudo kpeer volumes", sources));
-}
-
-static int run_restore(const struct restoring *r, struct migration m, struct err *err)
-{
-    uint8_t data[MIGRATION_BYTES];
-    cleanup_operating struct operating op = {
-        r->call,
-        {.kind = OPERATION_RESTORE_VOLUMES, .options = r->options, .data = data},
-        r->confirmed ? NULL : confirm_restore,
-        is_same_claim,
-        .only_detaches = true,
-        .ctx = &m};
-
-    m.id = randombytes_random();
-    op.order.data_bytes = schema_encode_into(&migration_schema, &m, data, sizeof data);
-    int code = operate_run(&op, err);
-    size_t wanted = m.volume_count;
-    m = volumes_planned(&op);
-    if (code && code != KPEER_EREFUSED)
-        backup_repository_hold(r->call, m.from, true); /* for the next attempt */
-    if (code)
-        return code;
-    if (m.volume_count < wanted) /* kpeer 0.3 on the master creates one deleted claim at a time */
-        return err_set(err, KPEER_ESTATE,
-                       "the master has selected only %zu of %zu claims: repeat this command", m.volume_count,
-                       wanted);
-    report_restore(r, &m);
-    return 0;
-}
-
 /* ---- many claims: one operation for those of each application, or for the missing ones of each host ---- */
 
-static const json_t *find_row(const json_t *report, const char *list, const char *name,
-                              const char *unless_state)
+static bool is_unlisted(const json_t *volumes, const char *host)
 {
-    const json_t *row;
+    const json_t *row = jpath_find(json_object_get(volumes, "hosts"), "name", host);
 
-    for (size_t i = 0; (row = json_array_get(json_object_get(report, list), i)) != NULL; i++)
-        if (jpath_is(row, "name", name) && !jpath_is(row, "state", unless_state))
-            break;
-    return row;
+    return row && !jpath_is(row, "state", "listed");
+}
+
+/* A copy on another host than the PersistentVolume's does not count. */
+static bool has_live_copy(const json_t *volumes, const json_t *claim)
+{
+    json_each (row, json_object_get(volumes, "volumes"))
+        if (jpath_is(row, "name", TEXTF("local-%s", jpath_text(claim, "id"))) &&
+            jpath_is(row, "host", jpath_text(claim, "host")) && !jpath_is(row, "state", "missing"))
+            return true;
+    return false;
 }
 
 /* Whether the claim is restored. If the user may expect that and it is not, prints why. */
@@ -129,24 +40,25 @@ static bool select_claim(struct restoring *r, const json_t *claim, const json_t 
     const char *name = jpath_text(claim, "claim"), *host = jpath_text(claim, "host");
     bool deleted = jpath_flag(claim, "deleted"), checks_data = r->request.missing && !deleted;
 
-    if (r->wanted ? !jpath_flag(r->wanted, name) : deleted && r->follows_cluster)
+    if (r->wanted ? !json_object_get(r->wanted, name) : deleted && r->follows_cluster)
         return false;
-    if (checks_data && find_row(volumes, "volumes", TEXTF("local-%s", jpath_text(claim, "id")), "missing")) {
+    if (checks_data && has_live_copy(volumes, claim)) {
         if (jpath_flag(claim, "recreated"))
-            say_line(r, TEXTF("claim %s was recreated, and keeps its data; to replace that: sudo kpeer "
-                              "volumes restore %s --only --from %s",
-                              name, name, r->request.from));
+            restoring_say(r, TEXTF("claim %s was recreated, and keeps its data; to replace that: sudo kpeer "
+                                   "volumes restore %s --only --from %s",
+                                   name, name, r->request.from));
         return false;
     }
-    if (checks_data && !r->awaits_hosts && find_row(volumes, "hosts", host, "listed")) {
-        say_line(r, TEXTF("%s may still have the data of %s; if it is lost: sudo kpeer volumes restore %s "
-                          "--only",
-                          host, name, name));
+    if (checks_data && !r->awaits_hosts && is_unlisted(volumes, host)) {
+        restoring_say(r,
+                      TEXTF("%s may still have the data of %s; if it is lost: sudo kpeer volumes restore %s "
+                            "--only",
+                            host, name, name));
         return false;
     }
     if (jpath_flag(claim, "saved"))
         return true;
-    say_line(r, TEXTF("claim %s is not in this backup", name));
+    restoring_say(r, TEXTF("claim %s is not in this backup", name));
     if (r->request.missing) {
         err_set(&r->failure, KPEER_ENOTFOUND, "the backup has no data of claim %s", name);
         err_hint(&r->failure, "to list its backups: `sudo kpeer backup --list %s`", name);
@@ -192,8 +104,8 @@ static void skip_doubtful(struct restoring *r, json_t *claims)
     json_each (claim, doubtful) {
         char hint[ERR_HINT_BYTES];
         hint_plain(hint, sizeof hint, jpath_text(claim, "hint"));
-        say_line(r, TEXTF("skipping %s", jpath_text(claim, "doubt")));
-        say_line(r, hint);
+        restoring_say(r, TEXTF("skipping %s", jpath_text(claim, "doubt")));
+        restoring_say(r, hint);
         text_append(names, sizeof names, ", ", "%s", jpath_text(claim, "claim"));
     }
     for (size_t i = json_array_size(claims); !r->request.missing && i-- > 0;) {
@@ -201,7 +113,7 @@ static void skip_doubtful(struct restoring *r, json_t *claims)
         const json_t *relative = find_doubtful_relative(doubtful, json_array_get(claims, i));
         if (!relative)
             continue;
-        say_line(
+        restoring_say(
             r,
             TEXTF("skipping %s, which belongs with %s; to restore it: sudo kpeer volumes restore %s --only",
                   name, jpath_text(relative, "claim"), name));
@@ -245,9 +157,10 @@ static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, 
             continue;
         if (m->volume_count == MIGRATION_VOLUMES_MAX) {
             if (r->by_application)
-                say_line(r, TEXTF("warning: only %d claims are restored at a time, so scale the application "
-                                  "of %s to 0 first",
-                                  MIGRATION_VOLUMES_MAX, m->claim));
+                restoring_say(
+                    r, TEXTF("warning: only %d claims are restored at a time, so scale the application "
+                             "of %s to 0 first",
+                             MIGRATION_VOLUMES_MAX, m->claim));
             break;
         }
         mem_clip_text(m->source, sizeof m->source, jpath_text(claim, "host"));
@@ -264,14 +177,14 @@ static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, 
 static int run_batch(struct restoring *r, const struct migration *m, json_t *batch, json_t *claims,
                      struct err *err)
 {
-    int code = run_restore(r, *m, err);
+    int code = restoring_run(r, *m, err);
 
     json_each_while (claim, batch, !code)
         json_object_set_new(r->restored, jpath_text(claim, "claim"), json_true());
     for (size_t i = 0; code && err->reason.kind == REASON_UNREADABLE && i < json_array_size(batch); i++)
         if (strncmp(err->reason.subject, jpath_text(json_array_get(batch, i), "claim"),
                     sizeof err->reason.subject - 1) == 0) {
-            say_line(r, err->text);
+            restoring_say(r, err->text);
             r->failure = *err;
             json_array_remove(batch, i);
             return !r->by_application && json_array_extend(claims, batch) ? code : 0;
@@ -297,9 +210,9 @@ static int run_batches(struct restoring *r, const json_t *answer, struct err *er
         }
         if (!until_ms) {
             until_ms = progress_now_ms() + HOSTS_MS;
-            say_line(r, TEXTF("waiting for %s, or for %lld hosts in all; claims left: %zu",
-                              jpath_text(json_array_get(claims, 0), "host"), jpath_number(answer, "hosts"),
-                              json_array_size(claims)));
+            restoring_say(r, TEXTF("waiting for %s, or for %lld hosts in all; claims left: %zu",
+                                   jpath_text(json_array_get(claims, 0), "host"),
+                                   jpath_number(answer, "hosts"), json_array_size(claims)));
         }
         command_pause(POLL_MS);
         if (command_stopped() || progress_now_ms() > until_ms)
@@ -336,15 +249,16 @@ static int run_applications(struct restoring *r, const json_t *answer, struct er
     if (!code && json_array_size(r->done) > 1 && !(r->options & OPTION_FORCE))
         code = check_room(*r, answer, err);
     if (code && err->reason.kind == REASON_APART) {
-        say_line(r, TEXTF("warning: replicas are restored one host at a time, so scale them to 0 first: %s",
-                          err->text));
+        restoring_say(r,
+                      TEXTF("warning: replicas are restored one host at a time, so scale them to 0 first: %s",
+                            err->text));
         r->by_application = false;
         code = check_batches(*r, answer, err);
     }
     if (r->options & OPTION_DRY_RUN || (code && code != KPEER_ESTATE)) /* that may be one to attach to */
         return code;
     r->confirmed = !code && json_array_size(r->done);
-    if (r->confirmed && r->options & OPTION_ASK && ask_user(r->call, err))
+    if (r->confirmed && r->options & OPTION_ASK && restoring_ask(r->call, err))
         return err->code;
     if (r->confirmed)
         r->options &= ~(uint32_t)OPTION_ASK;
@@ -352,32 +266,46 @@ static int run_applications(struct restoring *r, const json_t *answer, struct er
     return run_batches(r, answer, err);
 }
 
+static int first_problem(const struct restoring *r, struct err *err)
+{
+    const struct err *problem = r->failure.code ? &r->failure : &r->doubt;
+
+    if (problem->code)
+        *err = *problem;
+    return problem->code;
+}
+
 static int restore_many(struct restoring *r, const char *made, struct err *err)
 {
-    json_auto_t *answer = NULL;
+    json_auto_t *answer = NULL, *volumes = NULL, *rows = json_array();
+    json_auto_t *repository = backup_repository_status(r->call);
+    bool prefers_copies = r->request.missing && !made[0];
 
+    if (volumes_ask(r->call, false, &volumes, err))
+        return err->code;
+    if (prefers_copies && !repository && !r->call->cfg.executor.backup_repository[0])
+        restore_kept_select_all(r, volumes, rows);
+    if (json_array_size(rows) || r->doubt.code)
+        return restore_kept_run(r, rows, err) ? err->code : first_problem(r, err);
     if (backup_repository_ask(
             r->call,
             json_pack("{s:s,s:s,s:b}", "query", "claims", "made", made, "or_earlier", r->follows_cluster),
             &answer, err))
         return err->code;
-    json_each (older, json_object_get(answer, "older"))
-        say_line(r, TEXTF("the newest backup lacks a deleted claim; to restore it: sudo kpeer volumes "
-                          "restore %s --only --from %s",
-                          jpath_text(older, "claim"), jpath_text(older, "backup")));
+    restore_kept_mention_others(r, volumes, answer);
     r->request.only = true;
     mem_clip_text(r->request.from, sizeof r->request.from, jpath_text(answer, "made"));
     json_t *claims = json_object_get(answer, "claims");
-    if (select_claims(r, claims, err))
+    if (prefers_copies)
+        restore_kept_prefer(r, volumes, claims, rows);
+    if (restore_kept_run(r, rows, err) || select_claims(r, claims, err))
         return err->code;
     skip_doubtful(r, claims);
     backup_repository_hold(r->call, r->request.from, true);
     if (r->request.missing ? run_batches(r, answer, err) : run_applications(r, answer, err))
         return err->code;
     backup_repository_hold(r->call, r->request.from, false);
-    if (r->doubt.code)
-        *err = r->doubt;
-    return r->doubt.code;
+    return first_problem(r, err);
 }
 
 /* ---- the result ---- */
@@ -398,17 +326,17 @@ static void await_pods(const struct restoring *r, json_t *output)
 
     restore_pods_report(pods, output);
     if (!jpath_flag(pods, "ready")) {
-        say_line(r, "the data is back, but not all pods are known to be ready");
+        restoring_say(r, "the data is back, but not all pods are known to be ready");
         return;
     }
     json_each (entry, r->done) {
         json_int_t count = jpath_number(entry, "volumes");
         join_texts(json_object_get(entry, "hosts"), names);
-        say_line(r, TEXTF("restored %lld claim%s on %s", count, count == 1 ? "" : "s", names));
+        restoring_say(r, TEXTF("restored %lld claim%s on %s", count, count == 1 ? "" : "s", names));
     }
     join_texts(json_object_get(pods, "unused"), names);
     if (names[0])
-        say_line(r, TEXTF("no pod uses %s: if the application was deleted, apply its manifests", names));
+        restoring_say(r, TEXTF("no pod uses %s: if the application was deleted, apply its manifests", names));
 }
 
 /* Whether the run has reached its end, even if some claims were left out. */
@@ -419,15 +347,18 @@ static bool is_finished(const struct restoring *r, int code)
 
 int volumes_restore_namespace(struct call *call, const char *made, json_t *claims, struct err *err)
 {
-    json_auto_t *restored = json_object();
+    json_auto_t *restored = json_object(), *wanted = json_copy(claims);
+    json_auto_t *repository = backup_repository_status(call);
     struct restoring r = {call,
                           {.missing = true},
                           call->cfg.dry_run ? OPTION_DRY_RUN : 0,
                           .follows_cluster = true,
-                          .wanted = claims,
+                          .wanted = wanted,
                           .restored = restored};
-    int code = restore_many(&r, made, err);
+    int code = restore_kept_wanted(&r, made, err);
 
+    if (!code)
+        code = repository && json_object_size(wanted) ? restore_many(&r, made, err) : first_problem(&r, err);
     json_each_key (name, restored)
         json_object_del(claims, name);
     return code;
@@ -455,7 +386,9 @@ int volumes_restore_missing(struct call *call, const char *made, bool awaits_hos
 
 static int restore_one(struct restoring *r, struct err *err)
 {
-    if (run_restore(r, r->request, err))
+    if (restore_kept_choose(r, err))
+        return err->code;
+    if (restoring_run(r, r->request, err))
         return err->code;
     json_object_set_new(r->restored, jpath_text(r->done, "0.claim"), json_true());
     return 0;
@@ -475,7 +408,9 @@ int volumes_restore(struct call *call, const char *claim, const char *target, st
     if (mem_copy_text(r.request.target, sizeof r.request.target, target) ||
         (target[0] && !field_name(target)))
         return err_set(err, KPEER_EINVAL, "invalid host name \"%.100s\"", target);
-    if (from && !backup_name_parse(from, r.request.from)) {
+    if (from && claim && copies_is_name(from)) {
+        mem_clip_text(r.request.from, sizeof r.request.from, from);
+    } else if (from && !backup_name_parse(from, r.request.from)) {
         err_set(err, KPEER_ENOTFOUND, "\"%.100s\" is not the name of a backup", from);
         return err_hint(err, "to list the backups: `sudo kpeer backup --list`");
     }
@@ -488,9 +423,9 @@ int volumes_restore(struct call *call, const char *claim, const char *target, st
         return code;
     json_auto_t *output = json_pack("{s:O,s:b}", "restored", done, "dry_run", dry_run);
     if (!has_result)
-        say_line(&r, "there is nothing to restore");
+        restoring_say(&r, "there is nothing to restore");
     else if (dry_run)
-        say_line(&r, "nothing was changed; repeat it without --dry-run");
+        restoring_say(&r, "nothing was changed; repeat it without --dry-run");
     else
         await_pods(&r, output);
     if (writer_is_data(&call->out) && writer_value(&call->out, output, err))

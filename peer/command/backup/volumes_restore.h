@@ -11,8 +11,9 @@ int volumes_restore(struct call *call, const char *claim, const char *target, st
  * `awaits_hosts`, a volume waits for its host's name, or until the cluster has as many hosts as it had. */
 int volumes_restore_missing(struct call *call, const char *made, bool awaits_hosts, struct err *err);
 
-/* Restores those of `claims` ({NAMESPACE/NAME: true}) that are deleted or have no data, without asking, and
- * removes them from `claims`. It does not wait for pods. */
+/* Restores those of `claims` ({NAMESPACE/NAME: its PersistentVolume in the backup}) that are deleted or have
+ * no data, from what their hosts have kept or else from the repository, without asking, and removes them from
+ * `claims`. It does not wait for pods. */
 int volumes_restore_namespace(struct call *call, const char *made, json_t *claims, struct err *err);
 
 #endif

@@ -178,12 +178,22 @@ static int choose_restoring_hosts(const struct step_context *c, const struct rpc
     return 0;
 }
 
+static bool reads_repository(const struct step_context *c)
+{
+    return migration_of(c->plan).copy_count == 0;
+}
+
+static bool fetches_data(const struct step_context *c)
+{
+    return reads_repository(c) && is_target(c);
+}
+
 static const struct operation_step restore_steps[] = {
-    {FOR_CLUSTER, TASK_RESTIC_ON_MASTER, .doing = "finding the backup"},
+    {FOR_CLUSTER, TASK_RESTIC_ON_MASTER, .doing = "finding the backup", .applies = reads_repository},
     {FOR_CLUSTER, TASK_RESTORE_CHECK, .judge = choose_restoring_hosts},
     {FOR_ALL, TASK_RESTORE_CHECK_HOST, .applies = is_target},
     {FOR_CLUSTER, TASK_RESTORE_BEGIN, .confirms = true, .makes = ORDERED | UNBOUND},
-    {FOR_ALL, TASK_RESTIC_ON_HOST, .applies = is_target},
+    {FOR_ALL, TASK_RESTIC_ON_HOST, .applies = fetches_data},
     {FOR_ALL, TASK_MOVE_PREPARE, .makes = MARKED},
     {FOR_ALL, TASK_RESTORE_FETCH, "fetching the data", .makes = FETCHED, .applies = is_target},
     {FOR_CLUSTER, TASK_RESTORE_STOP, .doing = "stopping the pods"},

@@ -15,6 +15,7 @@
 #include "peer/executor/apps/storage/volume_install.h"
 #include "peer/executor/backup/move/content.h"
 #include "peer/executor/backup/move/migrate.h"
+#include "peer/executor/backup/move/restore_copies.h"
 #include "peer/executor/backup/move/transfer.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/patience.h"
@@ -39,6 +40,14 @@ bool migrate_is_this_host(const struct migrate_task *t, const char *name)
 static const char *id_at(const struct migrate_task *t, size_t index)
 {
     return json_string_value(json_array_get(t->order.ids, index));
+}
+
+/* The volume on this host that a restore takes its data from; "": there is none. */
+static const char *copy_at(const struct migrate_task *t, size_t index)
+{
+    const char *id = jpath_text(json_array_get(t->order.volumes, index), "copy");
+
+    return apps_is_volume(id) && migrate_is_this_host(t, order_target(&t->order, index)) ? id : "";
 }
 
 static bool is_marked(const struct migrate_task *t, const char *id)
@@ -193,9 +202,14 @@ static int mark_volume(const struct migrate_task *t, struct volume_store *store,
                        struct err *err)
 {
     const char *id = id_at(t, index);
+    const char *copy = copy_at(t, index);
+    const json_t *entry = json_array_get(t->order.volumes, index);
     const struct volume *record = volume_find(&store->records, id);
 
-    if (record && record->uid[0] && !jpath_is(json_array_get(t->order.volumes, index), "uid", record->uid))
+    if (copy[0] && (restore_copies_check(t->ctx, store, copy, jpath_text(entry, "claim"), err) ||
+                    file_put_text(MARK(t, copy), t->order.token, S_IRUSR, err)))
+        return err->code;
+    if (record && record->uid[0] && !jpath_is(entry, "uid", record->uid) && strcmp(copy, id) != 0)
         return err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s holds the data of another claim, %s", id,
                        record->claim);
     if (!t->order.restores) {
@@ -347,6 +361,8 @@ static int clean_volume(const struct migrate_task *t, size_t index, bool moved, 
         code = err_set(err, KPEER_ESTATE, "the kubelet's certificate is for neither %s nor %s",
                        t->order.source, t->order.target);
     }
+    if (!code && copy_at(t, index)[0])
+        code = file_remove(MARK(t, copy_at(t, index)), err);
     return code ? code : file_remove(MARK(t, id), err);
 }
 

@@ -2,6 +2,7 @@
 
 #include "peer/executor/apps/storage/host_volumes.h"
 #include "peer/executor/apps/storage/volume_objects.h"
+#include "peer/executor/backup/move/restore_copies.h"
 #include "peer/executor/backup/namespace/namespace.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/settings.h"
@@ -9,12 +10,17 @@
 
 /* ---- the master ---- */
 
+static int load_settings(const struct migrate_task *t, json_t **out, struct err *err)
+{
+    return t->request.copy_count ? 0 : settings_load(t->ctx, out, err);
+}
+
 int restore_check(struct migrate_task *t, struct err *err)
 {
     cleanup_selection struct selection s = {0};
     json_auto_t *settings = NULL;
 
-    if (settings_load(t->ctx, &settings, err) || restore_select(t, settings, &s, err))
+    if (load_settings(t, &settings, err) || restore_select(t, settings, &s, err))
         return err->code;
     migrate_add_notes(t, s.notes);
     return 0;
@@ -29,7 +35,7 @@ int restore_begin(struct migrate_task *t, struct err *err)
 
     if (code != KPEER_ENOTFOUND)
         return code;
-    if (settings_load(t->ctx, &settings, err) || restore_select(t, settings, &s, err))
+    if (load_settings(t, &settings, err) || restore_select(t, settings, &s, err))
         return err->code;
     json_auto_t *hosts = json_object();
     bool same = m->volume_count == confirmed.volume_count && m->more_count == confirmed.more_count &&
@@ -47,8 +53,8 @@ int restore_begin(struct migrate_task *t, struct err *err)
                             "",
                             .ready_pods = m->missing ? 0 : migrate_count_ready(s.users),
                             .volumes = s.volumes};
-    if (settings_open_to_read(t->ctx, settings, err) ||
-        settings_write_order(t->ctx, settings, hosts, NULL, err))
+    if (!m->copy_count && (settings_open_to_read(t->ctx, settings, err) ||
+                           settings_write_order(t->ctx, settings, hosts, NULL, err)))
         return err->code;
     return order_create(t->ctx, m->id, &o, err);
 }
@@ -163,6 +169,11 @@ int restore_check_host(struct migrate_task *t, struct err *err)
 
     if (host_volumes_open(t->ctx, &store, err))
         return err->code;
+    for (size_t i = 0; i < t->request.copy_count; i++)
+        if (restore_copies_check(t->ctx, &store, t->request.copy[i].id, t->request.copy[i].claim, err))
+            return err->code;
+    if (t->request.copy_count)
+        return 0;
     for (size_t i = 0; t->request.missing && i < t->request.volume_count; i++)
         if (volume_find(&store.directories, t->request.volume[i]))
             return err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s exists already", t->request.volume[i]);

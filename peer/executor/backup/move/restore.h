@@ -4,7 +4,8 @@
  * never deleted: it gets another name.
  *
  * The order's volumes also have `snapshot`, `source`, `target`, `origin` if the claim has another UID by now,
- * and `manifest` if their PersistentVolume must be created.
+ * and `manifest` if their PersistentVolume must be created. With `copy`, the snapshot is empty, and the data
+ * is that volume on the target (restore_copies.h).
  */
 #ifndef KPEER_STORAGE_MOVE_RESTORE_H
 #define KPEER_STORAGE_MOVE_RESTORE_H

@@ -9,6 +9,7 @@
 #include "peer/executor/apps/storage/host_volumes.h"
 #include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/backup/move/restore.h"
+#include "peer/executor/backup/move/restore_copies.h"
 #include "peer/executor/backup/restic/settings.h"
 
 #define SPARSE_MINOR 15
@@ -106,10 +107,12 @@ int restore_fetch_volume(struct exec_ctx *ctx, const json_t *order, const json_t
 int restore_fetch(struct migrate_task *t, struct err *err)
 {
     json_auto_t *order = NULL;
-    int code = order_is(&t->order, ORDER_COPYING) && migrate_is_marked_target(t)
-                   ? settings_connect(t->ctx, &order, err)
-                   : order_refuse(&t->order, err);
 
+    if (!order_is(&t->order, ORDER_COPYING) || !migrate_is_marked_target(t))
+        return order_refuse(&t->order, err);
+    if (*jpath_text(t->order.volumes, "0.copy"))
+        return restore_copies_link(t->ctx, t->order.volumes, err);
+    int code = settings_connect(t->ctx, &order, err);
     for (size_t i = 0; !code && i < json_array_size(t->order.volumes); i++)
         if (migrate_is_this_host(t, order_target(&t->order, i)))
             code = restore_fetch_volume(t->ctx, order, json_array_get(t->order.volumes, i), err);

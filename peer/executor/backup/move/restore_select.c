@@ -9,6 +9,7 @@
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/apps/drain/placement.h"
 #include "peer/executor/backup/move/restore.h"
+#include "peer/executor/backup/move/restore_copies.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/history.h"
 
@@ -30,6 +31,13 @@ static void describe_snapshot(const struct selection *s, const json_t *saved, bo
 {
     const char *name = jpath_text(saved, "claim");
 
+    if (json_object_get(saved, "copy")) {
+        NOTE(s, "claim %s will %s the data in " VOLUME_PREFIX "%s", name,
+             exists ? "get" : "be recreated with", jpath_text(saved, "copy"));
+        if (!exists && !json_object_get(saved, "uid"))
+            NOTE(s, "the size and labels of %s are not known: apply its manifest afterwards", name);
+        return;
+    }
     NOTE(s, "claim %s will %s the data of %s (%s)", name, exists ? "get" : "be recreated with",
          BACKUP_NAME(jpath_number(saved, "made_s")), TEXT_SIZE(jpath_number(saved, "bytes")));
     if (json_object_get(saved, "warning"))
@@ -71,6 +79,8 @@ static int add_claim(struct migrate_task *t, const struct selection *s, const js
     if (m->volume_count == MIGRATION_VOLUMES_MAX)
         return refuse_together(m, name, err);
     new_volume_id(m, name, v.id);
+    if (!id && json_object_get(saved, "copy"))
+        id = jpath_text_or_null(saved, "id"); /* so that earlier backups of the cluster still find the data */
     mem_clip_text(m->volume[m->volume_count++], APPS_VOLUME_BYTES, id ? id : v.id);
     json_int_t bytes = jpath_number(saved, "bytes"), on_disk = jpath_number(saved, "disk_bytes");
     describe_snapshot(s, saved, claim != NULL);
@@ -83,7 +93,8 @@ static int add_claim(struct migrate_task *t, const struct selection *s, const js
     json_object_update_new(entry, json_pack("{s:s,s:I}", "home",
                                             volume ? volume_host_of(volume) : jpath_text(saved, "host"),
                                             "bytes", on_disk ? MIN(bytes, on_disk) : bytes));
-    if (!jpath_is(claim, "metadata.uid", jpath_text(saved, "uid")))
+    json_object_set(entry, "copy", json_object_get(saved, "copy"));
+    if (*jpath_text(saved, "uid") && !jpath_is(claim, "metadata.uid", jpath_text(saved, "uid")))
         json_object_set_new(entry, "origin", json_string(catalog_origin(saved)));
     return json_array_append_new(s->volumes, entry)
                ? err_set(err, KPEER_ENOTFOUND, "the backup lacks claim %s", name)
@@ -158,11 +169,20 @@ static int check_target(const struct selection *s, const json_t *volumes, const 
                : 0;
 }
 
-/* The host with the fewest volumes, if possible among those where the pods can run. A worker wins a tie. */
-static const char *choose_target(const struct selection *s, const json_t *volumes)
+static bool can_take(const struct migration *m, const struct selection *s, const char *host)
+{
+    for (size_t i = 0; i < m->full_count; i++)
+        if (strcmp(m->full[i], host) == 0)
+            return false;
+    return is_ready(s, host);
+}
+
+/* The host with the fewest volumes, if possible among those where the pods can run. A worker wins a tie. Data
+ * does not go to a host where they cannot only because a better one is full. */
+static const char *choose_target(const struct migration *m, const struct selection *s, const json_t *volumes)
 {
     const char *best = "";
-    size_t least = SIZE_MAX;
+    size_t least = m->full_count ? SIZE_MAX / 2 : SIZE_MAX;
 
     json_each (node, s->nodes) {
         const char *host = apps_name(node);
@@ -170,7 +190,7 @@ static const char *choose_target(const struct selection *s, const json_t *volume
         json_each (volume, volumes)
             load += strcmp(volume_host_of(volume), host) == 0 ? 2 : 0;
         load += jpath_at(node, "metadata.labels.node-role.kubernetes.io/control-plane") != NULL;
-        if (is_ready(s, host) && load < least) {
+        if (can_take(m, s, host) && load < least) {
             least = load;
             best = host;
         }
@@ -227,7 +247,11 @@ static int plan_part(const struct planning *p, const struct selection *s, struct
     const char *home = part->source[0] ? part->source : jpath_text(json_array_get(s->volumes, 0), "home");
     if (!part->target[0])
         mem_clip_text(part->target, sizeof part->target,
-                      is_ready(s, home) ? home : choose_target(s, p->volumes));
+                      can_take(p->m, s, home) ? home : choose_target(p->m, s, p->volumes));
+    if (!part->target[0] && p->m->full_count) {
+        err_set(err, KPEER_EREFUSED, "no other host can take the data");
+        return err_reason(err, REASON_NO_ROOM, "");
+    }
     if (!is_ready(s, part->target)) {
         err_set(err, KPEER_EREFUSED, "there is no ready Node %s", part->target);
         return err_hint(err, "to list the hosts: `sudo kpeer members`");
@@ -252,8 +276,10 @@ static int plan_parts(const struct planning *p, struct err *err)
     size_t count = 0;
 
     json_each (each, p->all->volumes)
-        json_array_append(
-            yamljson_array(by_home, asked.only && !asked.missing ? jpath_text(each, "home") : ""), each);
+        json_array_append(yamljson_array(by_home, asked.only && !asked.missing && !asked.copy_count
+                                                      ? jpath_text(each, "home")
+                                                      : ""),
+                          each);
     json_each_member (home, each, by_home) {
         json_auto_t *users = json_array();
         struct selection s = *p->all;
@@ -272,27 +298,52 @@ static int plan_parts(const struct planning *p, struct err *err)
     return 0;
 }
 
-int restore_select(struct migrate_task *t, const json_t *settings, struct selection *s, struct err *err)
+static int add_saved_claims(struct migrate_task *t, const json_t *settings, const struct selection *s,
+                            const json_t *volumes, struct err *err)
 {
     struct migration *m = &t->request;
-    json_auto_t *catalog = NULL, *volumes = json_array(), *jobs = json_array(), *objections = json_array();
+    json_auto_t *catalog = NULL;
     cleanup_history struct history h = {0};
 
-    *s = (struct selection){json_array(), json_array(), json_array(),
-                            json_array(), json_array(), json_array()};
     if (history_open(&h, t->ctx, settings, err) ||
         history_find(&h, &(struct history_query){m->from, .claim = m->claim}, &catalog, err) ||
-        api_list(t->ctx, API_RETRY, API_NODES, s->nodes, err) ||
-        api_list(t->ctx, API_RETRY, APPS_VOLUMES_PATH, volumes, err) ||
         add_claims(t, s, json_object_get(catalog, "claims"), volumes, err) ||
         (!m->from[0] && check_default(&h, catalog, s->volumes, err)))
         return err->code;
     if (!jpath_flag(catalog, "past"))
         NOTE(s, "this backup is from another cluster, %s", jpath_text(catalog, "cluster"));
     mem_clip_text(m->from, sizeof m->from, jpath_text(catalog, "made"));
+    return 0;
+}
+
+static int add_copied_claims(struct migrate_task *t, const struct selection *s, const json_t *volumes,
+                             struct err *err)
+{
+    json_auto_t *copies = json_array();
+    int code = restore_copies_select(t->ctx, &t->request, volumes, s->pods, copies, err);
+
+    t->request.volume_count = 0;
+    json_each_while (copy, copies, !code)
+        code = add_claim(t, s, copy, err);
+    return code;
+}
+
+int restore_select(struct migrate_task *t, const json_t *settings, struct selection *s, struct err *err)
+{
+    struct migration *m = &t->request;
+    json_auto_t *volumes = json_array(), *jobs = json_array(), *objections = json_array();
+
+    *s = (struct selection){json_array(), json_array(), json_array(),
+                            json_array(), json_array(), json_array()};
+    if (api_list(t->ctx, API_RETRY, API_NODES, s->nodes, err) ||
+        api_list(t->ctx, API_RETRY, APPS_VOLUMES_PATH, volumes, err) ||
+        api_list(t->ctx, API_RETRY, "/api/v1/" API_UNFINISHED, s->pods, err))
+        return err->code;
+    if (m->copy_count ? add_copied_claims(t, s, volumes, err)
+                      : add_saved_claims(t, settings, s, volumes, err))
+        return err->code;
     (void)api_list(t->ctx, API_RETRY, SELECTION_BUDGETS, s->budgets, NULL);
-    if (api_list(t->ctx, API_RETRY, "/api/v1/" API_UNFINISHED, s->pods, err) ||
-        api_list(t->ctx, API_RETRY, "/apis/batch/v1/jobs", jobs, err) ||
+    if (api_list(t->ctx, API_RETRY, "/apis/batch/v1/jobs", jobs, err) ||
         plan_parts(&(struct planning){m, s, volumes, jobs, objections}, err))
         return err->code;
     json_array_extend(s->notes, objections);

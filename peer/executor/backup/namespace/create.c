@@ -87,8 +87,8 @@ static int choose_volume(const struct creation *c, json_t *item, json_t *claim, 
     json_object_set_new(item, "retained", json_boolean(*retained));
     if (*retained) {
         set_text(item, "note", TEXTF("with its retained volume %s", apps_name(saved)));
-    } else if (is_backed_up && c->stage != NAMESPACE_FINISH) {
-        set_text(item, "note", "empty, unless a backup repository has its data");
+    } else if (is_local && c->stage != NAMESPACE_FINISH) {
+        set_text(item, "note", "empty, unless its host or a backup repository still has its data");
     } else if (is_backed_up && c->volumes_failed) {
         set_text(item, "note", "pending until its data is restored");
     } else {

@@ -29,6 +29,8 @@ static struct err err;
 static char *output;
 static size_t output_bytes;
 static json_t *answers, *items;    /* of the repository, by query; of the namespace */
+static json_t *rows;               /* of `kpeer volumes` */
+static const char *full_host;      /* refuses the data */
 static json_t *operations;         /* the volumes of each real one, such as "a b" */
 static long long now_ms, ready_ms; /* when the pods become ready */
 static bool has_repository;
@@ -62,7 +64,7 @@ int fake_command_ask(const struct call *c, const char *cmd, json_t *args, int ti
 WRAP(volumes_ask);
 int fake_volumes_ask(const struct call *c, bool recheck, json_t **out, struct err *e)
 {
-    *out = json_incref(object_of("volumes: [{name: local-live, state: bound}]"));
+    *out = json_pack("{s:O}", "volumes", rows);
     return 0;
 }
 
@@ -100,9 +102,16 @@ int fake_operate_run(struct operating *op, struct err *e)
 
     for (size_t i = m.volume_count; i-- > 0;)
         text_append(volumes, sizeof volumes, " ", "%c", m.volume[i][0]);
+    for (size_t i = 0; i < m.copy_count; i++)
+        text_append(volumes, sizeof volumes, " ", "copy-%c", m.copy[i].id[0]);
+    if (!m.target[0])
+        mem_clip_text(m.target, sizeof m.target, TEXTF("node%zu", m.full_count + 1));
+    if (strcmp(m.target, full_host) == 0) {
+        err_set(e, KPEER_EREFUSED, "%s is full", m.target);
+        return err_reason(e, REASON_NO_ROOM, m.target);
+    }
     if (!(op->order.options & OPTION_DRY_RUN))
         json_array_append_new(operations, json_string(volumes));
-    strcpy(m.target, "node1");
     sodium_bin2hex(hex, sizeof hex, data, schema_encode_into(&migration_schema, &m, data, sizeof data));
     op->plan = json_pack("{s:s}", "data", hex);
     return 0;
@@ -123,6 +132,8 @@ static int open_call(void **state)
         (struct call){.out.to = open_memstream(&output, &output_bytes), .own = {{"yes", ""}}, .own_count = 1};
     answers = object_of("claims: {made: '" MADE "', claims: []}");
     operations = object_of("[]");
+    rows = object_of("[{name: local-live, host: node1, state: bound}]");
+    full_host = "";
     now_ms = 0;
     ready_ms = 0;
     has_repository = true;
@@ -259,6 +270,103 @@ static void test_a_backup_without_the_objects_leads_to_the_previous_one(void **s
     assert_false(has_printed("restored"));
 }
 
+/* ---- the kept data of deleted claims ---- */
+
+#define BEFORE "2027-01-01T00:00:00Z"
+#define AFTER  "2027-01-03T00:00:00Z"
+
+/* The volume's ID repeats `digit`. */
+static void add_copy(char digit, const char *claim, const char *deleted, const char *fields)
+{
+    char id[APPS_VOLUME_BYTES] = "";
+
+    memset(id, digit, sizeof id - 1);
+    json_t *row = object_of("{name: local-%s, claim: shop/%s, host: node2, state: deleted, deleted: '%s', "
+                            "used_is_complete: true, commands: {}}",
+                            id, claim, deleted);
+    json_object_update(row, object_of("{%s}", fields));
+    json_array_append(rows, row);
+}
+
+static void test_kept_data_needs_no_repository(void **state)
+{
+    has_repository = false;
+    add_copy('1', "db", BEFORE, "");
+    add_copy('2', "db", AFTER, "");
+    add_copy('3', "log", AFTER, "host: node3");
+    assert_int_equal(volumes_restore(&call, "shop/db", "", &err), 0);
+    assert_int_equal(restore_many("missing"), 0);
+    assert_true(json_equal(operations, object_of("[copy-2, copy-3, copy-2]")));
+    assert_int_equal(volumes_restore(&call, "shop/db", "node1", &err), KPEER_EREFUSED);
+    assert_non_null(strstr(err.hint, "volumes move shop/db node1"));
+}
+
+static void test_kept_data_comes_before_an_older_backup(void **state)
+{
+    add_claim("a", "");
+    add_claim("db", "");
+    add_copy('1', "a", BEFORE, "");
+    add_copy('2', "db", AFTER, "");
+    add_copy('3', "new", AFTER, "");
+    assert_int_equal(restore_many("missing"), 0);
+    assert_true(json_equal(operations, object_of("[copy-2, a]")));
+    assert_true(has_printed("volumes restore shop/new --from local-333333333333"));
+}
+
+static void test_a_namespace_gets_the_data_of_its_own_claim(void **state)
+{
+    add_claim("db", "");
+    add_copy('1', "db", BEFORE, "");
+    add_copy('2', "db", AFTER, "");
+    add_copy('3', "db", "2027-01-04T00:00:00Z", "");
+    assert_int_equal(restore_shop(EMPTY "}"), 0);
+    has_repository = false;
+    assert_int_equal(restore_shop(EMPTY ", object: {spec: {volumeName: local-111111111111}}}"), 0);
+    assert_true(json_equal(operations, object_of("[copy-2, copy-1]")));
+    assert_true(has_printed("namespace shop is restored"));
+}
+
+static void test_a_recreated_claim_keeps_its_new_data(void **state)
+{
+    has_repository = false;
+    add_copy('1', "db", AFTER, "");
+    add_copy('2', "db", "", "state: bound, commands: null");
+    assert_int_equal(restore_shop("{name: persistentvolumeclaims/db, result: kept}"), 0);
+    assert_int_equal(json_array_size(operations), 0);
+    assert_true(has_printed("volumes restore shop/db --from local-111111111111"));
+    add_flag("from", "local-222222222222");
+    assert_int_equal(volumes_restore(&call, "shop/db", "", &err), KPEER_ENOTFOUND);
+}
+
+/* The application was installed again, started empty, and was deleted again. */
+static void test_a_much_smaller_copy_is_not_chosen_unasked(void **state)
+{
+    add_copy('1', "db", BEFORE, "used_bytes: 90000000");
+    add_copy('2', "db", AFTER, "used_bytes: 40000000");
+    assert_int_equal(volumes_restore(&call, "shop/db", "", &err), KPEER_EREFUSED);
+    assert_non_null(strstr(err.hint, "--from local-111111111111"));
+    add_flag("from", "local-111111111111");
+    assert_int_equal(volumes_restore(&call, "shop/db", "", &err), 0);
+    assert_true(json_equal(operations, object_of("[copy-1]")));
+}
+
+static void test_a_full_host_makes_the_master_choose_another(void **state)
+{
+    add_claim("db", "");
+    full_host = "node1";
+    assert_int_equal(volumes_restore(&call, "shop/db", "node1", &err), KPEER_EREFUSED);
+    assert_int_equal(restore_many("missing"), 0);
+    assert_true(has_printed("restored 1 claim on node2"));
+}
+
+static void test_a_stale_copy_hides_no_missing_claim(void **state)
+{
+    add_claim("db", "deleted: false");
+    add_copy('d', "db", "", "state: released");
+    assert_int_equal(restore_many("missing"), 0);
+    assert_true(json_equal(operations, object_of("[d]")));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_call, close_call)
 
 int main(void)
@@ -272,6 +380,13 @@ int main(void)
         TEST(test_a_namespace_with_its_data_is_restored),
         TEST(test_an_empty_claim_is_a_failure),
         TEST(test_a_backup_without_the_objects_leads_to_the_previous_one),
+        TEST(test_kept_data_needs_no_repository),
+        TEST(test_kept_data_comes_before_an_older_backup),
+        TEST(test_a_namespace_gets_the_data_of_its_own_claim),
+        TEST(test_a_recreated_claim_keeps_its_new_data),
+        TEST(test_a_much_smaller_copy_is_not_chosen_unasked),
+        TEST(test_a_full_host_makes_the_master_choose_another),
+        TEST(test_a_stale_copy_hides_no_missing_claim),
     };
 
     return sodium_init() < 0 || cmocka_run_group_tests(tests, NULL, NULL);

@@ -131,12 +131,30 @@ static void test_a_worker_needs_the_console_role(void **state)
     world_free(world);
 }
 
+static void test_a_plain_move_has_only_the_fields_of_the_last_release(void **state)
+{
+    enum { FIELDS = 16 };
+    struct migration m = {1, "shop/db", .copy = {{"0123456789ab", "shop/db"}}, .full = {"node2"}};
+    struct schema released = migration_schema;
+    struct migration read;
+    released.count = released.fields_max = FIELDS;
+    data_bytes = schema_encode_into(&migration_schema, &m, data, sizeof data);
+    assert_int_equal(schema_decode(&released, data, data_bytes, &read, NULL), 0);
+    m.full_count = 1;
+    data_bytes = schema_encode_into(&migration_schema, &m, data, sizeof data);
+    assert_int_not_equal(schema_decode(&released, data, data_bytes, &read, NULL), 0);
+    assert_int_equal(schema_decode(&migration_schema, data, data_bytes, &read, NULL), 0);
+    assert_int_equal(read.copy_count, 0);
+    assert_string_equal(read.full[0], "node2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pods_do_not_wait_for_a_dead_target),
         cmocka_unit_test(test_a_verified_move_only_goes_forward),
         cmocka_unit_test(test_a_stuck_cleanup_blocks_no_other_operation),
+        cmocka_unit_test(test_a_plain_move_has_only_the_fields_of_the_last_release),
         cmocka_unit_test(test_a_worker_needs_the_console_role),
     };
 

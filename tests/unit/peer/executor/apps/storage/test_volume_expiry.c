@@ -130,10 +130,10 @@ static void test_scratch_data_is_not_kept(void **state)
     struct pv test = use_volume("kpeer-system", "uid-1");
     struct pv ephemeral = use_volume("a", "uid-2");
     struct pv empty = use_volume("b", "uid-3");
-    json_array_append_new(world.objects,
-                          json_pack("{s:s,s:{s:s,s:s,s:s,s:[{s:s}]},s:{s:s}}", "kind", "PersistentVolumeClaim",
-                                    "metadata", "name", "data", "namespace", "a", "uid", "uid-2",
-                                    "ownerReferences", "kind", "Pod", "spec", "volumeName", ephemeral.name));
+    json_array_append_new(world.objects, json_pack("{s:s,s:{s:s,s:s,s:s,s:[{s:s}]},s:{s:s}}", "kind",
+                                                   "PersistentVolumeClaim", "metadata", "name", "data",
+                                                   "namespace", "a", "uid", "uid-2", "ownerReferences",
+                                                   "kind", "Pod", "spec", "volumeName", ephemeral.name));
     assert_int_equal(unlink(in_root(empty.file)), 0);
     settle();
     erase("data");
@@ -150,10 +150,11 @@ static void test_the_claim_is_remembered(void **state)
     json_auto_t *found = NULL;
     struct err err = {0};
     json_array_append_new(world.objects,
-                          json_pack("{s:s,s:{s:s,s:s,s:s,s:{s:s,s:s}},s:{s:s,s:[s]}}", "kind", "PersistentVolumeClaim",
-                                    "metadata", "name", "data", "namespace", "a", "uid", "uid-1", "annotations",
-                                    "meta.helm.sh/release-name", "shop", "pv.kubernetes.io/bind-completed", "yes",
-                                    "spec", "volumeName", pv.name, "accessModes", "ReadWriteOncePod"));
+                          json_pack("{s:s,s:{s:s,s:s,s:s,s:{s:s,s:s}},s:{s:s,s:[s]}}", "kind",
+                                    "PersistentVolumeClaim", "metadata", "name", "data", "namespace", "a",
+                                    "uid", "uid-1", "annotations", "meta.helm.sh/release-name", "shop",
+                                    "pv.kubernetes.io/bind-completed", "yes", "spec", "volumeName", pv.name,
+                                    "accessModes", "ReadWriteOncePod"));
     settle();
     erase("data");
     delete_claim(pv);

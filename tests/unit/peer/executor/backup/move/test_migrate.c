@@ -42,7 +42,7 @@ static const struct action {
                {TASK_MOVE_COMMIT, "m"}, {TASK_MOVE_CLEAN, "b"},   {TASK_MOVE_CLEAN, "a"},
                {TASK_MOVE_END, "m"}},
   backward[] = {{TASK_MOVE_ABORT, "m"}, {TASK_MOVE_CLEAN, "a"}, {TASK_MOVE_CLEAN, "b"}, {TASK_MOVE_END, "m"}};
-enum { BEFORE_STOP = 4, BEFORE_COMMIT = 6 };
+enum { BEFORE_STOP = 4, BEFORE_COMMIT = 6, WRITES_MAX = 20 };
 
 WRAP(node_name_read);
 void fake_node_name_read(const struct exec_ctx *ctx, char out[static STEP_NAME_BYTES])
@@ -264,30 +264,28 @@ static int finish_abandoned(void)
     return abandoned_finish_other(&ctx, 0, &err);
 }
 
-/* The master fails at each write of the move, and then at each write of the pass that finishes it. */
+/* The master fails at each write of the move, and then later and later in the pass that finishes it. */
 static void test_an_abandoned_move_leaves_a_usable_volume(void **state)
 {
     size_t done = 0;
 
     for (int writes = 3; done < COUNT_OF(forward); writes++) {
-        int code = KPEER_EIO;
-        for (int later = 0; code; later += 3) {
-            create_cluster();
-            writes_left = writes;
-            done = run_actions(forward, COUNT_OF(forward));
-            writes_left = later;
-            code = finish_abandoned();
+        create_cluster();
+        writes_left = writes;
+        done = run_actions(forward, COUNT_OF(forward));
+        writes_left = 0;
+        for (int later = 1; finish_abandoned() != 0; later++) {
+            assert_true(later < WRITES_MAX);
             use_volume();
-            writes_left = -1;
-            assert_int_equal(finish_abandoned(), 0);
-            const char *host = use_volume();
-            assert_true(host[0]);
-            if (done != BEFORE_COMMIT)
-                assert_string_equal(host, done < BEFORE_COMMIT ? "a" : "b");
-            cleanup_free char *objects = json_dumps(api, 0);
-            assert_null(strstr(objects, "/configmaps/"));
-            assert_null(strstr(objects, "deletionTimestamp"));
+            writes_left = later;
         }
+        const char *host = use_volume();
+        assert_true(host[0]);
+        if (done != BEFORE_COMMIT)
+            assert_string_equal(host, done < BEFORE_COMMIT ? "a" : "b");
+        cleanup_free char *objects = json_dumps(api, 0);
+        assert_null(strstr(objects, "/configmaps/"));
+        assert_null(strstr(objects, "deletionTimestamp"));
     }
 }
 
