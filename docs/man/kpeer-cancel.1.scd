@@ -55,6 +55,7 @@ password.
 
 *--force*
 	Skip the cleanup. Use this if the cleanup cannot finish. The operation's temporary changes then stay in place.
+	An exception is *volumes move* or *volumes restore*, which the master then finishes or undoes automatically.
 
 For the flags of all commands, see *kpeer*(1).
 

@@ -102,6 +102,12 @@ static void change_plan(struct node *n, const struct member *from, const struct 
     if (order->verb == ORDER_CANCEL && p->state < OPERATION_CLEANING)
         operation_stop(n, KPEER_ECANCELED, TEXTF("it was canceled on %s", from->profile.name), "");
     if (order->verb == ORDER_CANCEL && order->options & OPTION_FORCE && p->state == OPERATION_CLEANING) {
+        const struct operation_type *type = operation_type_of(p->kind);
+        if (type && type->reconciled && !p->code) { /* the periodic pass may undo it */
+            p->code = KPEER_ECANCELED;
+            text_format(p->error, sizeof p->error, "its last steps were skipped on %s", from->profile.name);
+            text_format(p->hint, sizeof p->hint, "to see which host has the data: `sudo kpeer volumes`");
+        }
         p->state = OPERATION_ENDED;
         operation_proceed(n);
     }

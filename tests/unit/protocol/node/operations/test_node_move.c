@@ -124,6 +124,17 @@ static void test_a_stuck_cleanup_blocks_no_other_operation(void **state)
     world_free(world);
 }
 
+static void test_a_skipped_commit_is_no_success(void **state)
+{
+    const struct operation_order order = {ORDER_CANCEL, 1, .options = OPTION_FORCE};
+    start_move(TASK_MOVE_COMMIT, false);
+    world_feed(world, SOURCE, &(struct node_event){.kind = EV_OPERATE, .request = 2, .operation = &order});
+    world_run(world, MINUTE_MS);
+    assert_int_equal(world->peer[SOURCE].node->latest_plan->state, OPERATION_ENDED);
+    assert_int_equal(world->peer[SOURCE].node->latest_plan->code, KPEER_ECANCELED);
+    world_free(world);
+}
+
 static void test_a_worker_needs_the_console_role(void **state)
 {
     start_move(TASK_NONE, true);
@@ -155,6 +166,7 @@ int main(void)
         cmocka_unit_test(test_a_verified_move_only_goes_forward),
         cmocka_unit_test(test_a_stuck_cleanup_blocks_no_other_operation),
         cmocka_unit_test(test_a_plain_move_has_only_the_fields_of_the_last_release),
+        cmocka_unit_test(test_a_skipped_commit_is_no_success),
         cmocka_unit_test(test_a_worker_needs_the_console_role),
     };
 
