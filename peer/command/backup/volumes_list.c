@@ -133,7 +133,7 @@ static void advise_on_missing(FILE *to, const json_t *report, const json_t *volu
     if (*jpath_text(volume, "backup.made"))
         fprintf(to, "\nThe claim %s has no data on %s. To restore it:\n  sudo kpeer volumes restore %s\n",
                 claim, host, claim);
-    else if (!find_copy(report, claim))
+    else if (!find_copy(report, claim) && json_is_array(json_object_get(report, "bindings")))
         fprintf(to,
                 "\nThe claim %s has no data: %s does not exist on %s.\nRestore that directory, or delete the "
                 "claim and apply it again.\n",

@@ -62,6 +62,13 @@ static long long time_of(const json_t *entry)
     return json_is_string(entry) ? strtoll(json_string_value(entry), NULL, 10) : 0;
 }
 
+static const char *claim_of(const json_t *entry)
+{
+    const char *text = json_is_string(entry) ? strchr(json_string_value(entry), '{') : NULL;
+
+    return text ? text : "";
+}
+
 static void forget_old(json_t *data, long long before_s)
 {
     while (json_object_size(data) > 0) {
@@ -106,7 +113,10 @@ void deleted_claims_remember(struct apps_look *l)
         return;
     }
     json_t *known = json_object_get(stored, "data");
-    json_object_update(entries, known);
+    json_each_member (id, entry, known)
+        if (!json_object_get(entries, id) ||
+            strcmp(claim_of(entry), claim_of(json_object_get(entries, id))) == 0)
+            json_object_set(entries, id, entry);
     if (json_equal(entries, known))
         return;
     forget_old(entries, time(NULL) - l->ctx->cfg->keep_deleted_ms / 1000 - MARGIN_S);
@@ -123,10 +133,8 @@ int deleted_claims_find(struct exec_ctx *ctx, const char *id, json_t **out, stru
     if (api_get(ctx, API_OPTIONAL, TEXTF(APPS_VOLUMES_PATH "/" VOLUME_PREFIX "%s", id), &volume, err) != 0 ||
         api_get(ctx, API_OPTIONAL, PATH, &stored, err) != 0)
         return err->code;
-    const char *text = strchr(apps_annotation(volume, VOLUME_CLAIM), '{');
-    if (!text)
-        text = strchr(jpath_text(json_object_get(stored, "data"), id), '{');
-    if (text)
-        *out = json_loads(text, 0, NULL);
+    *out = json_loads(apps_annotation(volume, VOLUME_CLAIM), 0, NULL);
+    if (!*out)
+        *out = json_loads(claim_of(json_object_get(json_object_get(stored, "data"), id)), 0, NULL);
     return 0;
 }

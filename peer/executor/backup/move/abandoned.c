@@ -7,6 +7,8 @@
 #include "peer/executor/kube/api/api.h"
 #include "protocol/base/mem.h"
 
+enum { BAD_REQUEST = 400, UNPROCESSABLE = 422 };
+
 #define cleanup_order __attribute__((cleanup(order_fini)))
 
 /* A volume that is not held stays where it is: the order may be from a backup, and long outdated. */
@@ -41,6 +43,19 @@ static bool is_committed(const struct migrate_task *t)
            migrate_check_receipts(t->ctx, o, &(struct err){0}) == 0;
 }
 
+/* What the API rejects, such as a claim beyond its quota, must not keep the order and so block other moves.
+ * Nothing is lost without it: a volume that stays held is released on its source, and a restored one stays
+ * reserved for its claim. */
+static bool is_rejected(struct exec_ctx *ctx, const struct err *err)
+{
+    bool rejected = ctx->api_status == WEB_FORBIDDEN || ctx->api_status == BAD_REQUEST ||
+                    ctx->api_status == UNPROCESSABLE;
+
+    if (rejected)
+        exec_say(ctx, "volumes", -1, "%s", err->text);
+    return rejected;
+}
+
 static int finish_order(struct migrate_task *t, struct err *err)
 {
     bool committed = is_committed(t);
@@ -51,9 +66,9 @@ static int finish_order(struct migrate_task *t, struct err *err)
         order_advance(t->ctx, &t->order, ORDER_COMMITTED, err))
         return err->code;
     for (size_t i = 0; i < json_array_size(t->order.ids); i++)
-        if (rebind_held(t, i, committed, err))
+        if (rebind_held(t, i, committed, err) && !is_rejected(t->ctx, err))
             return err->code;
-    if (committed && t->order.restores && restore_create_missing(t, err))
+    if (committed && t->order.restores && restore_create_missing(t, err) && !is_rejected(t->ctx, err))
         return err->code;
     return migrate_delete_order(t, err);
 }

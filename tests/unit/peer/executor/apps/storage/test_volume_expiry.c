@@ -157,6 +157,7 @@ static void test_the_claim_is_remembered(void **state)
                                     "accessModes", "ReadWriteOncePod"));
     settle();
     erase("data");
+    json_auto_t *volume = json_incref(find(pv.name));
     delete_claim(pv);
     settle();
     write_and_delete("b", 0);
@@ -166,6 +167,15 @@ static void test_the_claim_is_remembered(void **state)
     const json_t *annotations = jpath_at(found, "manifest.metadata.annotations");
     assert_int_equal(json_object_size(annotations), 1);
     assert_non_null(json_object_get(annotations, "meta.helm.sh/release-name"));
+
+    /* The restored claim has the same volume, and is deleted again. */
+    json_array_append_new(world.objects, json_incref(volume));
+    merge(pv.name, "{\"metadata\": {\"annotations\": {\"kpeer/claim\": \"{\\\"uid\\\": \\\"uid-2\\\"}\"}}}");
+    settle();
+    json_auto_t *again = NULL;
+    assert_null(find(pv.name));
+    assert_int_equal(deleted_claims_find(&world.ctx, strchr(pv.name, '-') + 1, &again, &err), 0);
+    assert_string_equal(jpath_text(again, "uid"), "uid-2");
 }
 
 static void test_many_deleted_claims_hide_no_other_volume(void **state)

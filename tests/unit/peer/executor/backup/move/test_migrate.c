@@ -27,10 +27,11 @@
 #define DATA(host) TEXTF("/%s" VOLUMES_DIR "/" ID "/data", host)
 #define WRAP(name) __typeof__(name) fake_##name __asm__("__wrap_" #name)
 
-static json_t *api;       /* objects by path */
-static uint32_t limit_ms; /* of a step; 0: none */
-static int writes_left;   /* until all further ones fail; negative: no limit */
-static unsigned written;  /* what the application has written last */
+static json_t *api;         /* objects by path */
+static uint32_t limit_ms;   /* of a step; 0: none */
+static bool denies_volumes; /* as an admission policy might */
+static int writes_left;     /* until all further ones fail; negative: no limit */
+static unsigned written;    /* what the application has written last */
 static struct migration request, checked;
 static struct err err;
 
@@ -75,6 +76,8 @@ static int write_object(const char *method, const char *path, json_t *body)
     json_t *old = json_object_get(api, path);
 
     if (strcmp(method, "POST") == 0) {
+        if (denies_volumes)
+            return 422;
         if (json_object_get(api, VOLUME))
             return 409;
         json_object_set_new(json_object_get(body, "metadata"), "uid", json_string("new"));
@@ -161,6 +164,7 @@ static void create_cluster(void)
     open_root();
     fake_api_handler = serve_api;
     writes_left = -1;
+    denies_volumes = false;
     limit_ms = 0;
     request = (struct migration){
         .id = 1, .claim = "shop/db", .target = "b", .source = "a", .volume = {ID}, .volume_count = 1};
@@ -289,6 +293,17 @@ static void test_an_abandoned_move_leaves_a_usable_volume(void **state)
     }
 }
 
+static void test_a_rejected_rebind_blocks_no_other_move(void **state)
+{
+    create_cluster();
+    run_actions(forward, BEFORE_COMMIT);
+    denies_volumes = true;
+    assert_int_equal(finish_abandoned(), 0);
+    cleanup_free char *objects = json_dumps(api, 0);
+    assert_null(strstr(objects, "/configmaps/"));
+    assert_string_equal(use_volume(), "");
+}
+
 static void test_space_is_checked(void **state)
 {
     create_cluster();
@@ -344,6 +359,7 @@ int main(void)
         cmocka_unit_test(test_a_mounted_source_is_not_deleted),
         cmocka_unit_test(test_an_earlier_copy_on_the_target_is_kept),
         cmocka_unit_test(test_an_abandoned_move_leaves_a_usable_volume),
+        cmocka_unit_test(test_a_rejected_rebind_blocks_no_other_move),
         cmocka_unit_test(test_space_is_checked),
         cmocka_unit_test(test_pods_stay_while_a_dead_host_counts_as_ready),
         cmocka_unit_test(test_a_new_move_takes_the_place_of_an_abandoned_one),
