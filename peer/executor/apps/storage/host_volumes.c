@@ -437,7 +437,7 @@ void host_volumes_sync(struct exec_ctx *ctx, const struct apps_order *order,
     s.found = found;
     s.mounts = files_text(ctx, "/proc/1/mountinfo");
     read_cluster(ctx, s.cluster);
-    if (volume_disk_check(ctx, s.mounts, &why) != 0 || sync_store(&s, order, from_api, &why) != 0) {
+    if (volume_disk_check(ctx, &why) != 0 || sync_store(&s, order, from_api, &why) != 0) {
         exec_say(ctx, "volumes", -1, "%s", why.text);
         mem_clip_words(found->problem, sizeof found->problem, why.text);
         volume_list_fini(&found->list);
@@ -476,7 +476,7 @@ void host_volumes_find(struct exec_ctx *ctx, struct volume_note *found)
     struct err why = {0};
     s.mounts = files_text(ctx, "/proc/1/mountinfo");
     read_cluster(ctx, s.cluster);
-    if (volume_disk_check(ctx, s.mounts, &why) != 0 || list_store(&s, &why) != 0)
+    if (volume_disk_check(ctx, &why) != 0 || list_store(&s, &why) != 0)
         mem_clip_words(found->problem, sizeof found->problem, why.text);
     volumes_close(&s.store);
     free(s.mounts);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/jpath.h"
 #include "peer/base/mounts.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/files.h"
@@ -40,16 +41,7 @@ static bool is_in_fstab(const struct exec_ctx *ctx, const char *path)
     return found;
 }
 
-static bool is_mount_point(const char *mounts, const char *path)
-{
-    char point[PATH_MAX];
-    for (const char *line = mounts; line; line = strchr(line + 1, '\n'))
-        if (sscanf(line, "%*s %*s %*s %*s %4095s", point) == 1 && strcmp(point, path) == 0)
-            return true;
-    return false;
-}
-
-int volume_disk_check(const struct exec_ctx *ctx, const char *mounts, struct err *err)
+int volume_disk_check(const struct exec_ctx *ctx, struct err *err)
 {
     const char *marker = DISK_MARKER(ctx);
     char target[PATH_MAX];
@@ -64,9 +56,10 @@ int volume_disk_check(const struct exec_ctx *ctx, const char *mounts, struct err
             return err_set(err, KPEER_ESTATE, VOLUMES_DIR " links to a missing directory: mount its disk");
         path = strncmp(target, ctx->cfg->root, root) == 0 ? target + root : target;
     }
-    if (!mounts)
+    json_auto_t *mounts = mounts_read(exec_at(ctx, "/proc/1/mountinfo"));
+    if (json_array_size(mounts) == 0)
         return 0;
-    if (is_mount_point(mounts, path))
+    if (jpath_find(mounts, "point", path))
         return access(marker, F_OK) == 0 ? 0 : file_put(marker, "", 0, S_IRUSR, (uid_t)-1, (gid_t)-1, err);
     const char *source = access(marker, F_OK) == 0 ? marker : NULL;
     if (files_exists(ctx, MOUNT_UNIT))
@@ -90,9 +83,8 @@ int volume_disk_open(const struct exec_ctx *ctx, bool create, struct volume_stor
 
 int host_volumes_open(const struct exec_ctx *ctx, struct volume_store *store, struct err *err)
 {
-    cleanup_free char *mounts = files_text(ctx, "/proc/1/mountinfo");
     *store = (struct volume_store){.fd = -1};
-    int rc = volume_disk_check(ctx, mounts, err);
+    int rc = volume_disk_check(ctx, err);
     return rc ? rc : volume_disk_open(ctx, true, store, err);
 }
 

@@ -6,8 +6,8 @@
 #include "peer/executor/base/context.h"
 
 /* Fails while the disk is not mounted: new volumes would land on the root disk, and existing ones would seem
- * lost. `mounts` is the text of a mountinfo file, or NULL. */
-int volume_disk_check(const struct exec_ctx *ctx, const char *mounts, struct err *err);
+ * lost. */
+int volume_disk_check(const struct exec_ctx *ctx, struct err *err);
 
 /* As volumes_open, for this host's directory of volumes. */
 int volume_disk_open(const struct exec_ctx *ctx, bool create, struct volume_store *store, struct err *err);
