@@ -20,7 +20,7 @@ static void set_answer(struct member *m, enum volumes_answer answer)
 void volumes_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply)
 {
     if (!rpc_awaits(&n->volumes->call, number) || m->volumes->answer == VOLUMES_LISTED ||
-        reply->blob_bytes > APPS_VOLUME_NOTE_BYTES)
+        reply->blob_bytes > APPS_VOLUME_NOTE_BYTES || m->is_too_old)
         return;
     set_answer(m, VOLUMES_SLOW);
     m->volumes->note = reply->blob_bytes ? node_copy(n, reply->blob, reply->blob_bytes) : NULL;

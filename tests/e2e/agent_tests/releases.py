@@ -4,9 +4,9 @@ import signal
 
 from harness.agree import all_ready, all_seen, one_cluster
 from harness.lab import Host, wait_until
-from harness.operations import ConfigApply, Reboot, UpgradeKpeer, install
-from harness.package import ids_of
-from harness.released import BEFORE_ADOPTION, LATEST, install_release
+from harness.operations import PROGRAM, ConfigApply, Reboot, UpgradeKpeer, install
+from harness.package import PRELOAD, ids_of, misfit
+from harness.released import BEFORE_ADOPTION, LATEST, install_release, released
 from harness.run import Trial, seldom
 
 from .newer import restart
@@ -34,6 +34,25 @@ def test_upgrade_kpeer_from_a_worker(trial: Trial) -> None:
 @seldom
 def test_upgrade_kpeer_from_the_master(trial: Trial) -> None:
     upgrade_the_release(trial, 0)
+
+
+@seldom
+def test_a_failed_upgrade_goes_back_to_the_release(trial: Trial) -> None:
+    lab = trial.lab(3)
+    for host in lab.hosts:
+        install_release(host, LATEST)
+    cluster = form(lab, systemd=False)
+    master, source, other = lab.hosts
+    before = ids_of(master), web_pods(cluster)
+    install(source, b"newer")
+    restart(source)
+    misfit(other)
+    source.kpeer("upgrade", "--kpeer", seconds=200).expect(1, f"{other.name}: ", "the old one runs again")
+    assert other.path(PROGRAM).read_bytes() == released(LATEST).read_bytes()
+    all_ready(lab.hosts)
+    other.remove(PRELOAD)
+    UpgradeKpeer(cluster, source).run()
+    assert (ids_of(master), web_pods(cluster)) == before
 
 
 def operate_mixed(trial: Trial, old: int, typed_on: int) -> None:

@@ -114,7 +114,7 @@ static void look(const char *objects, const struct apps_report *report, bool wai
         hosts[1].note = bytes;
     }
     pack_writer_init(&w, STEP_BLOB_MAX);
-    pack_put_array(&w, limited ? 6 : 2);
+    pack_put_array(&w, limited ? 5 : 2);
     pack_put_bool(&w, waited);
     pack_put_array(&w, 2);
     apps_put_host(&w, &hosts[0]);
@@ -122,7 +122,6 @@ static void look(const char *objects, const struct apps_report *report, bool wai
     if (limited) {
         pack_put_array(&w, 0);
         pack_put_uint(&w, 0);
-        pack_put_bool(&w, true);
         pack_put_bool(&w, true);
     }
     assert_int_equal(pack_writer_end(&w, NULL), 0);

@@ -76,7 +76,7 @@ static int make_worker(void **state)
     mem_clip_text(cfg.state_dir, sizeof cfg.state_dir, in_root("/state"));
     mem_clip_text(cfg.tools[TOOL_SYSTEMCTL], sizeof cfg.tools[0], "/bin/true");
     ctx = (struct exec_ctx){&cfg, .deadline_ms = clock_ms() + 600000, .progress = ignore_progress};
-    repair = (struct repair){&ctx, .step = &step};
+    repair = (struct repair){&ctx, .step = &step, .order.consent = CONSENT_ALL};
     put_file("/state/executor/turn", "", 0600);
     put_file(KUBE_CA_CERT, ca.cert, 0644);
     put_file(PAIR, TEXTF("%s%s", ca.cert, ca.key), 0600);

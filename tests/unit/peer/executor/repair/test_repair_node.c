@@ -102,7 +102,8 @@ static int set_up(void **state)
     mem_copy_text(cfg.tools[TOOL_KUBEADM], EXECUTOR_PATH_BYTES, "/bin/false");
     mem_copy_text(cfg.tools[TOOL_JOURNALCTL], EXECUTOR_PATH_BYTES, in_root("/journalctl"));
     ctx = (struct exec_ctx){.cfg = &cfg, .deadline_ms = clock_ms() + 300000};
-    repair = (struct repair){.ctx = &ctx, .step = &step, .order.may_reset_runtime = true};
+    repair = (struct repair){
+        .ctx = &ctx, .step = &step, .order = {.may_reset_runtime = true, .consent = CONSENT_ALL}};
     trouble = ONLY_STATE;
     put_file("/state/executor/turn", "", 0600);
     put_file("/run/containerd/containerd.sock", "", 0600);

@@ -118,9 +118,22 @@ static void test_a_slow_host_is_told_from_a_silent_one(void **state)
     assert_int_equal(seen.answer[2], VOLUMES_SILENT);
 }
 
+static void test_a_host_that_is_too_old_is_not_called_slow(void **state)
+{
+    struct world *w = *state;
+    world_stop(w, 2);
+    w->peer[2].cfg.withheld = CAPABILITIES_REQUIRED;
+    world_start(w, 2);
+    world_run(w, ACKNOWLEDGE_MS);
+    ask(w, 1);
+    world_run(w, LIST_MS);
+    assert_int_equal(seen.answer[2], VOLUMES_SILENT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_host_that_is_too_old_is_not_called_slow, form, end),
         cmocka_unit_test_setup_teardown(test_two_users_get_the_lists_of_all_hosts, form, end),
         cmocka_unit_test_setup_teardown(test_a_host_that_is_down_is_not_waited_for, form, end),
         cmocka_unit_test_setup_teardown(test_a_replaced_machine_is_not_listed, form, end),

@@ -129,9 +129,35 @@ static void test_a_failure_of_the_master_is_no_refusal(void **state)
     world_free(w);
 }
 
+static bool has_condition_after(struct world *w, enum reason_kind reason)
+{
+    const struct step_progress line = {
+        .id = w->slow_step, .kind = w->slow, .line = "retrying: x", .reason = reason};
+    struct conditions list;
+
+    world_feed(w, WORKER, &(struct node_event){.kind = EV_STEP_PROGRESS, .progress = &line});
+    node_conditions(w->peer[WORKER].node, &list);
+    return conditions_have(&list, "manifests");
+}
+
+static void test_only_its_reason_makes_a_line_of_progress_a_condition(void **state)
+{
+    kubeconfig_failures = SIZE_MAX; /* so that the step does not start yet */
+    struct world *w = start_hosts(0);
+
+    (void)state;
+    kubeconfig_failures = 0;
+    w->slow = STEP_MANIFESTS_APPLY;
+    world_run(w, MINUTE_MS);
+    assert_true(has_condition_after(w, REASON_RETRYING));
+    assert_false(has_condition_after(w, REASON_NONE));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_only_its_reason_makes_a_line_of_progress_a_condition),
         cmocka_unit_test(test_all_hosts_wait_for_the_network),
         cmocka_unit_test(test_the_wait_ends_if_no_network_comes),
         cmocka_unit_test(test_a_rejection_lasts_until_it_is_corrected),

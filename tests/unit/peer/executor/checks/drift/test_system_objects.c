@@ -92,7 +92,8 @@ static const char *check_health(void)
 /* Returns the number of writes. */
 static int run_repair(repair_part *part)
 {
-    struct repair r = {.ctx = &ctx, .step = &(struct step){0}, .is_master = true};
+    struct repair r = {
+        .ctx = &ctx, .step = &(struct step){0}, .is_master = true, .order.consent = CONSENT_ALL};
     struct err err = {0};
 
     writes = polls = 0;
