@@ -146,6 +146,10 @@ def unpack(data, at=0):
         return values, at
     if kind in (0xC0, 0xC2, 0xC3):
         return {0xC0: None, 0xC2: False, 0xC3: True}[kind], at
+    if kind >= 0xE0:
+        return kind - 0x100, at
+    if kind == 0xD0:
+        return int.from_bytes(data[at:at + 1], "big", signed=True), at + 1
     if 0xCC <= kind <= 0xCF:
         size = 1 << (kind - 0xCC)
         return int.from_bytes(data[at:at + size], "big"), at + size

@@ -7,6 +7,7 @@ import time
 from harness.agree import master_of
 from harness.asker import Asker
 from harness.lab import wait_until
+from harness.volumes import rows_in_state
 
 WEB = """apiVersion: apps/v1
 kind: StatefulSet
@@ -143,4 +144,5 @@ def test_an_app_in_the_browser(trial):
     assert holder.get(folder + "/kept") == "data\n"
     master.kubectl("delete", "statefulset", "web").expect(0)
     master.kubectl("delete", "persistentvolumeclaim", claim, seconds=120).expect(0)
-    wait_until("its folder is gone", lambda: not holder.has(folder), 120)
+    row, = wait_until("its data is kept", lambda: rows_in_state(master, "deleted", f"default/{claim}"), 120)
+    assert holder.get(row["path"] + "/kept") == "data\n"

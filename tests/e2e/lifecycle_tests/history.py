@@ -10,6 +10,7 @@ from harness import debian, storage
 from harness.agree import all_ready
 from harness.lab import CONFIG, Host, wait_until
 from harness.released import give_newer, install_release
+from harness.volumes import remove_deleted_claims
 
 from .masters import BACK_SECONDS
 from .moves import VOLUMES
@@ -32,9 +33,10 @@ def bound_volume(master: Host, host: Host) -> pathlib.Path:
 
 
 def delete_claim(master: Host, host: Host) -> None:
+    """With the data that is kept of it."""
     volume = bound_volume(master, host)
     master.kubectl("delete", "pod,pvc", "--all", "--now", seconds=SECONDS).expect(0)
-    wait_until("the data is deleted", lambda: not volume.exists(), BACK_SECONDS)
+    assert remove_deleted_claims(master) and not volume.exists()
 
 
 def back_up_versions(master: Host, volume: pathlib.Path, count: int) -> list[Any]:

@@ -8,13 +8,13 @@ from typing import Any
 from harness import debian
 from harness.agree import master_of
 from harness.lab import Host, Job, wait_until
+from harness.volumes import VOLUMES, rows_in_state
 from harness.workload import DATABASES, NAMESPACE, Object, Workload, on_disk
 
 from .masters import BACK_SECONDS, FORM_SECONDS
 
 DATABASE = "db-stateful"
 CLAIM = f"{NAMESPACE}/data-db-stateful-0"
-VOLUMES = "/var/lib/kpeer-volumes"
 ROWS_PER_MIB = 1024
 MOVE_SECONDS = 600
 
@@ -116,7 +116,8 @@ def test_a_database_moves_under_load(trial: Any) -> None:
         assert databases.host() is target and databases.claims() == claims
 
         databases.remove()
-        wait_until("the moved data is deleted with its claim", lambda: not [*target.path(VOLUMES).glob("*/*")], 90)
+        kept, = wait_until("the moved data is kept", lambda: rows_in_state(master, "deleted", CLAIM), 90)
+        assert kept["host"] == target.name and target.has(kept["path"] + "/postgres"), kept
 
 
 def assert_refusals(databases: Databases, source: Host, target: Host) -> None:

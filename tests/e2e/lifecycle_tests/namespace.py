@@ -12,6 +12,7 @@ import yaml
 from harness import storage
 from harness.agree import list_objects
 from harness.lab import Done, Host, wait_until
+from harness.volumes import remove_deleted_claims
 from harness.workload import NAMESPACE, Object
 
 from .masters import BACK_SECONDS, FORM_SECONDS
@@ -148,6 +149,7 @@ def test_a_helm_release_with_postgresql_comes_back(trial: Any) -> None:
         plan = restore(master, made, "--dry-run").expect(0, "would create statefulsets.apps/db-stateful").text
         assert f"{NAMESPACE}/data-db-stateful-0" in plan and f"{NAMESPACE}/db-recreate" not in plan, plan
         master.kubectl("get", "namespace", NAMESPACE).expect(1, "NotFound")
+        assert remove_deleted_claims(master)
         master.path(DIRECTORY).rename(master.path(f"{DIRECTORY}.away"))
         restore(master, made, "--yes").expect(1, "pending until its data is restored", "created shops.example.com/main")
         assert get(master, "pvc/data-db-stateful-0")["status"]["phase"] == "Pending"
@@ -156,6 +158,7 @@ def test_a_helm_release_with_postgresql_comes_back(trial: Any) -> None:
         assert_holds(db, commits)
 
         kubectl(master, "delete", "namespace", NAMESPACE)
+        assert remove_deleted_claims(master)
         master.sh("rm /var/lib/kpeer/backups/*").expect(0)
         job = master.start(*command(made, "--yes"))
         wait_until("restic fetches the data", lambda: worker.running("restic") or not job.running(), SECONDS)
@@ -207,6 +210,7 @@ def test_odd_objects_from_a_file_without_a_repository(trial: Any) -> None:
     code = master.kpeer("backup", FILE, "-o", "json", seconds=SECONDS).expect(0).json()["code"]
     service, token = get(master, "service/web")["spec"], get(master, "secret/robot")["data"]["token"]
     kubectl(master, "delete", f"namespace/{NAMESPACE}", "crd/shops.example.com", "pv/nas")
+    remove_deleted_claims(master)
     apply(master, {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "taker"}, "spec": service},
           yaml.safe_load(WEBHOOK), space="default")
     master.kpeer("backup", seconds=SECONDS).expect(0)

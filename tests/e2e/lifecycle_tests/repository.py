@@ -16,6 +16,7 @@ from harness.agree import all_ready, master_of
 from harness.cluster import operation_of
 from harness.lab import Done, Host, wait_until
 from harness.outside import Outside
+from harness.volumes import remove_deleted_claims, rows_in_state
 from harness.workload import DATABASES, NAMESPACE, PROGRAM, BUILT, Object, Workload, load_images
 
 from .floating import apply
@@ -238,7 +239,7 @@ def test_the_newest_restic_and_hosts_with_other_names(trial: Any) -> None:
     master.kubectl("delete", "pod", "--all", "--now").expect(0)
     first = back_up(master)
     master.kubectl("delete", "pvc", "--all").expect(0)
-    wait_until("the data is deleted", lambda: not [*worker.path(VOLUMES).glob("*/file")], BACK_SECONDS)
+    assert remove_deleted_claims(master) and not [*worker.path(VOLUMES).glob("*/file")]
     master.sh("rm /var/lib/kpeer/backups/*").expect(0)
     master.kpeer("restore", "--to", first["made"], "--yes", seconds=SECONDS).expect(0, "restored 1 claim")
     master.put("/etc/kpeer/kpeer.yaml", master.get("/etc/kpeer/kpeer.yaml") + KEEP_ONE)
@@ -292,11 +293,12 @@ def test_a_host_returns_after_its_claim_was_restored_elsewhere(trial: Any) -> No
     lab.tool("start", old.name)
     lab.refresh()
     wait_until("the old copy is released", lambda: states() == {old.name: "released", new.name: "bound"}, BACK_SECONDS)
-    name = f"local-{volume.name}"
-    master.kpeer("volumes").expect(0, f"No claim uses the data in {name} on {old.name}")
+    name, released = f"local-{volume.name}", rows_in_state(master, "released", claim)[0]["name"]
+    assert released != name
+    master.kpeer("volumes").expect(0, f"No claim uses the data in {released} on {old.name}")
 
     # The steps of docs/storage.md give the old copy back to the claim, and keep the restored data too.
-    given = old.kpeer("volumes", "give", name, claim).expect(0, "also deletes the data")
+    given = old.kpeer("volumes", "give", released, claim).expect(0, "also deletes the data")
     await_field(master, "pv/" + re.findall(r"local-\w+", given.text)[0], "status.phase", "Available")
     master.kubectl("patch", "pv", name, "-p", '{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}').expect(0)
     master.kubectl("delete", "pvc", "--all").expect(0)
@@ -427,6 +429,7 @@ def test_a_deleted_claim_and_power_cuts_with_sftp(trial: Any) -> None:
             assert len([*worker.path(VOLUMES).glob("*/postgres")]) == 5, "each restore keeps what it replaces"
 
             db.kubectl("delete", "namespace", NAMESPACE)
+            assert remove_deleted_claims(master)
             back_up(master)
             for claim in (CLAIM, f"{NAMESPACE}/db-recreate"):
                 restore(worker, claim).expect(0, "will be recreated")

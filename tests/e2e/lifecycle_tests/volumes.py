@@ -9,6 +9,7 @@ import time
 from harness.agree import master_of
 from harness.lab import Host, wait_until
 from harness.run import Trial
+from harness.volumes import live_copies, remove_deleted_claims
 
 from . import floating
 
@@ -121,8 +122,11 @@ def test_each_claim_gets_a_volume_or_a_reason(trial: Trial) -> None:
     assert master.sh("stat -c %g /var/lib/kpeer-volumes/*/below").expect(0).out == "1234\n"
     floating.apply(master, claims_and_pod("five", 1, size="2Gi")[0])
     await_field(master, "pvc/five-0", "status.capacity.storage", "2Gi")
+    (live_copies(master)["default/five-1"].directory(lab.hosts) / "file").write_text("kept")
     master.kubectl("delete", "pods,pvc", "--all", seconds=180).expect(0)
     wait_until("only the retained volume is left", lambda: claimed(master) == {"default/own-0": "Released"}, 120)
+    deleted = {row["claim"] for row in remove_deleted_claims(master)}
+    assert "default/five-1" in deleted and "default/scratch-scratch-0" not in deleted, deleted
     assert len(master.sh("ls -d /var/lib/kpeer-volumes/*/").out.split()) == 1
 
 
