@@ -53,7 +53,7 @@ static const struct operation_step steps[] = {
     {FOR_CLUSTER, TASK_BACKUP, "taking a backup", .confirms = true, .optional = true, .judge = note_failure},
     {FOR_EACH, TASK_POWER_HOLD, "extending the tolerations of its pods", .makes = HELD},
     {FOR_ALL, TASK_POWER_STOP_APPLICATIONS, "stopping its pods", .makes = STOPPED},
-    OPERATION_RETIRED_STEP,
+    {FOR_ALL, TASK_POWER_STOP, .makes = STOPPED, .applies = operation_never_applies},
     {FOR_ALL, TASK_POWER_STOP_SERVICES, .doing = "stopping storage, DNS and network"},
     {FOR_ALL, TASK_POWER_STOP, "stopping Kubernetes", .makes = STOPPED},
     {SWITCH_OFF(goes_first)},

@@ -81,11 +81,7 @@ struct operation_type {
 
 #define OPERATION_REPEAT "then repeat this command"
 
-/* Keeps the place of a step that is gone: a stored plan holds the index of its step. */
-#define OPERATION_RETIRED_STEP                                                                               \
-    {                                                                                                        \
-        FOR_CLUSTER, TASK_NONE, .applies = operation_never_applies                                           \
-    }
+/* For a retired step, which keeps its row: a stored plan holds the index of its step. */
 bool operation_never_applies(const struct step_context *c);
 
 bool operation_is_master(const struct step_context *c);

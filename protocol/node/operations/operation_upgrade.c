@@ -269,8 +269,8 @@ static void end_upgrade(const struct step_context *c)
 }
 
 static const struct operation_step steps[] = {
-    OPERATION_RETIRED_STEP,
-    OPERATION_RETIRED_STEP,
+    {FOR_CLUSTER, TASK_UPGRADE_PLAN, .applies = operation_never_applies},
+    {FOR_CLUSTER, TASK_UPGRADE_CLUSTER, .applies = operation_never_applies},
     {FOR_ALL, TASK_UPGRADE_CHECK, .judge = note_health},
     {FOR_CLUSTER, TASK_UPGRADE_LOOK, "checking which versions are available", .judge = check_nodes},
     {FOR_EACH, TASK_DRAIN_CHECK, .tolerant = true, .applies = lacks_version, .judge = operation_keep_notes},
