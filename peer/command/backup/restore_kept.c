@@ -26,9 +26,10 @@ int restore_kept_run(struct restoring *r, json_t *rows, struct err *err)
 
 static void mention_copy(const struct restoring *r, const json_t *row)
 {
-    restoring_say(r, TEXTF("%s keeps the data that claim %s had when it was deleted; to use that: sudo kpeer "
-                           "volumes restore %s --from %s",
-                           jpath_text(row, "host"), jpath_text(row, "claim"), jpath_text(row, "claim"),
+    restoring_say(r, TEXTF("%s keeps the data that claim %s had when it was deleted at %s (%s); to use that: "
+                           "sudo kpeer volumes restore %s --from %s",
+                           jpath_text(row, "host"), jpath_text(row, "claim"), jpath_text(row, "deleted"),
+                           TEXT_SIZE(jpath_number(row, "used_bytes")), jpath_text(row, "claim"),
                            jpath_text(row, "name")));
 }
 
@@ -145,6 +146,9 @@ int restore_kept_choose(struct restoring *r, struct err *err)
         return err->code;
     if (!row)
         return 0;
+    json_each_while (other, json_object_get(volumes, "volumes"), !r->request.from[0])
+        if (other != row && jpath_is(other, "state", "deleted") && jpath_is(other, "claim", r->request.claim))
+            mention_copy(r, other);
     (void)copies_add(&r->request, row);
     if (!r->request.only)
         copies_add_neighbors(&r->request, volumes, row);

@@ -199,7 +199,12 @@ static void advise_on_deleted(FILE *to, const json_t *report)
                     claim, claim, jpath_text(volume, "name"));
     }
     if (count > DELETED_SHOWN)
-        fprintf(to, "The same command works for the other %zu.\n", count - DELETED_SHOWN);
+        fprintf(to,
+                "There are %zu more. To get back all claims of a namespace, with its other objects, choose a "
+                "backup\n"
+                "from before the deletion, and see \"Restore a namespace\" in kpeer's docs/restore.md:\n  "
+                "sudo kpeer backup --list\n",
+                count - DELETED_SHOWN);
 }
 
 static void print_problems(FILE *to, const json_t *report)

@@ -58,6 +58,13 @@ static int refuse_together(const struct migration *m, const char *claim, struct 
     return err_hint(err, "restore one claim at a time, with --only");
 }
 
+static int refuse_terminating(const char *claim, struct err *err)
+{
+    err_set(err, KPEER_EREFUSED, "claim %s is being deleted, and waits until no pod uses it", claim);
+    return err_hint(err,
+                    "stop its pods, for example by scaling their StatefulSet to 0; then repeat this command");
+}
+
 static int add_claim(struct migrate_task *t, const struct selection *s, const json_t *saved, struct err *err)
 {
     struct migration *m = &t->request;
@@ -72,7 +79,7 @@ static int add_claim(struct migrate_task *t, const struct selection *s, const js
     if (code && code != KPEER_ENOTFOUND)
         return code;
     if (jpath_at(claim, "metadata.deletionTimestamp"))
-        return err_set(err, KPEER_EREFUSED, "claim %s is being deleted: wait until it is gone", name);
+        return refuse_terminating(name, err);
     if (bound[0] && (!id || !apps_is_volume(id) ||
                      (volume && !(volume_read(volume, &v) && jpath_is(claim, "metadata.uid", v.uid)))))
         return err_set(err, KPEER_EREFUSED, "kpeer did not create the volume %s for claim %s", bound, name);
@@ -302,9 +309,14 @@ static int add_saved_claims(struct migrate_task *t, const json_t *settings, cons
                             const json_t *volumes, struct err *err)
 {
     struct migration *m = &t->request;
-    json_auto_t *catalog = NULL;
+    json_auto_t *catalog = NULL, *claim = NULL;
     cleanup_history struct history h = {0};
 
+    if (restore_read_claim(t->ctx, m->claim, &claim, err))
+        return err->code;
+    if (jpath_at(claim,
+                 "metadata.deletionTimestamp")) /* its host will keep the data, also without a repository */
+        return refuse_terminating(m->claim, err);
     if (history_open(&h, t->ctx, settings, err) ||
         history_find(&h, &(struct history_query){m->from, .claim = m->claim}, &catalog, err) ||
         add_claims(t, s, json_object_get(catalog, "claims"), volumes, err) ||
