@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 
 from cluster_tests.readme import config_for
-from harness import api, by_hand
+from harness import api, by_hand, volumes
 from harness.agree import nodes_of
 from harness.full import CTR
 from harness.lab import KEY, Host, Lab, wait_until
@@ -14,13 +14,14 @@ from harness.operations import install
 from harness.probe import Probe
 from harness.released import LATEST, released
 from harness.user import User
+from harness.workload import Object
 from lifecycle_tests import addons, upgrade
 from lifecycle_tests.masters import shift
 from lifecycle_tests.moves import VOLUMES
 
 from . import damage
-from .checks import bound_volumes, check_all, problems
-from .life import ALL, CREDENTIALS, KUBELET, REPOSITORY, SECONDS, Backup, Life, application_of
+from .checks import bound_volumes, check_all, markers_in, problems
+from .life import ALL, CREDENTIALS, KUBELET, REPOSITORY, SECONDS, Backup, Claim, Life, application_of
 
 SHOP = "shop/data-shop-0"
 POLICY = "persistentVolumeReclaimPolicy"
@@ -52,16 +53,32 @@ def deploy(life: Life) -> None:
         "template": trio["spec"]["template"] | {"metadata": {"labels": labels}}}})
 
 
-def delete(life: Life) -> None:
+def kept_copies(life: Life) -> list[Object]:
+    return volumes.rows_in_state(life.masters()[0], "deleted", SHOP)
+
+
+def has_writes(life: Life, row: Object, claim: Claim) -> bool:
+    return claim.writes <= markers_in(life.host(row["host"]).path(row["path"]))
+
+
+def remove_kept_copies(life: Life) -> None:
+    for row in kept_copies(life):
+        life.host(row["host"]).kpeer("volumes", "remove", "--yes", row["name"], seconds=SECONDS).expect(0)
+
+
+def delete(life: Life, objects: tuple[str, ...] = ("namespace", "shop")) -> None:
     claim = life.claims.pop(SHOP)
     life.concerned.add("shop")
     if bound_volumes(life)[SHOP]["spec"][POLICY] == "Retain":
         assert life.reserved, f"{claim.volume} has the policy Retain, although no rollback has reserved a volume"
         life.cluster.master.kubectl("patch", "pv", claim.volume, "-p", f"spec: {{{POLICY}: Delete}}").expect(0)
         life.remarks.append("set the reserved volume's policy to Delete")
-    life.cluster.master.kubectl("delete", "namespace", "shop", seconds=SECONDS).expect(0)
-    wait_until("its data is deleted",
-               lambda: not life.host(claim.host).has(f"{VOLUMES}/{claim.volume.removeprefix('local-')}"), SECONDS)
+    life.cluster.master.kubectl("delete", *objects, seconds=SECONDS).expect(0)
+    wait_until("its PersistentVolume is deleted", lambda: claim.volume not in {
+        each["metadata"]["name"] for each in life.cluster.get("persistentvolumes")}, SECONDS)
+    if life.keeps_volumes:
+        wait_until("its data is kept", lambda: any(has_writes(life, row, claim) for row in kept_copies(life)), 10)
+        life.deleted[claim.volume] = claim
 
 
 def recreate(life: Life) -> None:
@@ -157,10 +174,10 @@ def check_backups(life: Life) -> None:
     life.run(life.pick(), "kpeer", "backup", "--check")
 
 
-def restore(life: Life, host: Host, *words: str) -> None:
+def restore(life: Life, host: Host, *words: str, effect: Callable[[], bool] | None = None) -> None:
     assert not life.is_refused(host, "kpeer", *words, "--yes"), life.remarks
     has_fault = life.fault is not None
-    life.run(host, "kpeer", *words, "--yes")
+    life.run(host, "kpeer", *words, "--yes", effect=effect)
     for master in life.masters() if has_fault else []:  # the other two may have finished while it was cut off
         wait_until(f"the API answers on {master.name}", lambda: not master.kubectl(
             "get", "namespaces", f"--server=https://{master.address}:6443", "--request-timeout=10s").status, SECONDS)
@@ -169,12 +186,14 @@ def restore(life: Life, host: Host, *words: str) -> None:
 def restore_claim(life: Life) -> None:
     made = life.pick_backup()
     name = life.chance.choice(sorted(set(life.backups[made].claims) & set(life.claims)))
+    life.concerned.add(application_of(name))
     restore(life, life.pick(), "volumes", "restore", name, "--from", made)
     life.expect_restored(made, [name])
 
 
 def restore_all(life: Life) -> None:
     made = life.pick_backup()
+    life.concerned |= set(map(application_of, life.backups[made].claims))
     restore(life, life.pick(), "volumes", "restore", "--all", "--from", made)
     life.expect_restored(made, life.backups[made].claims)
 
@@ -183,10 +202,35 @@ def has_shop(backup: Backup) -> bool:
     return SHOP in backup.claims
 
 
+def undelete(life: Life) -> None:
+    """The claim or its namespace is deleted, and comes back with every write, although its backups are older."""
+    claim = life.claims[SHOP]
+    made = [made for made, backup in life.backups.items() if has_shop(backup)
+            and backup.claims[SHOP].volume == claim.volume and backup.claims[SHOP].writes <= claim.writes]
+    way = life.chance.choice(["suggested", "claim", "missing", *(["namespace"] * 3 if made else [])])
+    only_claim = way != "namespace" and life.chance.random() < 0.5
+    delete(life, ("statefulsets,pvc", "--all", "-n", "shop") if only_claim else ("namespace", "shop"))
+    if way == "namespace":
+        backup = life.pick_backup(lambda backup: backup in [life.backups[each] for each in made])
+        host, words = life.chance.choice(life.masters()), ["restore", "--to", backup, "--namespace", "shop"]
+    elif way == "suggested":
+        row = next(row for row in kept_copies(life) if has_writes(life, row, claim))
+        host, words = life.pick(), row["commands"]["restore"].split()[2:]
+    else:
+        host, words = life.pick(), ["volumes", "restore", SHOP if way == "claim" else "--missing"]
+    life.remarks.append(" ".join(words))
+    restore(life, host, *words, effect=None if way == "namespace" else lambda: SHOP in bound_volumes(life))
+    life.claims[SHOP] = claim
+    if way != "namespace":
+        deploy(life)
+
+
 def restore_namespace(life: Life) -> None:
+    """From the repository: the user has removed the data that was kept."""
     made = life.pick_backup(has_shop)
     if SHOP in life.claims:
         delete(life)
+    remove_kept_copies(life)
     retained = {each["metadata"]["name"] for each in life.cluster.get("persistentvolumes")
                 if each["spec"][POLICY] == "Retain"} & life.reserved.keys()
     restore(life, life.chance.choice(life.masters()), "restore", "--to", made, "--namespace", "shop")
@@ -199,7 +243,10 @@ def restore_namespace(life: Life) -> None:
 
 def roll_back(life: Life) -> None:
     made = life.pick_backup(lambda backup: backup.version == life.version)
-    saved = life.backups[made].claims
+    saved = dict(life.backups[made].claims)
+    deleted = life.deleted.get(saved[SHOP].volume) if SHOP in saved else None
+    if deleted and any(has_writes(life, row, deleted) for row in kept_copies(life)):
+        saved[SHOP] = deleted
     restore(life, life.chance.choice(life.masters()), "restore", "--to", made)
     life.concerned.add(ALL)
     kept = {name for name in saved if any(host.has(f"{VOLUMES}/{saved[name].volume.removeprefix('local-')}")
@@ -424,26 +471,28 @@ class Action:
 
 BRIEF = ("hang-up", "kill", "partition", "full-disk", "power-cut")
 ANY = (*BRIEF, "wipe")
+ON_VOLUMES = ("cancel-force", "full-volumes", "returning-host")
 
 ACTIONS = {
     "start": Action(start, 0),
     "start-released": Action(lambda life: start(life, is_released=True), 0),
     "start-bare": Action(lambda life: start(life, is_bare=True), 0),
     "start-adopted": Action(start_adopted, 0),
-    "wait": Action(wait, 2, ANY[1:]),
+    "wait": Action(wait, 2, (*ANY[1:], "returning-host")),
     "deploy": Action(deploy, 10, (), lambda life: SHOP not in life.claims),
     "delete": Action(delete, 2, (), lambda life: SHOP in life.claims),
     "recreate": Action(recreate, 2, (), lambda life: SHOP in life.claims),
-    "move": Action(move, 6, BRIEF),
-    "backup": Action(back_up, 8, ANY),
+    "undelete": Action(undelete, 4, BRIEF + ON_VOLUMES, lambda life: SHOP in life.claims and life.keeps_volumes),
+    "move": Action(move, 6, BRIEF + ON_VOLUMES),
+    "backup": Action(back_up, 8, ANY + ON_VOLUMES),
     "edit-settings": Action(edit_settings, 2),
     "config-set": Action(set_config, 3, ANY, lambda life: life.is_current),
     "users": Action(replace_user, 3, BRIEF, lambda life: life.is_current),
     "mistype-password": Action(mistype_password, 2, (), lambda life: life.backups),
     "check-backups": Action(check_backups, 2, ANY, lambda life: life.backups and life.is_current),
-    "restore-claim": Action(restore_claim, 4, BRIEF, lambda life: life.backups),
-    "restore-all": Action(restore_all, 2, BRIEF, lambda life: life.backups),
-    "restore-namespace": Action(restore_namespace, 3, BRIEF,
+    "restore-claim": Action(restore_claim, 4, BRIEF + ON_VOLUMES, lambda life: life.backups),
+    "restore-all": Action(restore_all, 2, BRIEF + ON_VOLUMES, lambda life: life.backups),
+    "restore-namespace": Action(restore_namespace, 3, BRIEF + ON_VOLUMES,
                                 lambda life: life.is_current and any(map(has_shop, life.backups.values()))),
     "roll-back": Action(roll_back, 2, BRIEF,
                         lambda life: any(each.version == life.version for each in life.backups.values())),

@@ -6,7 +6,8 @@ import pathlib
 import re
 import time
 
-from harness import api
+from harness import api, volumes
+from harness.advice import Advice
 from harness.lab import Host, wait_until
 from harness.workload import DATABASES, Object, has_ended, is_ready
 from harness.workload_report import second_writers
@@ -16,8 +17,8 @@ from lifecycle_tests.repository import frozen_pods, rows
 from .life import ALL, SECONDS, Claim, Life, application_of
 
 NAMESPACES = ("workload", "shop")
-TEMPORARY = (f"{VOLUMES}/*moving", f"{VOLUMES}/backup", "/var/lib/etcd/kpeer-rollback", "/run/kpeer-move.digests",
-             "/run/kpeer-rsyncd.conf", "/run/kpeer-patches")
+TEMPORARY = (f"{VOLUMES}/backup", "/var/lib/etcd/kpeer-rollback", "/run/kpeer-move.digests", "/run/kpeer-rsyncd.conf",
+             "/run/kpeer-patches")
 AGENT_KIB, AGENT_DESCRIPTORS = 16384, 64  # for each of its processes; a new one needs less than half
 
 
@@ -57,6 +58,7 @@ def problems(life: Life) -> list[str]:
     try:
         life.cluster.master = life.workload.master = life.masters()[0]
         return (life.cluster.host_problems() or application_problems(life) or life.cluster.leftovers()
+                or volumes.leftovers(life.cluster.master, life.hosts)
                 or [str(done) for host in life.hosts if (done := host.kpeer("status")).status]
                 or [each for host in life.hosts for each in leftovers(host) + missing_settings(life, host)]
                 or life.workload.silent_services())
@@ -89,6 +91,23 @@ def check_health(life: Life) -> None:
         life.workload.wait_for("the advice helps", lambda: problems(life), SECONDS / 2)
 
 
+def check_volumes(life: Life) -> None:
+    """`kpeer volumes` agrees with the API, and the user runs every command that kpeer suggests. check_claim then finds
+    the writes that those have lost. A reserved volume waits for its claim to be applied again."""
+    master, asked = life.masters()[0], life.pick()
+    report = volumes.assert_agreement(master, asked)
+    failed = [(host, done) for host, done in life.failed if host in life.hosts]
+    typed = Advice(master, life.hosts, life.reserved.keys()).follow_all(asked, report, failed)
+    if typed:
+        life.remarks.append(f"as suggested: {', '.join(typed)}")
+        check_health(life)
+        volumes.assert_agreement(master, asked)
+
+
+def markers_in(directory: pathlib.Path) -> set[int]:
+    return {int(path.stem) for path in directory.glob("*.marker") if path.read_text() == path.name}
+
+
 def add_marker(directory: pathlib.Path) -> int:
     now = time.time_ns() // 1000
     with open(directory / f"{now}.marker", "w", encoding="ascii") as file:
@@ -102,7 +121,7 @@ def check_claim(life: Life, name: str, volume: Object) -> Claim:
     """Returns what it must hold from now on."""
     host, application = life.host(volume["metadata"]["labels"]["kpeer/host"]), application_of(name)
     directory = host.path(f"{VOLUMES}/{volume['metadata']['name'].removeprefix('local-')}")
-    found = {int(path.stem) for path in directory.glob("*.marker") if path.read_text() == path.name}
+    found = markers_in(directory)
     wanted = set(life.claims[name].writes if name in life.claims else ())
     assert name not in life.restored or found <= wanted, f"{name} has data that its backup has not"
     if application in DATABASES:
@@ -122,14 +141,16 @@ def bound_volumes(life: Life) -> dict[str, Object]:
 
 def check_all(life: Life, began: float, containers: dict[str, set[str]]) -> None:
     check_health(life)
+    if life.keeps_volumes:
+        check_volumes(life)
     assert not any(api.accepts(life.masters()[0], each) for each in life.revoked), "a removed user has access"
     if life.kubeconfig and not api.accepts(life.masters()[0], life.kubeconfig):
         assert ALL in life.concerned, "the user has lost access"
         life.pick().kpeer("users").expect(0, "alice +lost")  # newer than a restored backup
         life.kubeconfig = ""
-    volumes = wait_until(f"{[*life.claims]} are bound",
-                         lambda: set(life.claims) <= set(found := bound_volumes(life)) and found, 10)
-    life.claims = {name: check_claim(life, name, volume) for name, volume in volumes.items()}
+    bound = wait_until(f"{[*life.claims]} are bound",
+                       lambda: set(life.claims) <= set(found := bound_volumes(life)) and found, 10)
+    life.claims = {name: check_claim(life, name, volume) for name, volume in bound.items()}
     heartbeats = life.workload.heartbeats()
     assert {line.split()[0] for line in heartbeats} >= set(DATABASES), "the databases' heartbeats were not found"
     assert not (twice := second_writers(heartbeats, began, time.time())), f"two writers: {twice}"

@@ -107,6 +107,7 @@ class Life:
         self.revoked: list[str] = []  # earlier ones
         self.claims: dict[str, Claim] = {}  # what must exist
         self.reserved: dict[str, Claim] = {}  # by volume: newer than a rollback, so kept with the policy Retain
+        self.deleted: dict[str, Claim] = {}  # by volume: what it had when its claim was last deleted
         self.backups: dict[str, Backup] = {}
         self.containers: dict[str, set[str]] = {}  # each with its application and host
         self.accepted: set[tuple[str, ...]] = set()  # commands whose dry run has passed
@@ -115,6 +116,7 @@ class Life:
         self.fault: Callable[[Life, Job, Host], None] | None = None
         self.concerned: set[str] = set()  # applications and hosts whose pods may stop
         self.restored: set[str] = set()  # claims that have returned to a backup
+        self.failed: list[tuple[Host, Done]] = []  # commands, for their hints
         self.remarks: list[str] = []
 
     # --- hosts ---
@@ -170,6 +172,11 @@ class Life:
     def is_current(self) -> bool:
         """Whether kpeer is newer than the release."""
         return b"settings-changed" in self.program
+
+    @property
+    def keeps_volumes(self) -> bool:
+        """Whether kpeer keeps a deleted claim's data, and lets the PersistentVolume decide which copy is live."""
+        return b"keep_deleted_volumes" in self.program
 
     def masters(self) -> list[Host]:
         return [host for host in self.hosts if host.has("/etc/kubernetes/manifests/kube-apiserver.yaml")]
@@ -249,9 +256,12 @@ class Life:
         self.join(host)
         self.await_idle()
         for name in [name for name, claim in self.claims.items() if claim.host == host.name]:
-            made = max(made for made, backup in self.backups.items() if name in backup.claims)
-            self.pick().kpeer("volumes", "restore", name, "--from", made, "--yes", seconds=SECONDS).expect(0)
-            self.expect_restored(made, [name])
+            self.restore_last_backup(self.pick(), name)
+
+    def restore_last_backup(self, host: Host, name: str) -> None:
+        made = max(made for made, backup in self.backups.items() if name in backup.claims)
+        host.kpeer("volumes", "restore", name, "--from", made, "--yes", seconds=SECONDS).expect(0)
+        self.expect_restored(made, [name])
 
     def is_backed_up(self) -> bool:
         return set(self.claims) <= {name for backup in self.backups.values() for name in backup.claims}
@@ -276,6 +286,7 @@ class Life:
             fault(self, job, victim)
         done = job.wait(seconds)
         if fault and done.status:
+            self.failed.append((host, done))
             self.await_idle()
             if effect and effect():
                 return done
@@ -297,7 +308,7 @@ class Life:
         plan = host.run(*words, "--dry-run", seconds=SECONDS)
         if plan.status:
             plan.expect(REFUSED)
-            host.run(*words, seconds=SECONDS).expect(REFUSED)
+            self.failed.append((host, host.run(*words, seconds=SECONDS).expect(REFUSED)))
             self.remarks.append("refused: " + plan.err.splitlines()[0][:100])
         else:
             self.accepted.add(words)

@@ -54,7 +54,7 @@ def perform(life: Life, line: str) -> str:
     if not ACTIONS[name].applies(life):
         return "does not apply"
     life.chance, life.fault = random.Random(number), FAULTS[fault[0]] if fault else None
-    life.concerned, life.restored, life.remarks = set(), set(), []
+    life.concerned, life.restored, life.failed, life.remarks = set(), set(), [], []
     began, before = time.time(), life.containers
     ACTIONS[name].run(life)
     if life.fault:
