@@ -48,7 +48,7 @@ class Writer:
                 {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"},
                  "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "50Mi"}}}},
                 {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "writer"},
-                 "spec": {"strategy": {"type": "Recreate"}, "selector": {"matchLabels": labels},
+                 "spec": {"replicas": 1, "strategy": {"type": "Recreate"}, "selector": {"matchLabels": labels},
                           "template": {"metadata": {"labels": labels}, "spec": pod}}}]
 
     def kubectl(self, *words: str) -> str:
