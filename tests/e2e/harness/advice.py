@@ -4,7 +4,7 @@ import re
 from collections.abc import Collection, Sequence
 
 from .lab import Done, Host, wait_until
-from .user import ONLY_READS
+from .user import ONLY_READS, REFUSED
 from .volumes import list_volumes, live_copies
 from .workload import Object
 
@@ -106,7 +106,7 @@ class Advice:
 
         `why` takes seconds to start its test pods, so the user asks it only if something looks wrong."""
         findings = asked.status()["conditions"]
-        if (failed or any(each["severity"] in ("error", "warning") for each in findings)
+        if (any(done.status != REFUSED for _, done in failed) or any(each["severity"] == "error" for each in findings)
                 or any(row["state"] not in ("bound", "deleted") for row in report["volumes"])):
             why = asked.ask("why").json()
             findings += [*why["notes"], *why["also"], *filter(None, [why["cause"]])]
