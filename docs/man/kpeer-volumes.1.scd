@@ -193,7 +193,8 @@ For global flags, see *kpeer*(1).
 With *-o json* the list is an object with three arrays.
 
 *volumes* has _host_, _name_, _claim_, _state_, _used_bytes_, _used_is_complete_, _reclaim_policy_, _path_, _backup_
-(as a claim in *kpeer-backup*(1)), _deleted_, _expires_ and _commands_ (_give_, _remove_ and _restore_). A field that
+(as a claim in *kpeer-backup*(1)), _deleted_, _expires_, _is_newer_ (the claim had moved there after a
+backup that was restored) and _commands_ (_give_, _remove_ and _restore_). A field that
 does not apply is null, and so is a command that could lose data that a claim needs.
 
 *bindings* has _name_, _claim_ and _host_ of each bound PersistentVolume. It is null if the API did not answer. With

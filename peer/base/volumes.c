@@ -17,16 +17,14 @@
 #define LINE_BYTES    512
 #define LIST_MAX      ((size_t)VOLUME_LIST_MAX * LINE_BYTES)
 #define DELETED_WORD  "deleted=" /* and a Unix time, among the flags */
+#define SINCE_WORD    "since="
 #define OWNERS_HEADER "# kpeer volumes 1: ID CLAIM UID NODE CLUSTER FLAGS"
 
 static const struct {
     uint32_t flag;
     const char *word;
-} flag_words[] = {{VOLUME_BOUND, "bound"},
-                  {VOLUME_RELEASED, "released"},
-                  {VOLUME_RETAIN, "retain"},
-                  {VOLUME_DELETING, "deleting"},
-                  {VOLUME_MISSING, "missing"}};
+} flag_words[] = {{VOLUME_BOUND, "bound"},       {VOLUME_RELEASED, "released"}, {VOLUME_RETAIN, "retain"},
+                  {VOLUME_DELETING, "deleting"}, {VOLUME_MISSING, "missing"},   {VOLUME_AHEAD, "ahead"}};
 
 void volumes_path(const struct volume_store *store, const char *id, char out[static PATH_MAX])
 {
@@ -50,6 +48,9 @@ static bool read_owner(char *line, struct volume *v)
         return false;
     for (const char *word; (word = strsep(&line, " ")) != NULL;) {
         const char *deleted = text_after(word, DELETED_WORD);
+        const char *since = text_after(word, SINCE_WORD);
+        if (since)
+            v->since_s = strtoull(since, NULL, 10);
         if (deleted)
             v->deleted_s = strtoull(deleted, NULL, 10) & INT64_MAX / 2;
         for (size_t i = 0; i < COUNT_OF(flag_words); i++)
@@ -164,6 +165,8 @@ static void print_owner(FILE *out, const struct volume *v)
     for (size_t i = 0; i < COUNT_OF(flag_words); i++)
         if (v->flags & flag_words[i].flag)
             fprintf(out, " %s", flag_words[i].word);
+    if (v->since_s)
+        fprintf(out, " " SINCE_WORD "%llu", (unsigned long long)v->since_s);
     if (v->deleted_s)
         fprintf(out, " " DELETED_WORD "%llu", (unsigned long long)v->deleted_s);
     fputc('\n', out);

@@ -58,6 +58,8 @@ static bool follow_binding(struct volume *v, const char *host, const struct volu
     } else if (is_here ? (api->flags & VOLUME_RELEASED) != 0 : api && (was_in_use || !v->claim[0])) {
         v->flags = (v->flags & ~(uint32_t)VOLUME_OWED) | VOLUME_RELEASED;
     }
+    if (api && !is_here && was_in_use && volume_is_ahead(v, api))
+        v->flags |= VOLUME_AHEAD;
     if (api && api->claim[0] && (!v->claim[0] || (v->flags & VOLUME_BOUND)))
         memcpy(v->claim, api->claim, sizeof v->claim);
     return true;
@@ -66,12 +68,14 @@ static bool follow_binding(struct volume *v, const char *host, const struct volu
 static json_t *describe_volume(const char *host, const struct volume *v, uint32_t keep_s)
 {
     const char *policy = (v->flags & (VOLUME_BOUND | VOLUME_RETAIN)) == VOLUME_BOUND ? "Delete" : "Retain";
-    return json_pack("{s:s,s:s+,s:s?,s:s,s:I,s:b,s:s?,s:s++,s:s?,s:s?,s:n}", "host", host, "name", "local-",
-                     v->id, "claim", v->claim[0] ? v->claim : NULL, "state", state_on_record(v), "used_bytes",
-                     (json_int_t)v->used_bytes, "used_is_complete", !(v->flags & VOLUME_PARTIAL),
-                     "reclaim_policy", v->flags & (VOLUME_BOUND | VOLUME_OWED) ? policy : NULL, "path",
-                     VOLUMES_DIR, "/", v->id, "deleted", v->deleted_s ? BACKUP_NAME(v->deleted_s) : NULL,
-                     "expires", v->deleted_s ? BACKUP_NAME(v->deleted_s + keep_s) : NULL, "commands");
+    return json_pack("{s:s,s:s+,s:s?,s:s,s:I,s:b,s:s?,s:s++,s:s?,s:s?,s:b,s:n}", "host", host, "name",
+                     "local-", v->id, "claim", v->claim[0] ? v->claim : NULL, "state", state_on_record(v),
+                     "used_bytes", (json_int_t)v->used_bytes, "used_is_complete",
+                     !(v->flags & VOLUME_PARTIAL), "reclaim_policy",
+                     v->flags & (VOLUME_BOUND | VOLUME_OWED) ? policy : NULL, "path", VOLUMES_DIR, "/", v->id,
+                     "deleted", v->deleted_s ? BACKUP_NAME(v->deleted_s) : NULL, "expires",
+                     v->deleted_s ? BACKUP_NAME(v->deleted_s + keep_s) : NULL, "is_newer",
+                     (v->flags & VOLUME_AHEAD) != 0, "commands");
 }
 
 /* ---- what to do with a volume that no claim uses ---- */
@@ -108,7 +112,8 @@ static json_t *commands_for(const json_t *report, const json_t *volume)
 {
     const char *name = jpath_text(volume, "name"), *claim = jpath_text(volume, "claim");
     const json_t *live = report_live_volume(report, claim);
-    bool is_needed = may_be_needed(report, volume);
+    bool is_newer = jpath_flag(volume, "is_newer");
+    bool is_needed = may_be_needed(report, volume) || (live && is_newer);
     const char *restore = TEXTF("sudo kpeer volumes restore %s --from %s", claim, name);
 
     if (jpath_is(volume, "state", "deleted")) {
@@ -121,7 +126,7 @@ static json_t *commands_for(const json_t *report, const json_t *volume)
     return json_pack("{s:s,s:s?,s:s?}", "give",
                      TEXTF("sudo kpeer volumes give %s %s", name, claim[0] ? claim : "NAMESPACE/CLAIM"),
                      "remove", is_needed ? NULL : TEXTF("sudo kpeer volumes remove %s", name), "restore",
-                     jpath_is(live, "state", "missing") ? restore : NULL);
+                     jpath_is(live, "state", "missing") || (live && is_newer) ? restore : NULL);
 }
 
 /* ---- the report ---- */

@@ -53,6 +53,11 @@ bool volume_has_room(const struct volume_list *list, const char *claim)
     return bytes <= (size_t)APPS_VOLUME_NOTE_BYTES;
 }
 
+bool volume_is_ahead(const struct volume *record, const struct volume *api)
+{
+    return api->since_s && record->since_s > api->since_s;
+}
+
 bool volume_is_word(const char *text)
 {
     return text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-./")] == '\0';
@@ -75,6 +80,7 @@ static const struct schema_field volume_fields[] = {
     SCHEMA_FIELD(volume, flags),
     SCHEMA_FIELD(volume, used_bytes, .max = INT64_MAX),
     SCHEMA_FIELD(volume, deleted_s, .max = INT64_MAX / 2),
+    SCHEMA_FIELD(volume, since_s),
 };
 static const struct schema volume_schema =
     SCHEMA(volume, volume_fields, .fields_min = 7, .fields_max = FIELDS_MAX);
@@ -84,6 +90,7 @@ static const struct schema_field binding_fields[] = {
     SCHEMA_FIELD(volume, claim, .valid = volume_is_word),
     SCHEMA_FIELD(volume, node, .valid = volume_is_word),
     SCHEMA_FIELD(volume, flags),
+    SCHEMA_FIELD(volume, since_s),
 };
 static const struct schema binding_schema = SCHEMA(volume, binding_fields, .fields_max = FIELDS_MAX);
 

@@ -37,6 +37,8 @@ enum volume_flag {
     /* In orders only: */
     VOLUME_SCRATCH = 1 << 12,   /* its data is not kept after its claim */
     VOLUME_ELSEWHERE = 1 << 13, /* its PersistentVolume is on another host, so this host's copy is not live */
+    /* In records: a released copy that was live after its claim's PersistentVolume was created. */
+    VOLUME_AHEAD = 1 << 14,
 };
 
 struct volume {
@@ -49,6 +51,8 @@ struct volume {
     uint32_t flags;
     uint64_t used_bytes; /* for `kpeer volumes` */
     uint64_t deleted_s;  /* Unix time since which a deleted claim's data is kept; else 0 */
+    uint64_t
+        since_s; /* when its PersistentVolume was created, which each move or restore repeats; may be 0 */
 };
 
 struct volume_list {
@@ -69,7 +73,7 @@ struct volume_note {
     uint32_t keep_s;             /* how long this host keeps the data of deleted claims */
     uint32_t unlisted;           /* the oldest deleted claims, which do not fit in `list` */
     bool has_bindings;           /* this host has asked the API … */
-    struct volume_list bindings; /* … for all PersistentVolumes: id, node, flags, and claim if that fits */
+    struct volume_list bindings; /* … for all PersistentVolumes: with claim if that fits */
 };
 
 #define cleanup_volumes     __attribute__((cleanup(volume_list_fini)))
@@ -84,6 +88,10 @@ void volume_drop(struct volume_list *list, const char *id);
 
 /* Whether a host with the volumes in `list` can take one for `claim`: an order must hold them all. */
 bool volume_has_room(const struct volume_list *list, const char *claim);
+
+/* Whether the record of a copy on another host than that of the PersistentVolume `api` knows a later one.
+ * Then the API was restored from a backup that is older than a move, and the copy has the newer data. */
+bool volume_is_ahead(const struct volume *record, const struct volume *api);
 
 /* Whether `text` has only characters that names and UIDs of Kubernetes have. It may be empty. */
 bool volume_is_word(const char *text);

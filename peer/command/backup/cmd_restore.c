@@ -15,6 +15,7 @@
 #include "peer/base/backup_lock.h"
 #include "peer/command/backup/backup_repository.h"
 #include "peer/command/backup/restore_anew.h"
+#include "peer/command/backup/restore_kept.h"
 #include "peer/command/backup/restore_namespace.h"
 #include "peer/command/backup/volumes_list.h"
 #include "peer/command/backup/volumes_restore.h"
@@ -269,7 +270,7 @@ static int open_backup(struct call *call, struct source *s, bool lost, json_t **
 
 static int take_over(struct call *call, struct source *s, bool lost, struct err *err)
 {
-    json_auto_t *checked = NULL, *answer = NULL;
+    json_auto_t *checked = NULL, *answer = NULL, *before = NULL;
     int code = open_backup(call, s, lost, &checked, err);
     const json_t *b = json_object_get(checked, "backup");
 
@@ -284,10 +285,13 @@ static int take_over(struct call *call, struct source *s, bool lost, struct err 
     if (!code && call->cfg.dry_run)
         return report_dry_run(call, s->made_s, err);
     if (!code)
+        (void)volumes_ask(call, false, &before, &(struct err){0});
+    if (!code)
         code = ask_agent(call, false, jpath_text(b, "digest"), s, &answer, err);
     if (code)
         return code;
     cmd_users_review(call);
+    restore_kept_moved(call, before);
     if (writer_is_data(&call->out)) {
         json_t *volumes = volumes_after_restore(call, false, stderr);
         json_object_set_new(answer, "volumes", volumes ? volumes : json_null());

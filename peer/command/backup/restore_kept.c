@@ -154,3 +154,53 @@ int restore_kept_choose(struct restoring *r, struct err *err)
         copies_add_neighbors(&r->request, volumes, row);
     return 0;
 }
+
+static bool was_live(const json_t *before, const json_t *row)
+{
+    json_each (earlier, json_object_get(before, "volumes"))
+        if (jpath_is(earlier, "state", "bound") && jpath_is(earlier, "claim", jpath_text(row, "claim")) &&
+            jpath_is(earlier, "host", jpath_text(row, "host")))
+            return true;
+    return false;
+}
+
+void restore_kept_moved(struct call *call, const json_t *before)
+{
+    json_auto_t *volumes = NULL;
+    json_auto_t *rows = json_array();
+    struct restoring r = {.call = call};
+    struct err why = {0};
+
+    if (!jpath_find(json_object_get(before, "volumes"), "state", "bound") ||
+        volumes_await_check(call, false, &volumes, &why))
+        return;
+    json_each (row, json_object_get(volumes, "volumes")) {
+        if (!jpath_flag(row, "is_newer") || !*jpath_text(row, "commands.restore") || !was_live(before, row))
+            continue;
+        restoring_say(&r, TEXTF("claim %s had moved to %s after the backup", jpath_text(row, "claim"),
+                                jpath_text(row, "host")));
+        json_array_append(rows, row);
+    }
+    if (json_array_size(rows) > 0 && restore_kept_run(&r, rows, &why))
+        restoring_say(&r, why.text);
+}
+
+void restore_kept_mention_neighbors(const struct restoring *r)
+{
+    char names[ERR_TEXT_BYTES] = "";
+    const char *first = NULL;
+
+    for (size_t i = 0; i < r->request.copy_count; i++) {
+        const char *claim = r->request.copy[i].claim;
+        if (json_object_get(r->restored, claim))
+            continue;
+        text_append(names, sizeof names, ", ", "%s", claim);
+        first = first ? first : claim;
+    }
+    if (!first)
+        return;
+    restoring_say(r, TEXTF("not restored, but deleted at about the same time: %s", names));
+    restoring_say(r, TEXTF("if the application uses them too, restore each before you start it: sudo kpeer "
+                           "volumes restore %s",
+                           first));
+}

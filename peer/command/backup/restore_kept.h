@@ -8,6 +8,10 @@
 /* For one claim: adds the copies to r->request, or leaves it for the repository. */
 int restore_kept_choose(struct restoring *r, struct err *err);
 
+/* Afterwards. Without the pods, kpeer cannot tell which of the other copies belong to the same application.
+ */
+void restore_kept_mention_neighbors(const struct restoring *r);
+
 /* --missing without a repository: every deleted claim that has not been created again. */
 void restore_kept_select_all(struct restoring *r, const json_t *volumes, json_t *rows);
 
@@ -22,5 +26,10 @@ int restore_kept_run(struct restoring *r, json_t *rows, struct err *err);
 
 /* Takes the claims whose data a host has kept out of r->wanted. One that exists again keeps its new data. */
 int restore_kept_wanted(struct restoring *r, const char *made, struct err *err);
+
+/* After a lost master was restored: gives the claims that have moved since its backup their data again. A
+ * failure is printed, and volumes_after_restore then has the advice. `before` is from volumes_ask before the
+ * restore: only a copy that was live then is used. */
+void restore_kept_moved(struct call *call, const json_t *before);
 
 #endif

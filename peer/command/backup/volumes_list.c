@@ -5,6 +5,7 @@
 
 #include "peer/base/text.h"
 #include "peer/command/backup/backup_repository.h"
+#include "peer/command/backup/copies.h"
 #include "peer/command/base/local.h"
 #include "peer/command/base/progress.h"
 #include "peer/report/volumes.h"
@@ -130,6 +131,8 @@ static void advise_on_missing(FILE *to, const json_t *report, const json_t *volu
 {
     const char *claim = jpath_text(volume, "claim");
     const char *host = jpath_text(volume, "host");
+    if (jpath_flag(find_copy(report, claim), "is_newer"))
+        return;
     if (*jpath_text(volume, "backup.made"))
         fprintf(to, "\nThe claim %s has no data on %s. To restore it:\n  sudo kpeer volumes restore %s\n",
                 claim, host, claim);
@@ -147,7 +150,13 @@ static void advise_on_unused(FILE *to, const json_t *report, const json_t *volum
     const char *host = jpath_text(volume, "host");
     const char *remove = jpath_text(volume, "commands.remove");
     const json_t *live = report_live_volume(report, claim);
-    if (*jpath_text(volume, "commands.restore")) {
+    if (*jpath_text(volume, "commands.restore") && jpath_is(live, "state", "bound")) {
+        fprintf(to,
+                "\nThe claim %s uses outdated data on %s: it had moved to %s after the backup that was "
+                "restored.\n"
+                "To use the data on %s, and keep the other as a released volume:\n  %s\n",
+                claim, jpath_text(live, "host"), host, host, jpath_text(volume, "commands.restore"));
+    } else if (*jpath_text(volume, "commands.restore")) {
         fprintf(to, "\nThe claim %s has no data on %s, but %s has a copy. To use that copy:\n  %s\n", claim,
                 jpath_text(live, "host"), host, jpath_text(volume, "commands.restore"));
     } else if (jpath_is(volume, "state", "reserved")) {
@@ -184,14 +193,14 @@ static void advise_on_deleted(FILE *to, const json_t *report)
     size_t count = 0;
     json_each (volume, json_object_get(report, "volumes")) {
         const char *claim = jpath_text(volume, "claim");
-        if (!jpath_is(volume, "state", "deleted") || count++ >= DELETED_SHOWN)
+        if (volume != copies_find_newest(report, claim) || count++ >= DELETED_SHOWN)
             continue;
         if (count == 1)
             fputs(
                 "\nThe data of a deleted claim is kept until it expires, or until its disk needs the room.\n",
                 to);
-        if (*jpath_text(volume, "commands.restore"))
-            fprintf(to, "To get %s back:\n  %s\n", claim, jpath_text(volume, "commands.restore"));
+        if (*jpath_text(volume, "commands.restore")) /* without --from, a doubtful choice is refused */
+            fprintf(to, "To get %s back:\n  sudo kpeer volumes restore %s\n", claim, claim);
         else if (report_live_volume(report, claim))
             fprintf(to,
                     "%s was created again. To see what would give it its earlier data:\n"
@@ -265,6 +274,10 @@ static bool is_unsettled(const json_t *report, bool new_host)
 {
     const json_t *hosts = json_object_get(report, "hosts");
     const json_t *volumes = json_object_get(report, "volumes");
+    json_each (volume, volumes) /* such a copy is about to get another name */
+        if (jpath_flag(volume, "is_newer") &&
+            jpath_find(json_object_get(report, "bindings"), "name", jpath_text(volume, "name")))
+            return true;
     json_each (host, hosts) {
         if (new_host && !jpath_flag(host, "checked"))
             return true;
@@ -275,20 +288,25 @@ static bool is_unsettled(const json_t *report, bool new_host)
     return false;
 }
 
+int volumes_await_check(const struct call *call, bool new_host, json_t **out, struct err *err)
+{
+    long long until_ms = progress_now_ms() + RESERVE_MS;
+    int code = volumes_ask(call, false, out, err);
+    if (!code && is_unsettled(*out, new_host))
+        fputs("Checking the hosts' volumes against the restored cluster.\n", stderr);
+    while (!code && is_unsettled(*out, new_host) && progress_now_ms() < until_ms && !command_stopped()) {
+        command_pause(POLL_MS);
+        json_decref(*out);
+        *out = NULL;
+        code = volumes_ask(call, false, out, err);
+    }
+    return code;
+}
+
 json_t *volumes_after_restore(const struct call *call, bool new_host, FILE *to)
 {
     json_auto_t *report = NULL;
-    struct err why = {0};
-    long long until_ms = progress_now_ms() + RESERVE_MS;
-    int code = volumes_ask(call, false, &report, &why);
-    if (!code && is_unsettled(report, new_host))
-        fputs("Checking the hosts' volumes against the restored cluster.\n", stderr);
-    while (!code && is_unsettled(report, new_host) && progress_now_ms() < until_ms && !command_stopped()) {
-        command_pause(POLL_MS);
-        json_decref(report);
-        report = NULL;
-        code = volumes_ask(call, false, &report, &why);
-    }
+    int code = volumes_await_check(call, new_host, &report, &(struct err){0});
     if (code || is_unsettled(report, new_host))
         fputs("\nNot all volumes are checked yet. Before you apply claims again, run: sudo kpeer volumes\n",
               to);

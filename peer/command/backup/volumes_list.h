@@ -18,7 +18,11 @@ int volumes_find(const struct call *call, bool recheck, json_t **out, struct err
 /* `kpeer volumes` without arguments. */
 int volumes_list(struct call *call, struct err *err);
 
-/* On a restored master: waits until the hosts have reserved their data, and prints to `to` which claims need
+/* volumes_ask on a restored master, once the hosts have compared their volumes with the API, or 90 s have
+ * passed. */
+int volumes_await_check(const struct call *call, bool new_host, json_t **out, struct err *err);
+
+/* After that, prints to `to` which claims need
  * the user. Returns those volumes, or NULL if the agent does not answer. A `new_host` has no record
  * that shows whether there is anything to wait for. */
 json_t *volumes_after_restore(const struct call *call, bool new_host, FILE *to);

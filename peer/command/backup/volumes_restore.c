@@ -391,6 +391,7 @@ static int restore_one(struct restoring *r, struct err *err)
     if (restoring_run(r, r->request, err))
         return err->code;
     json_object_set_new(r->restored, jpath_text(r->done, "0.claim"), json_true());
+    restore_kept_mention_neighbors(r);
     return 0;
 }
 

@@ -96,6 +96,32 @@ def test_the_source_is_cut_and_the_cleanup_is_canceled(trial: Trial) -> None:
         assert states(bed, writer) == [("bound", source.name)]
 
 
+def test_the_master_is_lost_after_an_interrupted_move(trial: Trial) -> None:
+    """Its backup has the volume on the source, which never deleted its copy."""
+    with volume_bed(trial) as bed:
+        bed.form(has_repository=False)
+        source, target = bed.workers
+        writer = bed.add_writer("shop", source)
+        bed.kpeer("backup").expect(0)
+        made = bed.master.status()["backup"]["made"]
+        wait_until("the workers have the backup", lambda: all(
+            (host.status()["backup"] or {}).get("made") == made for host in bed.workers), SECONDS)
+        cut_move(bed, writer, target, source)
+        bed.kpeer("cancel", "--force").expect(0)
+        writer.await_write()
+        written_on_target = set(writer.acknowledged())
+        bed.firmware.switch_off(bed.master)
+        bed.firmware.switch_on(source)
+
+        wait_until("a restore is possible", lambda: target.kpeer(
+            "restore", "--dry-run", seconds=SECONDS).status == 0, 3 * SECONDS)
+        target.kpeer("restore", "--yes", seconds=5 * SECONDS).expect(0, f"{writer.claim} had moved to {target.name}")
+        writer.master = target
+        assert writer.host() is target
+        assert not written_on_target & set(writer.missing())
+        volumes.assert_agreement(target, target)
+
+
 def test_a_stuck_cleanup_blocks_no_other_claim(trial: Trial) -> None:
     with volume_bed(trial) as bed:
         bed.form()

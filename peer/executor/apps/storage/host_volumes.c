@@ -328,8 +328,10 @@ static int sync_elsewhere(struct sync *s, const struct volume *api, struct err *
 {
     if (!volume_find(&s->store.directories, api->id))
         return 0;
+    struct volume released = {.flags = api->flags & (VOLUME_RELEASED | VOLUME_RETAIN | VOLUME_AHEAD)};
+    memcpy(released.claim, api->claim, sizeof released.claim);
     if (has_data(s, api->id))
-        return volumes_retire(&s->store, api->id, api->claim, err);
+        return volumes_move(&s->store, api->id, &released, err);
     if (unlinkat(s->store.fd, api->id, AT_REMOVEDIR) == 0)
         volume_drop(&s->store.records, api->id);
     return 0;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/backup_name.h"
 #include "peer/base/text.h"
 #include "peer/base/volumes.h"
 #include "peer/executor/kube/api/api.h"
@@ -44,6 +45,7 @@ bool volume_read(const json_t *object, struct volume *out)
     *out = (struct volume){0};
     mem_clip_text(out->id, sizeof out->id, name + strlen(VOLUME_PREFIX));
     mem_clip_text(out->stamp, sizeof out->stamp, apps_annotation(object, VOLUME_STAMP));
+    out->since_s = (uint64_t)backup_name_time(jpath_text(object, "metadata.creationTimestamp"));
     if (json_is_object(ref))
         volume_read_claim(ref, out);
     if (out->claim[0] && strcmp(phase, "Released") == 0)

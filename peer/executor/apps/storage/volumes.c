@@ -236,10 +236,16 @@ static void release_copies(struct apps_look *l, struct apps_node *node)
             continue;
         exec_say(l->ctx, "volumes", -1, "%s is on %s: any copy on %s is kept as a released volume",
                  apps_name(object), host, node->host.name);
+        bool is_ahead = volume_is_ahead(copy, &api);
+        if (is_ahead)
+            volume_post_event(
+                l, &api, "Warning", "VolumeOutdated",
+                TEXTF("the volume had moved to %s after the restored backup: run sudo kpeer volumes",
+                      node->host.name));
         if (copy->claim[0])
             api = *copy;
         volume_stamp(&api, api.stamp);
-        api.flags = VOLUME_ELSEWHERE | VOLUME_RELEASED | VOLUME_RETAIN;
+        api.flags = VOLUME_ELSEWHERE | VOLUME_RELEASED | VOLUME_RETAIN | (is_ahead ? VOLUME_AHEAD : 0);
         volume_add_to_order(node, &api);
         node->ordered = true;
     }

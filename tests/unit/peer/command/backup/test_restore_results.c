@@ -102,6 +102,8 @@ int fake_operate_run(struct operating *op, struct err *e)
 
     for (size_t i = m.volume_count; i-- > 0;)
         text_append(volumes, sizeof volumes, " ", "%c", m.volume[i][0]);
+    if (!m.only && m.copy_count) /* no pod exists */
+        m.copy_count = 1;
     for (size_t i = 0; i < m.copy_count; i++)
         text_append(volumes, sizeof volumes, " ", "copy-%c", m.copy[i].id[0]);
     if (!m.target[0])
@@ -350,6 +352,15 @@ static void test_a_much_smaller_copy_is_not_chosen_unasked(void **state)
     assert_true(json_equal(operations, object_of("[copy-1]")));
 }
 
+static void test_claims_that_were_deleted_together_are_named(void **state)
+{
+    add_copy('1', "db", AFTER, "");
+    add_copy('2', "log", AFTER, "");
+    add_copy('3', "old", BEFORE, "");
+    assert_int_equal(volumes_restore(&call, "shop/db", "", &err), 0);
+    assert_true(has_printed("at about the same time: shop/log\n"));
+}
+
 static void test_a_full_host_makes_the_master_choose_another(void **state)
 {
     add_claim("db", "");
@@ -385,6 +396,7 @@ int main(void)
         TEST(test_a_namespace_gets_the_data_of_its_own_claim),
         TEST(test_a_recreated_claim_keeps_its_new_data),
         TEST(test_a_much_smaller_copy_is_not_chosen_unasked),
+        TEST(test_claims_that_were_deleted_together_are_named),
         TEST(test_a_full_host_makes_the_master_choose_another),
         TEST(test_a_stale_copy_hides_no_missing_claim),
     };

@@ -203,6 +203,43 @@ static void test_no_deletion_is_advised_while_the_live_copy_is_not_seen(void **s
     assert_true(json_is_null(jpath_at(find_state(unknown, "released"), "commands.remove")));
 }
 
+static void set_created(struct pv pv, const char *time)
+{
+    merge(pv.name, TEXTF("{\"metadata\": {\"creationTimestamp\": \"%s\"}}", time));
+}
+
+/* `created` is the time of the other host's PersistentVolume. */
+static void check_which_copy_is_newer(const char *created, bool is_newer)
+{
+    struct pv pv = create_volume();
+    set_created(pv, "2027-01-02T00:00:00Z");
+    restart_master();
+    bind_elsewhere(pv);
+    set_created(pv, created);
+    for (int pass = 0; pass < 2; pass++) {
+        json_auto_t *report = list_volumes();
+        assert_int_equal(jpath_flag(find_state(report, "released"), "is_newer"), is_newer);
+        restart_master();
+    }
+    assert_int_equal(count_events("VolumeOutdated"), is_newer);
+
+    merge(pv.name, "{\"metadata\": {\"labels\": {\"kpeer/host\": \"node1\"}}}"); /* so that it is listed */
+    assert_int_equal(mkdir(in_root(pv.directory), S_IRWXU), 0);
+    json_auto_t *report = list_volumes();
+    assert_int_equal(json_is_string(jpath_at(find_state(report, "released"), "commands.restore")), is_newer);
+    assert_int_equal(json_is_string(jpath_at(find_state(report, "released"), "commands.remove")), !is_newer);
+}
+
+static void test_a_backup_from_before_a_move_does_not_outdate_the_moved_copy(void **state)
+{
+    check_which_copy_is_newer("2027-01-01T00:00:00Z", true);
+}
+
+static void test_a_later_restore_does(void **state)
+{
+    check_which_copy_is_newer("2027-01-03T00:00:00Z", false);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, open_world_with_spares, close_world)
@@ -216,6 +253,8 @@ int main(void)
         TEST(test_an_interrupted_exchange_is_finished),
         TEST(test_a_record_that_cannot_be_written_hides_no_live_copy),
         TEST(test_no_deletion_is_advised_while_the_live_copy_is_not_seen),
+        TEST(test_a_backup_from_before_a_move_does_not_outdate_the_moved_copy),
+        TEST(test_a_later_restore_does),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
