@@ -275,7 +275,7 @@ static bool is_unsettled(const json_t *report, bool new_host)
     const json_t *hosts = json_object_get(report, "hosts");
     const json_t *volumes = json_object_get(report, "volumes");
     json_each (volume, volumes) /* such a copy is about to get another name */
-        if (jpath_flag(volume, "is_newer") &&
+        if (*jpath_text(volume, "commands.restore") &&
             jpath_find(json_object_get(report, "bindings"), "name", jpath_text(volume, "name")))
             return true;
     json_each (host, hosts) {
