@@ -126,6 +126,7 @@ class Matrix:
 
     def __init__(self, bed: Bed) -> None:
         self.bed = bed
+        self.before_removals: list[set[str]] = []
         bed.form()
         self.writer = bed.add_writer("shop", bed.workers[0])
         self.back_up()
@@ -177,7 +178,10 @@ class Matrix:
     def check_meanwhile(self, asked: Host) -> list[str]:
         """The suggested removals must be harmless before the cluster has settled, too."""
         advice = Advice(self.bed.master, self.bed.hosts)
-        advice.remove_copies(wait_until("the agent answers", lambda: volumes.list_volumes(asked), SECONDS))
+        report = wait_until("the agent answers", lambda: volumes.list_volumes(asked), SECONDS)
+        self.before_removals = [writes_in(advice.host_of(row).path(row["path"])) for row in report["volumes"]
+                                if row["state"] == "released"]
+        advice.remove_copies(report)
         return advice.typed
 
     def cancel_and_boot(self, victim: Host, bystander: Host) -> list[str]:
@@ -205,7 +209,7 @@ class Matrix:
         self.writer.await_write()
         is_finished = self.writer.host() is target
         if operation != "move":
-            is_finished = self.bed.accept_restore(self.writer, self.saved)
+            is_finished = self.bed.accept_restore(self.writer, self.saved, self.before_removals)
         assert self.writer.host() is (target if is_finished else source), "the claim has the other host's data"
         return "finished" if is_finished else "undone"
 

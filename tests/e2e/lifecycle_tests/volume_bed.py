@@ -3,7 +3,7 @@
 import contextlib
 import pathlib
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 from harness import debian, volumes
 from harness.advice import Advice
@@ -120,16 +120,18 @@ class Bed:
         self.wait_for("nothing is left", lambda: volumes.leftovers(self.master, self.hosts), CLEANUP_SECONDS)
         self.wait_for("the Nodes are as before", self.cluster.leftovers, CLEANUP_SECONDS)
 
-    def accept_restore(self, writer: Writer, saved: list[str]) -> bool:
+    def accept_restore(self, writer: Writer, saved: list[str], earlier: Sequence[set[str]] = ()) -> bool:
         """Whether the claim has returned to a backup that has the writes `saved`. The writes that it lacks must then
-        be one run after those, and another copy must have them."""
+        be one run after those, and another copy must have them. `earlier` has the writes of each copy before
+        the user deleted any."""
         missing, acknowledged = writer.missing(), writer.acknowledged()
         if not missing:
             return False
         first = acknowledged.index(missing[0])
         assert not set(missing) & set(saved), f"{writer.claim} lacks writes that its backup has"
         assert missing == acknowledged[first:first + len(missing)], f"{writer.claim} has lost writes after its restore"
-        assert any(set(missing) <= writes_in(each) for each in volumes.directories(self.hosts)), (
+        copies = [*earlier, *map(writes_in, volumes.directories(self.hosts))]
+        assert any(set(missing) <= each for each in copies), (
             f"the data that the restore of {writer.claim} has replaced is gone")
         writer.given_up |= set(missing)
         return True
