@@ -89,7 +89,7 @@ static void follow_claimed(struct plan *p, const json_t *object, const struct vo
     if (record->flags & VOLUME_MISSING) {
         text_format(text, sizeof text,
                     "the directory " VOLUMES_DIR
-                    "/%s does not exist on %.63s: to see where its data is, run sudo kpeer volumes",
+                    "/%s does not exist on %.63s: to see where its data is, run `sudo kpeer volumes`",
                     api->id, volume_host_of(object));
         volume_post_event(p->look, api, "Warning", "VolumeMissing", text);
     }
@@ -240,7 +240,7 @@ static void release_copies(struct apps_look *l, struct apps_node *node)
         if (is_ahead)
             volume_post_event(
                 l, &api, "Warning", "VolumeOutdated",
-                TEXTF("the volume had moved to %s after the restored backup: run sudo kpeer volumes",
+                TEXTF("the volume had moved to %s after the restored backup: run `sudo kpeer volumes`",
                       node->host.name));
         if (copy->claim[0])
             api = *copy;
