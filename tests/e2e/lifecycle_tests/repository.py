@@ -295,7 +295,7 @@ def test_a_host_returns_after_its_claim_was_restored_elsewhere(trial: Any) -> No
     wait_until("the old copy is released", lambda: states() == {old.name: "released", new.name: "bound"}, BACK_SECONDS)
     name, released = f"local-{volume.name}", rows_in_state(master, "released", claim)[0]["name"]
     assert released != name
-    master.kpeer("volumes").expect(0, f"No claim uses the data in {released} on {old.name}")
+    master.kpeer("volumes").expect(0, f"{released} on {old.name} has other data")
 
     # The steps of docs/storage.md give the old copy back to the claim, and keep the restored data too.
     given = old.kpeer("volumes", "give", released, claim).expect(0, "also deletes the data")
