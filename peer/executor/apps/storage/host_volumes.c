@@ -259,6 +259,8 @@ static enum verdict judge_binding(const struct volume *record, const struct volu
 {
     if (!record)
         return api->flags & VOLUME_RELEASED ? PROTECT : ACCEPT;
+    if (record->deleted_s && is_same_name(record, api))
+        return ACCEPT; /* its restore was interrupted, and the data would expire otherwise */
     bool is_owner = record->uid[0] ? strcmp(record->uid, api->uid) == 0 : is_same_name(record, api);
     if (is_known_to_api(record, api))
         return is_owner || !(api->flags & VOLUME_RELEASED) ? ACCEPT : PROTECT;
@@ -314,6 +316,8 @@ static int sync_missing(struct sync *s, const struct volume *api, struct err *er
 static int sync_unclaimed(struct sync *s, const struct volume *api, struct err *err)
 {
     struct volume *record = volume_find(&s->store.records, api->id);
+    if (record && api->claim[0] && !api->stamp[0] && is_same_name(record, api))
+        return 0; /* a restore has just created it, and Kubernetes is about to bind it */
     if (record)
         unbind_record(s, record);
     if (has_data(s, api->id))

@@ -114,6 +114,23 @@ static void test_a_rollback_brings_it_back(void **state)
     assert_string_equal(policy_of(pv), "Delete");
 }
 
+/* The operation ended before the host had a record for the new claim. */
+static void test_an_interrupted_restore_keeps_its_volume_and_policy(void **state)
+{
+    struct pv pv = offered_to("");
+    json_t *restored = json_deep_copy(find(pv.name));
+    write_and_delete("a", 0);
+    json_array_append_new(world.objects, restored);
+    merge(pv.name, "{\"spec\": {\"claimRef\": {\"namespace\": \"a\", \"name\": \"data\"}}}");
+    restart_master();
+    assert_non_null(find(pv.name));
+    bind_claim(pv, "a", "uid-2");
+    settle();
+    assert_string_equal(policy_of(pv), "Delete");
+    assert_null(strstr(get_file(VOLUMES_OWNERS), "deleted="));
+    assert_string_equal(get_file(pv.file), "a");
+}
+
 static void test_data_in_use_does_not_expire(void **state)
 {
     struct pv mounted = write_and_delete("a", 0);
@@ -226,6 +243,7 @@ int main(void)
         TEST(test_the_oldest_gives_way_and_nothing_else),
         TEST(test_deleting_a_claim_frees_a_full_disk_at_once),
         TEST(test_a_rollback_brings_it_back),
+        TEST(test_an_interrupted_restore_keeps_its_volume_and_policy),
         TEST(test_data_in_use_does_not_expire),
         TEST(test_scratch_data_is_not_kept),
         TEST(test_the_claim_is_remembered),
