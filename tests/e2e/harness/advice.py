@@ -14,6 +14,8 @@ PLACEHOLDER = re.compile(r" [A-Z]{4,}\b|=[A-Z]{4,}\b")
 CONFIRMS = re.compile(r"kpeer (volumes (remove|restore|move)|restore|repair)\b")
 # These change no volume, and tests keep their own record of backups, versions and masters.
 ROUTINE = re.compile(r"kpeer (why|backup|upgrade|masters|config|kubeconfig|up)\b")
+# These override a refusal that has named their harm, such as a pod that cannot run. The user has been warned.
+OVERRIDES = re.compile(r"kpeer (?!cancel\b).* --(force|abandon-\w+|skip-unreachable)\b")
 
 
 class Advice:
@@ -86,10 +88,12 @@ class Advice:
                 text = text.replace(command, "")
         self.follow_text(asked, text)
 
-    def follow_text(self, host: Host, text: str) -> None:
+    def follow_text(self, host: Host, text: str, is_refusal: bool = False) -> None:
         """Such a command may fail, because its reason has passed."""
         for command in dict.fromkeys(each.strip() for each in COMMAND.findall(text)):
             if ONLY_READS.match(command) or ROUTINE.match(command) or PLACEHOLDER.search(command):
+                continue
+            if is_refusal and OVERRIDES.match(command):
                 continue
             names = re.findall(r"^kpeer volumes (?:remove|give) .*?(local-\w+)", command)
             if not names:
@@ -113,5 +117,5 @@ class Advice:
         self.follow_volumes(asked, report)
         self.follow_text(asked, "\n".join(each["next"] or "" for each in findings))
         for host, done in failed:
-            self.follow_text(host, done.err)
+            self.follow_text(host, done.err, done.status == REFUSED)
         return self.typed

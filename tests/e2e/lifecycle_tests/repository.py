@@ -298,11 +298,8 @@ def test_a_host_returns_after_its_claim_was_restored_elsewhere(trial: Any) -> No
     master.kpeer("volumes").expect(0, f"{released} on {old.name} has other data")
 
     # The steps of docs/storage.md give the old copy back to the claim, and keep the restored data too.
-    given = old.kpeer("volumes", "give", released, claim).expect(0, "also deletes the data")
-    await_field(master, "pv/" + re.findall(r"local-\w+", given.text)[0], "status.phase", "Available")
-    master.kubectl("patch", "pv", name, "-p", '{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}').expect(0)
-    master.kubectl("delete", "pvc", "--all").expect(0)
-    assert (create_volume(master, old) / "file").read_text() == "only on the old host"
+    restore(master, claim, "--from", released).expect(0)
+    assert (volume / "file").read_text() == "only on the old host"
     wait_until("the hosts agree", lambda: states() == {old.name: "bound", new.name: "released"}, BACK_SECONDS)
     assert [each.read_text() for each in new.path(VOLUMES).glob("*/file")] == ["backed up"]
 
