@@ -258,6 +258,7 @@ static void check_alerts(const char *release, const json_t *facts)
 
     merged.count = 0;
     cleanup_started struct started s = start_node(facts);
+    (void)s; /* starting it fills `merged` */
     for (size_t i = 0; i < merged.count; i++)
         found += strcmp(merged.item[i].host, "node2") == 0 && merged.item[i].reported != SEVERITY_INFO &&
                  merged.item[i].sent_s > 0;
