@@ -3,6 +3,7 @@
 
 #include "peer/executor/apps/loadbalancer/ports.h"
 #include "peer/executor/apps/storage/host_volumes.h"
+#include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/base/context.h"
 #include "peer/executor/reconcile/reconcile.h"
 #include "protocol/base/mem.h"
@@ -36,5 +37,7 @@ int host_apps(struct exec_ctx *ctx, const struct step *step, struct step_result 
         return rc;
     host_report_ports(ctx, &order.ports, &report);
     host_volumes_sync(ctx, &order, &from_api, &report, &found);
+    if (found.node[0] && !found.problem[0])
+        repository_remove_scratch(ctx);
     return encode_report(&report, &found, result, err);
 }

@@ -41,4 +41,7 @@ step_function repository_query;
 /* Makes `value` the step's answer. */
 int repository_answer(const json_t *value, struct step_result *result, struct err *err);
 
+/* Removes the temporary copies of a backup that was interrupted. The host may never take another one. */
+void repository_remove_scratch(const struct exec_ctx *ctx);
+
 #endif

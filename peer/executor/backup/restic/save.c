@@ -476,3 +476,14 @@ int repository_save(struct exec_ctx *ctx, const struct step *step, struct step_r
     store_claims(ctx, order, claims, results);
     return spawn_pause(0, err) ? KPEER_ECANCELED : repository_answer(results, result, err);
 }
+
+void repository_remove_scratch(const struct exec_ctx *ctx)
+{
+    const char *locked = TEXTF("%s", exec_at(ctx, RESTIC_VOLUMES));
+
+    if (!files_exists(ctx, VOLUMES_BACKUP) || file_make_dirs(locked, S_IRWXU, NULL))
+        return;
+    cleanup_fd int lock = open(locked, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (flock(lock, LOCK_EX | LOCK_NB) == 0)
+        (void)file_remove_tree(exec_at(ctx, VOLUMES_BACKUP), true, NULL);
+}

@@ -1,8 +1,11 @@
 /* The PersistentVolume decides which copy is live, whatever a move or a full disk has left on the host. */
+#include <fcntl.h>
 #include <signal.h>
+#include <sys/file.h>
 #include <sys/resource.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/backup/restic/restic.h"
 #include "tests/unit/volume_world.h"
 
 #define TOKEN    "1234"
@@ -203,6 +206,20 @@ static void test_no_deletion_is_advised_while_the_live_copy_is_not_seen(void **s
     assert_true(json_is_null(jpath_at(find_state(unknown, "released"), "commands.remove")));
 }
 
+static void test_only_an_interrupted_backup_loses_its_copies(void **state)
+{
+    create_volume();
+    assert_int_equal(file_make_dirs(in_root(VOLUMES_BACKUP "/0"), S_IRWXU, NULL), 0);
+    assert_int_equal(file_make_dirs(in_root(RESTIC_VOLUMES), S_IRWXU, NULL), 0);
+    int lock = open(in_root(RESTIC_VOLUMES), O_RDONLY | O_CLOEXEC);
+    assert_int_equal(flock(lock, LOCK_EX), 0);
+    restart_master();
+    assert_true(exists(VOLUMES_BACKUP));
+    close(lock);
+    restart_master();
+    assert_false(exists(VOLUMES_BACKUP));
+}
+
 static void set_created(struct pv pv, const char *time)
 {
     merge(pv.name, TEXTF("{\"metadata\": {\"creationTimestamp\": \"%s\"}}", time));
@@ -254,6 +271,7 @@ int main(void)
         TEST(test_a_record_that_cannot_be_written_hides_no_live_copy),
         TEST(test_no_deletion_is_advised_while_the_live_copy_is_not_seen),
         TEST(test_a_backup_from_before_a_move_does_not_outdate_the_moved_copy),
+        TEST(test_only_an_interrupted_backup_loses_its_copies),
         TEST(test_a_later_restore_does),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
