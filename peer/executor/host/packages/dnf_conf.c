@@ -6,8 +6,8 @@
 #include "peer/base/decode.h"
 #include "peer/base/text.h"
 
-#define KEY             "excludepkgs"
-#define SEPARATORS      ", \t"
+#define KEY        "excludepkgs"
+#define SEPARATORS ", \t"
 
 /* One line that is neither empty nor a comment. The numbers are offsets in the text. */
 struct entry {
