@@ -407,7 +407,7 @@ static void test_result_families(void **state)
          .health = {"10.10.1.2", STEP_IMAGES_DUE, {.size_bytes = 9, .largest_count = 1}, true, 4}},
         {1, STEP_TOKEN_MINT, .credentials = {"abcdef.0123456789abcdef", HASH}},
         {1, STEP_RENEW, .certificates = {20, 10}},
-        {1, STEP_APPS, .repeat = {5, APPS_LEFT_SOMETHING}},
+        {1, STEP_APPS, .repeat = {5, .apps_left = APPS_LEFT_SOMETHING}},
         {1, STEP_BACKUP, .backup = {1, 2, {3}}},
     };
     static const struct step_result empty = {1, STEP_RESET, .code = 0};
