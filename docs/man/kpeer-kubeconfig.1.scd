@@ -15,13 +15,18 @@ kubeconfig from the master, which encrypts it for that worker. By default, every
 To restrict that, set _roles.console_ in the master's *kpeer.yaml*(5). The master logs each request as the event
 _console-served_ or _console-refused_.
 
+The printed kubeconfig works on any machine that reaches the hosts. Its server is the virtual IP if there is one, or
+else the cluster's API endpoint. If no running master has that address, as after *kpeer-restore*(1), it is the acting
+master's address.
+
 With *-o json* it prints one object with _kubeconfig_ or, with *--install*, _installed_ (the path).
 
 # FLAGS
 
 *--install*
 	Write the kubeconfig to your _~/.kube/config_, with mode 0600. With sudo, kpeer writes it to the home directory of
-	the user who ran sudo, and with that user's permissions.
+	the user who ran sudo, and with that user's permissions. This file keeps the cluster's API endpoint, which members
+	redirect to a running master. So it keeps working on this host when the master changes.
 
 *--force*
 	With *--install*: replace a different kubeconfig, and keep it as _config.old_.

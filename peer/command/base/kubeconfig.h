@@ -16,6 +16,10 @@ int kubeconfig_check(const char *text, struct err *err);
  * releases it, also after an error. */
 int kubeconfig_fetch(const struct call *call, json_t **answer, struct err *err);
 
+/* Makes the kubeconfig in the answer of kubeconfig_fetch work outside the cluster. Only members reach the
+ * cluster's endpoint when no running master has that address. *changed: it named that endpoint. */
+int kubeconfig_adapt_for_outside(const struct call *call, json_t *admin, bool *changed, struct err *err);
+
 /* Prints a kubeconfig with `token` that works outside the cluster. `admin` is the answer of kubeconfig_fetch;
  * `space` may be NULL. */
 int kubeconfig_print_for(const struct call *call, const json_t *admin, const char *user, const char *space,

@@ -129,17 +129,25 @@ int cmd_kubeconfig(struct call *call, struct err *err)
 {
     json_auto_t *answer = NULL;
     int code = kubeconfig_fetch(call, &answer, err);
-    const char *text = jpath_text_or_null(answer, "kubeconfig");
+    json_auto_t *outside = json_copy(answer);
+    bool differs = false;
 
     if (code == KPEER_ENOAGENT)
         return tell_from_outside(call, err);
     if (code)
         return code;
-    if (command_flag(call, "install"))
-        return install_kubeconfig(call, text, err);
+    if (kubeconfig_adapt_for_outside(call, outside, &differs, err))
+        return err->code;
+    if (command_flag(call, "install")) { /* on this host, the endpoint survives each change of the master */
+        if (differs)
+            fputs("This kubeconfig works only on the cluster's hosts. To print one for another machine: sudo "
+                  "kpeer kubeconfig\n",
+                  stderr);
+        return install_kubeconfig(call, jpath_text(answer, "kubeconfig"), err);
+    }
     if (writer_is_data(&call->out))
-        return writer_value(&call->out, answer, err);
-    if (fputs(text, call->out.to) == EOF || fflush(call->out.to))
+        return writer_value(&call->out, outside, err);
+    if (fputs(jpath_text(outside, "kubeconfig"), call->out.to) == EOF || fflush(call->out.to))
         return err_set(err, KPEER_EIO, "writing the output failed");
     return 0;
 }
