@@ -37,6 +37,10 @@ reserves its volume for it. The command waits up to 90 s for these reservations 
 again to get their data back. The command also lists claims whose directory is missing. With *-o json*, both kinds are
 in _volumes_, as in *kpeer-volumes*(1).
 
+The claims that were on the old master are restored from their newest backup, as with *kpeer evict --restore*, and the
+command waits for their pods. If one of them cannot be restored, the command fails after it has restored the cluster and
+the other claims. With *-o json*, see _restored_, _pods_ready_ and _unready_, as in *kpeer-volumes*(1).
+
 Without *--to*, the command refuses while the master is alive. If the old master comes back, it stops its control
 plane when it learns of the restore. *kpeer status* on that host then prints what to do.
 

@@ -67,6 +67,9 @@ With *-o json* it prints one object with these fields:
 - _masters_: _count_, _alive_, _wanted_, _missing_, _hint_
 - _floating_: _virtual_ip_, _held_ (the addresses that this host announces), _problem_
 - _repository_ and _claims_without_backup_: null, or as in *kpeer-backup*(1)
+- _unavailable_claims_: null, or for each host whose claims no pod can use: _host_, _state_ (_down_, _gone_ if it is no
+  longer a member, or _missing_ if it lacks the data), _count_, and about 50 _claims_ in all, each with _claim_, and
+  with _made_ and _age_s_ of its last backup
 - _filling_disks_: _host_ and _text_ for each member whose disk is filling (see *kpeer-metrics*(1))
 - _operation_, the latest upgrade, reboot or the like, or null: _name_, _state_ (_checking_, _waiting_, _running_,
   _undoing_, _finished_ or _failed_), _step_, _host_, _changed_, _code_, _error_, _hint_, _cleanup_error_

@@ -51,6 +51,8 @@ the same result share a line. The next steps are printed below the table. A chec
 	replaced the class.
 *logs*, *exec*
 	*kubectl logs* and *kubectl exec* work for a pod on the host.
+*lost-claims*
+	Shown only if some of your claims have no data, because their host is no longer a member or was wiped.
 *removed*
 	All test objects are gone.
 

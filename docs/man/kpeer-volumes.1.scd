@@ -197,7 +197,8 @@ With *-o json* the list is an object with three arrays.
 backup that was restored) and _commands_ (_give_, _remove_ and _restore_). A field that
 does not apply is null, and so is a command that could lose data that a claim needs.
 
-*bindings* has _name_, _claim_ and _host_ of each bound PersistentVolume. It is null if the API did not answer. With
+*bindings* has _name_, _claim_, _host_ and _is_ephemeral_ of each bound PersistentVolume. It is null if the API did not
+answer. With
 many hundreds of claims, _claim_ is null.
 
 *hosts* has _name_, _state_, _problem_ and _unlisted_ (the number of _deleted_ volumes that did not fit). The state is _listed_, _down_, _older_ (up, but without an answer),

@@ -68,6 +68,9 @@ The field _kind_ of a cause is either the name of a check from *kpeer-preflight*
 *absent*, *master*, *quorum*
 	_absent_: a host is unreachable. _master_: the master is unreachable or has left. _quorum_: too many hosts are
 	missing for a majority.
+*claims*
+	Claims have no data, because their host is no longer a member or was wiped. While a host is only unreachable, the
+	cause _absent_ names its claims and the age of their backups.
 *cluster*
 	Hosts of one group are in two clusters.
 *disk*, *executor*

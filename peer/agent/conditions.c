@@ -11,6 +11,8 @@
 #include "peer/report/backups.h"
 #include "peer/report/conditions.h"
 #include "peer/report/operation.h"
+#include "peer/report/report.h"
+#include "peer/report/unavailable.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
@@ -43,11 +45,13 @@ static void note_end_of_support(const struct agent *a, struct conditions *list)
 static void collect_conditions(const struct agent *a, struct conditions *list)
 {
     json_auto_t *conflicts = agent_setting_conflicts(a);
+    json_auto_t *unavailable = report_unavailable_claims(a->node, clock_ms());
 
     node_conditions(a->node, list);
     report_operation_conditions(a->node, list);
     keep_failed_operation(a, list);
     report_backup_conditions(a->node, list);
+    unavailable_add_condition(unavailable, list);
     note_end_of_support(a, list);
     if (!a->cfg->dry_run && faccessat(AT_FDCWD, "/run/reboot-required", F_OK, 0) == 0)
         conditions_add(list, probe_condition(PROBE_REBOOT_REQUIRED), "`sudo kpeer reboot --needed`",

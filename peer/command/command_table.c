@@ -134,15 +134,16 @@ const struct command command_table[] = {
     {.name = "evict",
      .summary = "remove a lost or untrusted host permanently",
      .run = cmd_evict,
-     .flags = FLAGS({"keep-key", NULL, "remove a host that no longer exists; do not rotate the group key"},
-                    FLAG_YES),
+     .flags =
+         FLAGS({"keep-key", NULL, "remove a host that no longer exists; do not rotate the group key"},
+               {"restore", NULL, "restore its claims on the other hosts, and wait for their pods"}, FLAG_YES),
      .args = "HOST",
      .min_args = 1,
      .max_args = 1,
      .about = "Rotates the group key without HOST (a member's name or id), and drains and deletes its Node. "
               "All members refuse its identity from then on. Exits when the group has switched to the new "
               "key. HOST cannot be this host or the acting master: run `sudo kpeer leave` there.",
-     .example = "  sudo kpeer evict node3\n  sudo kpeer evict --keep-key node3"},
+     .example = "  sudo kpeer evict node3\n  sudo kpeer evict --keep-key --restore node3"},
     {.name = "users",
      .summary = "list, add or remove users with a kubeconfig of their own",
      .run = cmd_users_list,

@@ -39,6 +39,7 @@
 #include "peer/executor/host/kubeadm/kubeadm.h"
 #include "peer/executor/apps/loadbalancer/floating.h"
 #include "peer/executor/host/network/cni.h"
+#include "peer/executor/host/node/fence.h"
 #include "peer/executor/host/node/maintenance.h"
 #include "peer/executor/cluster/power/power.h"
 #include "peer/executor/checks/preflight/host.h"

@@ -9,6 +9,7 @@
 #include "peer/base/text.h"
 #include "peer/report/backups.h"
 #include "peer/report/operation.h"
+#include "peer/report/unavailable.h"
 #include "peer/report/writer.h"
 #include "protocol/base/mem.h"
 
@@ -134,6 +135,24 @@ json_t *report_members(const struct node *node, uint64_t now_ms)
                      members);
 }
 
+json_t *report_unavailable_claims(const struct node *node, uint64_t now_ms)
+{
+    struct claim_summary summary;
+
+    if (!node_claims(node, &summary))
+        return json_null();
+    json_auto_t *published = json_loads(summary.json, 0, NULL);
+    const json_t *listed = json_object_get(published, "unavailable");
+
+    if (json_array_size(listed) == 0)
+        return json_array();
+    const struct repository_status status = node_repository(node);
+    json_auto_t *repository = report_backups(&status);
+    json_auto_t *group = report_members(node, now_ms);
+
+    return unavailable_report(listed, json_object_get(group, "members"), repository);
+}
+
 static json_t *report_election(const struct node_status *s)
 {
     return json_pack("{s:i, s:b, s:i, s:o, s:o, s:o, s:o}", "electorate", (int)s->electorate, "constituted",
@@ -242,6 +261,7 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
                         node_claims(node, &claims)
                             ? report_claims_without_backup(&claims, json_object_get(status, "repository"))
                             : json_null());
+    json_object_set_new(status, "unavailable_claims", report_unavailable_claims(node, now_ms));
     json_object_set_new(status, "operation", report_operation(node));
     json_object_set_new(
         status, "certificates",

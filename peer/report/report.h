@@ -16,6 +16,9 @@
 json_t *report_members(const struct node *node, uint64_t now_ms); /* {"group", "cluster", "members": […]} */
 json_t *report_status(const struct node *node, uint64_t now_ms);
 
+/* As unavailable_report; null if the acting master has published no list of claims. */
+json_t *report_unavailable_claims(const struct node *node, uint64_t now_ms);
+
 /* Adds to a status what discovery heard and dropped (DROP_COUNT counters), as "heard"; a host that looks for
  * others and hears only a group with another key is told so under "waiting". */
 void report_heard(json_t *status, const uint64_t *dropped);

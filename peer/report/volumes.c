@@ -113,6 +113,7 @@ static json_t *commands_for(const json_t *report, const json_t *volume)
     const char *name = jpath_text(volume, "name"), *claim = jpath_text(volume, "claim");
     const json_t *live = report_live_volume(report, claim);
     bool is_newer = jpath_flag(volume, "is_newer");
+    bool is_bound = live || jpath_find(json_object_get(report, "bindings"), "claim", claim);
     bool is_needed = may_be_needed(report, volume) || (live && is_newer);
     const char *restore = TEXTF("sudo kpeer volumes restore %s --from %s", claim, name);
 
@@ -126,7 +127,7 @@ static json_t *commands_for(const json_t *report, const json_t *volume)
     return json_pack("{s:s,s:s?,s:s?}", "give",
                      TEXTF("sudo kpeer volumes give %s %s", name, claim[0] ? claim : "NAMESPACE/CLAIM"),
                      "remove", is_needed ? NULL : TEXTF("sudo kpeer volumes remove %s", name), "restore",
-                     jpath_is(live, "state", "missing") || (live && is_newer) ? restore : NULL);
+                     jpath_is(live, "state", "missing") || (is_bound && is_newer) ? restore : NULL);
 }
 
 /* ---- the report ---- */
@@ -192,8 +193,9 @@ static json_t *describe_bindings(const struct bindings *api)
     for (size_t i = 0; i < api->list.count; i++) {
         const struct volume *v = &api->list.item[i];
         if (v->flags & VOLUME_BOUND)
-            json_array_append_new(rows, json_pack("{s:s+,s:s?,s:s}", "name", "local-", v->id, "claim",
-                                                  v->claim[0] ? v->claim : NULL, "host", v->node));
+            json_array_append_new(rows, json_pack("{s:s+,s:s?,s:s,s:b}", "name", "local-", v->id, "claim",
+                                                  v->claim[0] ? v->claim : NULL, "host", v->node,
+                                                  "is_ephemeral", (v->flags & VOLUME_SCRATCH) != 0));
     }
     return rows;
 }

@@ -74,6 +74,7 @@ static const struct schema_field fields[] = {
     /* kpeer 0.8 rejects further fields, which is right where they are used. */
     SCHEMA_LIST(migration, copy, copy_count, .schema = &copy_schema, .omitted = true),
     SCHEMA_LIST(migration, full, full_count, .valid = field_name, .omitted = true),
+    SCHEMA_LIST(migration, lost, lost_count, .valid = field_name, .omitted = true),
 };
 const struct schema migration_schema =
     SCHEMA(migration, fields, .depth = 3, .fields_min = 9, .fields_max = 32);

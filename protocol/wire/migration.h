@@ -15,6 +15,7 @@
 #define MIGRATION_PARTS_MAX  16
 #define MIGRATION_COPIES_MAX 32
 #define MIGRATION_FULL_MAX   16
+#define MIGRATION_LOST_MAX   16
 
 /* Data of a claim that is on the target already, in a volume that no claim is bound to. */
 struct migration_copy {
@@ -59,6 +60,11 @@ struct migration {
     size_t copy_count;
     char full[MIGRATION_FULL_MAX][STEP_NAME_BYTES]; /* hosts that had no room in an earlier attempt */
     size_t full_count;
+
+    /* Hosts that are gone, although their Nodes may still be Ready. The master adds them for its own
+     * executor, and they are in no plan. */
+    char lost[MIGRATION_LOST_MAX][STEP_NAME_BYTES];
+    size_t lost_count;
 };
 
 extern const struct schema migration_schema;

@@ -32,7 +32,7 @@
 #define STEP_BLOB_MAX         (64 * 1024) /* what an answer may bring: an admin kubeconfig */
 #define STEP_GROUP_KEY_BYTES  (GROUP_KEY_BYTES + GROUP_ID_BYTES + 4) /* key, group and epoch */
 #define STEP_BACKUP_KEY_BYTES 32
-#define STEP_CLAIMS_BYTES     8192
+#define STEP_CLAIMS_BYTES     12288
 #define STEP_FINDINGS_MAX     64
 #define STEP_DETAIL_BYTES     400
 #define STEP_FRAME_MAX        (160 * 1024) /* the largest frame on the socket pair */

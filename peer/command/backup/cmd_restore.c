@@ -16,6 +16,7 @@
 #include "peer/command/backup/backup_repository.h"
 #include "peer/command/backup/restore_anew.h"
 #include "peer/command/backup/restore_kept.h"
+#include "peer/command/backup/restore_lost.h"
 #include "peer/command/backup/restore_namespace.h"
 #include "peer/command/backup/volumes_list.h"
 #include "peer/command/backup/volumes_restore.h"
@@ -205,7 +206,8 @@ static int ask_user(const struct call *call, int64_t made_s, const char *questio
     else
         fprintf(stderr, "The backup is %s old (%s).", age, made);
     fprintf(stderr, " Later changes to the cluster %s be lost.\n", call->cfg.dry_run ? "would" : "will");
-    fputs("Data on the remaining hosts stays bound to its claims. Lost volumes need a backup repository.\n",
+    fputs("Data on the remaining hosts stays bound to its claims. Claims on lost hosts get their last "
+          "backup.\n",
           stderr);
     if (call->cfg.dry_run)
         return 0;
@@ -268,9 +270,31 @@ static int open_backup(struct call *call, struct source *s, bool lost, json_t **
     return code ? code : ask_agent(call, true, s->digest, s, checked, err);
 }
 
+/* `before` is from volumes_ask before the restore, and `lost` as in restore_lost.h. */
+static int finish_takeover(struct call *call, const json_t *before, const json_t *lost, json_t *answer,
+                           struct err *err)
+{
+    bool is_data = writer_is_data(&call->out);
+
+    cmd_users_review(call);
+    if (!is_data) {
+        fprintf(call->out.to, "%s; the workers follow automatically: kpeer members\n",
+                jpath_text(answer, "message"));
+        fflush(call->out.to);
+    }
+    restore_kept_moved(call, before);
+    int code = restore_lost_after_takeover(call, lost, answer, err);
+    json_t *volumes = volumes_after_restore(call, false, is_data ? stderr : call->out.to);
+    json_object_set_new(answer, "volumes", volumes ? volumes : json_null());
+    if (is_data && writer_value(&call->out, answer, err))
+        return err->code;
+    return code;
+}
+
 static int take_over(struct call *call, struct source *s, bool lost, struct err *err)
 {
     json_auto_t *checked = NULL, *answer = NULL, *before = NULL;
+    json_auto_t *lost_hosts = restore_lost_list_hosts(call);
     int code = open_backup(call, s, lost, &checked, err);
     const json_t *b = json_object_get(checked, "backup");
 
@@ -290,18 +314,7 @@ static int take_over(struct call *call, struct source *s, bool lost, struct err 
         code = ask_agent(call, false, jpath_text(b, "digest"), s, &answer, err);
     if (code)
         return code;
-    cmd_users_review(call);
-    restore_kept_moved(call, before);
-    if (writer_is_data(&call->out)) {
-        json_t *volumes = volumes_after_restore(call, false, stderr);
-        json_object_set_new(answer, "volumes", volumes ? volumes : json_null());
-        return writer_value(&call->out, answer, err);
-    }
-    fprintf(call->out.to, "%s; the workers follow automatically: kpeer members\n",
-            jpath_text(answer, "message"));
-    fflush(call->out.to);
-    json_decref(volumes_after_restore(call, false, call->out.to));
-    return 0;
+    return finish_takeover(call, before, lost_hosts, answer, err);
 }
 
 /* ---- a running cluster ---- */

@@ -11,6 +11,7 @@ struct restoring {
     struct migration request;
     uint32_t options;
     bool awaits_hosts;
+    bool hosts_are_lost;  /* the user has declared the hosts of the wanted claims lost */
     bool by_application;  /* else by host */
     bool confirmed;       /* after a dry run of all batches */
     bool follows_cluster; /* whose objects are restored from the same backup */

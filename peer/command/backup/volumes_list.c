@@ -157,8 +157,9 @@ static void advise_on_unused(FILE *to, const json_t *report, const json_t *volum
                 "To use the data on %s, and keep the other as a released volume:\n  %s\n",
                 claim, jpath_text(live, "host"), host, host, jpath_text(volume, "commands.restore"));
     } else if (*jpath_text(volume, "commands.restore")) {
+        const json_t *bound = live ? live : jpath_find(json_object_get(report, "bindings"), "claim", claim);
         fprintf(to, "\nThe claim %s has no data on %s, but %s has a copy. To use that copy:\n  %s\n", claim,
-                jpath_text(live, "host"), host, jpath_text(volume, "commands.restore"));
+                jpath_text(bound, "host"), host, jpath_text(volume, "commands.restore"));
     } else if (jpath_is(volume, "state", "reserved")) {
         fprintf(to, "\n%s is reserved for %s: apply that claim again to get its data back.\n", name, claim);
         fprintf(to, VOLUMES_CLAIM_EXISTS, claim, name);

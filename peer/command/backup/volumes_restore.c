@@ -8,11 +8,13 @@
 #include "peer/command/backup/volumes_list.h"
 #include "peer/command/base/operate.h"
 #include "peer/command/base/progress.h"
+#include "peer/report/volumes.h"
 #include "protocol/base/hint.h"
 #include "protocol/wire/field.h"
 
 #define ANSWER_MS 10000
 #define HOSTS_MS  1800000
+#define BUSY_MS   300000
 #define POLL_MS   2000
 
 /* ---- many claims: one operation for those of each application, or for the missing ones of each host ---- */
@@ -42,6 +44,10 @@ static bool select_claim(struct restoring *r, const json_t *claim, const json_t 
 
     if (r->wanted ? !json_object_get(r->wanted, name) : deleted && r->follows_cluster)
         return false;
+    if (r->hosts_are_lost && jpath_is(report_live_volume(volumes, name), "state", "bound")) {
+        json_object_set_new(r->restored, name, json_true()); /* by the operation of an interrupted command */
+        return false;
+    }
     if (checks_data && has_live_copy(volumes, claim)) {
         if (jpath_flag(claim, "recreated"))
             restoring_say(r, TEXTF("claim %s was recreated, and keeps its data; to replace that: sudo kpeer "
@@ -49,7 +55,7 @@ static bool select_claim(struct restoring *r, const json_t *claim, const json_t 
                                    name, name, r->request.from));
         return false;
     }
-    if (checks_data && !r->awaits_hosts && is_unlisted(volumes, host)) {
+    if (checks_data && !r->awaits_hosts && !r->hosts_are_lost && is_unlisted(volumes, host)) {
         restoring_say(r,
                       TEXTF("%s may still have the data of %s; if it is lost: sudo kpeer volumes restore %s "
                             "--only",
@@ -136,6 +142,19 @@ static bool can_place(const json_t *members, const char *host, long long hosts_b
     return false;
 }
 
+static bool share_field(const json_t *one, const json_t *other, const char *key)
+{
+    return json_equal(json_object_get(one, key), json_object_get(other, key));
+}
+
+/* Each application of a lost host gets its own target: no other host may be able to run them all. */
+static bool share_operation(const struct restoring *r, const json_t *one, const json_t *other)
+{
+    if (r->by_application)
+        return share_field(one, other, "application");
+    return share_field(one, other, "host") && (!r->hosts_are_lost || share_field(one, other, "application"));
+}
+
 /* Moves the claims of one operation from the answer into `batch`. The request has no volumes if all are
  * waiting.
  */
@@ -144,16 +163,14 @@ static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, 
 {
     json_t *claims = json_object_get(answer, "claims");
     json_auto_t *members = NULL;
-    const char *key = r->by_application ? "application" : "host";
 
     if (command_ask(r->call, "members", NULL, ANSWER_MS, &members, err) || select_claims(r, claims, err))
         return err->code;
     for (size_t i = json_array_size(claims); i-- > 0;) {
         const json_t *claim = json_array_get(claims, i);
-        if (m->volume_count
-                ? !json_equal(json_object_get(claim, key), json_object_get(json_array_get(batch, 0), key))
-                : r->awaits_hosts &&
-                      !can_place(members, jpath_text(claim, "host"), jpath_number(answer, "hosts")))
+        if (m->volume_count ? !share_operation(r, claim, json_array_get(batch, 0))
+                            : r->awaits_hosts && !can_place(members, jpath_text(claim, "host"),
+                                                            jpath_number(answer, "hosts")))
             continue;
         if (m->volume_count == MIGRATION_VOLUMES_MAX) {
             if (r->by_application)
@@ -172,12 +189,27 @@ static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, 
     return 0;
 }
 
+/* The loss of a host may have started other work, such as the promotion of another master. */
+static int run_when_idle(struct restoring *r, const struct migration *m, struct err *err)
+{
+    long long until_ms = progress_now_ms() + BUSY_MS;
+    int code = restoring_run(r, *m, err);
+
+    if (code == KPEER_ESTATE)
+        restoring_say(r, TEXTF("waiting: %s", err->text));
+    while (code == KPEER_ESTATE && !command_stopped() && progress_now_ms() < until_ms) {
+        command_pause(POLL_MS);
+        code = restoring_run(r, *m, err);
+    }
+    return code;
+}
+
 /* If one claim's backup is damaged, its application keeps its data, or the other claims of its host return to
  * `claims`. */
 static int run_batch(struct restoring *r, const struct migration *m, json_t *batch, json_t *claims,
                      struct err *err)
 {
-    int code = restoring_run(r, *m, err);
+    int code = r->hosts_are_lost ? run_when_idle(r, m, err) : restoring_run(r, *m, err);
 
     json_each_while (claim, batch, !code)
         json_object_set_new(r->restored, jpath_text(claim, "claim"), json_true());
@@ -189,6 +221,11 @@ static int run_batch(struct restoring *r, const struct migration *m, json_t *bat
             json_array_remove(batch, i);
             return !r->by_application && json_array_extend(claims, batch) ? code : 0;
         }
+    if (code && r->hosts_are_lost && err->reason.kind == REASON_NO_ROOM) { /* a smaller application may fit */
+        restoring_say(r, err->text);
+        r->failure = *err;
+        return 0;
+    }
     return code;
 }
 
@@ -279,7 +316,7 @@ static int restore_many(struct restoring *r, const char *made, struct err *err)
 {
     json_auto_t *answer = NULL, *volumes = NULL, *rows = json_array();
     json_auto_t *repository = backup_repository_status(r->call);
-    bool prefers_copies = r->request.missing && !made[0];
+    bool prefers_copies = r->request.missing && !made[0] && !r->hosts_are_lost;
 
     if (volumes_ask(r->call, false, &volumes, err))
         return err->code;
@@ -292,7 +329,8 @@ static int restore_many(struct restoring *r, const char *made, struct err *err)
             json_pack("{s:s,s:s,s:b}", "query", "claims", "made", made, "or_earlier", r->follows_cluster),
             &answer, err))
         return err->code;
-    restore_kept_mention_others(r, volumes, answer);
+    if (!r->hosts_are_lost)
+        restore_kept_mention_others(r, volumes, answer);
     r->request.only = true;
     mem_clip_text(r->request.from, sizeof r->request.from, jpath_text(answer, "made"));
     json_t *claims = json_object_get(answer, "claims");
@@ -382,6 +420,15 @@ int volumes_restore_missing(struct call *call, const char *made, bool awaits_hos
     return err_hint(
         err, "to restore them on the hosts that are there: `sudo kpeer volumes restore --missing --from %s`",
         made);
+}
+
+int volumes_restore_wanted(struct restoring *r, json_t *output, struct err *err)
+{
+    int code = json_object_size(r->wanted) ? restore_many(r, "", err) : first_problem(r, err);
+
+    if (is_finished(r, code) && json_object_size(r->restored))
+        await_pods(r, output);
+    return code;
 }
 
 static int restore_one(struct restoring *r, struct err *err)

@@ -2,7 +2,7 @@
 #ifndef KPEER_VOLUMES_RESTORE_H
 #define KPEER_VOLUMES_RESTORE_H
 
-#include "peer/command/base/command.h"
+#include "peer/command/backup/restoring.h"
 
 /* `claim` NULL: those that --missing or --all stands for. `target` may be empty. */
 int volumes_restore(struct call *call, const char *claim, const char *target, struct err *err);
@@ -15,5 +15,9 @@ int volumes_restore_missing(struct call *call, const char *made, bool awaits_hos
  * no data, from what their hosts have kept or else from the repository, without asking, and removes them from
  * `claims`. It does not wait for pods. */
 int volumes_restore_namespace(struct call *call, const char *made, json_t *claims, struct err *err);
+
+/* Restores r->wanted from the newest backup, and waits for the pods of r->restored. `output` gets their
+ * state, and may be NULL. */
+int volumes_restore_wanted(struct restoring *r, json_t *output, struct err *err);
 
 #endif

@@ -3,11 +3,29 @@
 #include "peer/command/base/progress.h"
 #include "peer/config/config_value.h"
 #include "peer/report/checks.h"
+#include "protocol/check/probe.h"
 
 #define DEFAULT_MS 240000
 #define BEYOND_MS  45000 /* that the agents may take longer than the trial */
+#define STATUS_MS  5000
 #define FAILED     1
 #define BY_SIGNAL  130
+
+/* The test pod has a new claim, so it cannot show that the user's claims have lost their data. */
+static void add_lost_claims(const struct call *call, json_t *answer)
+{
+    json_auto_t *status = NULL;
+
+    (void)command_ask(call, "status", NULL, STATUS_MS, &status, &(struct err){0});
+    const char *name = probes[PROBE_LOST_CLAIMS].check;
+    const json_t *lost = jpath_find(json_object_get(status, "conditions"), "name", name);
+    if (!lost)
+        return;
+    json_array_append_new(json_object_get(answer, "checks"),
+                          json_pack("{s:s, s:s, s:s, s:s}", "check", name, "level", "red", "detail",
+                                    jpath_text(lost, "cause"), "next", jpath_text(lost, "next")));
+    json_object_set_new(answer, "passed", json_false());
+}
 
 static int show_checks(const struct writer *out, const json_t *answer, struct err *err)
 {
@@ -44,6 +62,8 @@ int cmd_verify(struct call *call, struct err *err)
                                               .matter = "the trial",
                                               .timeout_ms = timeout_ms + BEYOND_MS},
                        &answer, err);
+    if (!code)
+        add_lost_claims(call, answer);
     if (!command_stopped())
         return code ? code : show_checks(&call->out, answer, err);
     /* That nobody waits any more is what the agent sees, and the test pod is taken away. */

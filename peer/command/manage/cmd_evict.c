@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
+#include "peer/command/backup/restore_lost.h"
 #include "peer/command/base/command.h"
 #include "peer/command/manage/losses.h"
 #include "peer/command/manage/rotation.h"
@@ -23,27 +24,76 @@ static bool is_candidate(const json_t *members, const json_t *member, const char
     return strlen(who) >= SHORT_ID_DIGITS && text_after(jpath_text(member, "id"), who);
 }
 
-static int confirm_eviction(const struct call *call, const char *who, bool keeps_key, struct err *err)
+static bool is_evicted(const json_t *member)
 {
-    json_auto_t *members = NULL;
-    json_auto_t *losses = json_array();
-    int code = command_ask(call, "members", NULL, ANSWER_MS, &members, err);
+    return jpath_is(member, "state", "left") && jpath_is(member, "note", "evicted");
+}
 
-    if (code)
-        return code;
+/* The first member that `who` can mean, and that is not evicted yet if there is such a one. NULL: none. */
+static const json_t *find_candidate(const json_t *members, const char *who, bool keeps_key)
+{
+    const json_t *found = NULL;
+
+    json_each (member, json_object_get(members, "members"))
+        if (is_candidate(members, member, who, keeps_key) && (!found || is_evicted(found)))
+            found = member;
+    return found;
+}
+
+static int confirm_eviction(const struct call *call, const json_t *members, bool keeps_key, struct err *err)
+{
+    const char *who = call->args[0];
+    json_auto_t *losses = json_array();
+
     json_each (member, json_object_get(members, "members"))
         if (is_candidate(members, member, who, keeps_key))
             losses_of_eviction(call, members, member, losses);
-    return losses_confirm(call, losses, TEXTF("Evict %s?", who), err);
+    return losses_confirm(
+        call, losses,
+        TEXTF("Evict %s%s?", who, command_flag(call, "restore") ? ", and restore its claims" : ""), err);
+}
+
+static json_t *describe_eviction(const struct call *call)
+{
+    return json_pack("{s:s, s:b}", "member", call->args[0], "keep_key",
+                     command_flag(call, "keep-key") != NULL);
+}
+
+/* When the command is repeated, the host is evicted already. With --keep-key it is then no longer listed. */
+static int evict_and_restore(struct call *call, const json_t *members, bool keeps_key, struct err *err)
+{
+    const json_t *member = find_candidate(members, call->args[0], keeps_key);
+    const char *name = member ? jpath_text(member, "name") : call->args[0];
+    json_auto_t *hosts = json_pack("{s:b}", name, true);
+    json_auto_t *answer = NULL;
+    bool is_data = writer_is_data(&call->out);
+
+    if (is_evicted(member))
+        answer = json_pack("{s:s+}", "message", name, " is evicted already");
+    else if (confirm_eviction(call, members, keeps_key, err) ||
+             command_ask(call, "evict", describe_eviction(call), ROTATION_ANSWER_MS, &answer, err))
+        return err->code;
+    if (!is_data && command_tell(call, answer, err))
+        return err->code;
+    fflush(call->out.to);
+    int code = restore_lost_after_eviction(call, hosts, answer, err);
+    if (is_data && command_tell(call, answer, err))
+        return err->code;
+    return code;
 }
 
 int cmd_evict(struct call *call, struct err *err)
 {
-    const char *who = call->args[0];
     bool keeps_key = command_flag(call, "keep-key") != NULL;
+    json_auto_t *members = NULL;
 
-    /* The agent refuses any other user. */
-    if (geteuid() == 0 && confirm_eviction(call, who, keeps_key, err))
+    if (geteuid() != 0) /* the agent refuses any other user */
+        return rotation_ask(call, "evict", describe_eviction(call), err);
+    if (command_ask(call, "members", NULL, ANSWER_MS, &members, err))
         return err->code;
-    return rotation_ask(call, "evict", json_pack("{s:s, s:b}", "member", who, "keep_key", keeps_key), err);
+    if (command_flag(call, "restore"))
+        return evict_and_restore(call, members, keeps_key, err);
+    if (confirm_eviction(call, members, keeps_key, err))
+        return err->code;
+    return rotation_ask(call, "evict", describe_eviction(call), err);
 }

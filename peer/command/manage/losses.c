@@ -157,10 +157,12 @@ static void add_claims(const struct call *call, const char *host, json_t *losses
             continue;
         const char *claim = jpath_text(binding, "claim");
         const json_t *backup = jpath_find(json_object_get(repository, "claims"), "claim", claim);
+        const char *advice = command_flag(call, "restore")
+                                 ? ""
+                                 : TEXTF(". To restore it afterwards: sudo kpeer volumes restore %s", claim);
         if (*jpath_text(backup, "made"))
-            add_loss(losses, TEXTF("the data of claim %s on %s since its last backup (%s). To restore it "
-                                   "afterwards: sudo kpeer volumes restore %s",
-                                   claim, host, backup_repository_age((char[64]){0}, backup), claim));
+            add_loss(losses, TEXTF("the data of claim %s on %s since its last backup (%s)%s", claim, host,
+                                   backup_repository_age((char[64]){0}, backup), advice));
         else
             add_loss(losses, TEXTF("the data of claim %s on %s, which has no backup", claim, host));
     }

@@ -9,6 +9,8 @@
 
 #include "peer/command/base/command.h"
 
+#define ROTATION_ANSWER_MS 90000 /* a rotation itself takes a minute at most */
+
 /* Asks the agent for `what`; takes `args` over. */
 int rotation_ask(struct call *call, const char *what, json_t *args, struct err *err);
 

@@ -3,6 +3,7 @@
 
 #include "peer/command/why/why_state.h"
 #include "protocol/base/hint.h"
+#include "protocol/check/probe.h"
 
 #define LASTS_MS 20000 /* the pod network needs some time to start */
 
@@ -44,6 +45,16 @@ void why_find_network_pod(struct why *w)
                 (m == w->subject || (others && (why_has_report(w->subject) || !*why_error(w, w->subject)))))
                 why_add_condition(w, "health", m, c);
         }
+}
+
+void why_find_lost_claims(struct why *w)
+{
+    const json_t *lost =
+        why_first(json_object_get(w->status, "conditions"), "name", probes[PROBE_LOST_CLAIMS].check);
+
+    if (lost && w->ready)
+        why_cover(w, why_add(w, "claims", NULL, jpath_text(lost, "next"), "%s", jpath_text(lost, "cause")),
+                  lost);
 }
 
 /* Whether a cause stands for this condition. One about a missing host or master also does in other words. */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "peer/command/why/why_state.h"
+#include "peer/report/unavailable.h"
 
 #define GO_OVER "`sudo kpeer leave --force`, then " UP_AGAIN
 #define RESTORE "on a worker: `sudo kpeer restore`"
@@ -112,15 +113,18 @@ void why_find_clusters(struct why *w)
 static void add_absent(struct why *w, const char *kind, const json_t *member)
 {
     char text[WHY_TEXT_BYTES];
-    const char *lost = member == w->master
-                           ? "; if it is lost, on a worker: `sudo kpeer restore`"
-                           : TEXTF("; if it is permanently gone: `sudo kpeer evict --keep-key %.70s`",
-                                   jpath_text(member, "name"));
+    char names[ERR_TEXT_BYTES];
+    const char *name = jpath_text(member, "name");
+    json_auto_t *claims = why_select(json_object_get(w->status, "unavailable_claims"), "host", name, true);
+    const char *evict = TEXTF("; if it is permanently gone: `sudo kpeer evict --keep-key %s%.70s`",
+                              unavailable_may_have_backup(claims) ? "--restore " : "", name);
+    const char *lost = member == w->master ? "; if it is lost, on a worker: `sudo kpeer restore`" : evict;
 
     why_add(w, kind, member,
             TEXTF("check that it is on and connected; there: `sudo kpeer why`, " UP_AGAIN "%s",
                   w->cluster ? lost : ""),
-            "%s: it is off or disconnected, or its agent has exited", why_member_text(w, member, text));
+            "%s: it is off or disconnected, or its agent has exited%s%s", why_member_text(w, member, text),
+            json_array_size(claims) ? ". It has the data of " : "", unavailable_name_claims(claims, names));
 }
 
 /* Whatever else is wrong, a host that is not there has that to mend first. */

@@ -394,6 +394,7 @@ static const struct {
     {find_stuck, true},
     {find_waiting, true},
     {find_no_agent, true},
+    {why_find_lost_claims, true},
     {find_few_masters, true},
 };
 

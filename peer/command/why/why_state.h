@@ -153,6 +153,7 @@ bool why_is_unrelated(const struct why *w, const json_t *member);
 /* Rules of why_conditions.c. */
 void why_find_blocked_pods(struct why *w);
 void why_find_network_pod(struct why *w);
+void why_find_lost_claims(struct why *w);
 void why_note_conditions(struct why *w);
 
 /* Rules of why_group.c. */

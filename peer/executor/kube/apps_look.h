@@ -41,7 +41,8 @@ struct apps_look {
     size_t nodes;
     char missed[APPS_MISSED_MAX][STEP_ADDRESS_BYTES]; /* the addresses of members whose agent is silent */
     size_t missed_count;
-    json_t *items; /* of the kinds that the present part needs */
+    json_t *unavailable; /* from unavailable_list; NULL: the volumes could not be listed */
+    json_t *items;       /* of the kinds that the present part needs */
 };
 
 /* Among l->items; NULL: there is none. */

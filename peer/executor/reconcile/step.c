@@ -15,6 +15,7 @@
 #include "peer/executor/backup/move/abandoned.h"
 #include "peer/executor/cluster/power/power.h"
 #include "peer/executor/reconcile/reconcile.h"
+#include "peer/executor/apps/storage/unavailable.h"
 #include "peer/executor/apps/storage/volumes.h"
 #include "peer/executor/apps/users/users.h"
 #include "peer/executor/backup/restic/inventory.h"
@@ -145,6 +146,7 @@ static int keep_volumes(struct apps_look *l, struct err *err)
 {
     int kept = volumes_keep(l, err);
     int released = abandoned_release(l, err);
+    l->unavailable = unavailable_list(l);
     return released ? released : kept;
 }
 
@@ -196,8 +198,8 @@ int kube_apps(struct exec_ctx *ctx, const struct step *step, struct step_result 
         if (code != 0 && failed.code == 0)
             failed = why;
     }
-    if (rc == 0 && !limited)
-        inventory_summarize(ctx, result->repeat.claims);
+    if (l.unavailable)
+        inventory_summarize(ctx, l.unavailable, result->repeat.claims);
     if (rc == 0)
         rc = write_orders(&l, result, err);
     if (rc == 0 && failed.code != 0) {
@@ -213,6 +215,7 @@ int kube_apps(struct exec_ctx *ctx, const struct step *step, struct step_result 
         volume_note_fini(&l.node[i].volume_order);
     }
     json_decref(l.move_volumes);
+    json_decref(l.unavailable);
     free(l.node);
     return rc;
 }

@@ -188,6 +188,8 @@ static void serve_eviction(struct node *n, struct member *m)
     struct step s = {0};
     if (j->mint_step || j->revoke_step || j->drain_step || j->delete_step || n->now_ms < j->retry_ms)
         return;
+    if (m->has_node_again)
+        j->gone = m->has_node_again = false;
     if (j->token_until_ms)
         serve_revocation(n, m);
     if (j->token_until_ms || j->gone)
@@ -360,6 +362,8 @@ static void member_result(struct node *n, struct member *m, const struct running
             j->left_nonce = j->grant.leave_nonce = m->profile.leave_nonce;
             m->reached[0] = j->grant.reached[0] = '\0';
             j->changed = true;
+            if (m->evicted)
+                apps_recheck(n, m); /* its claims count as lost from now on */
         }
     }
 }

@@ -38,6 +38,7 @@ struct member {
     bool is_too_old; /* likewise: it lacks CAPABILITIES_REQUIRED */
     bool evicted;
     bool forgotten;       /* … since it is gone for good: nobody wants to hear of it */
+    bool has_node_again;  /* evicted, and the acting master's health check has found a Node of its name */
     bool entitled;        /* it was a member when we took the newest key: may still speak under an open one */
     uint32_t key_epoch;   /* of the newest key that it has, as far as known */
     uint32_t heard_epoch; /* that its last beacon was under */

@@ -457,6 +457,7 @@ static void health_result(struct node *n, const struct running *run, const struc
     bool has_new_warning = warnings_note(n, r);
     n->disk->usage = r->health.disk;
     images_note(n, r);
+    unmanaged_note_evicted(n, r);
     publish_fault(n);
     if (h->damage.count)
         h->look_ms = n->now_ms + n->cfg.health_ms / LASTING_TIMES;

@@ -124,8 +124,11 @@ void warnings_list(const struct node *n, struct conditions *list);
 
 /* ---- unmanaged.c ---- */
 
-/* Gives a STEP_HEALTH its blob: a space, and on the acting master the members' names. */
+/* Gives a STEP_HEALTH its blob: a space, and on the acting master the members' names (steps.def). */
 void unmanaged_list_members(struct node *n, struct step *step);
+
+/* Marks the evicted members whose kubelet has registered their Node again. */
+void unmanaged_note_evicted(struct node *n, const struct step_result *result);
 
 /* Whether the note unmanaged-nodes may name a host that has become a member since the last check. */
 bool unmanaged_is_outdated(const struct node *n);

@@ -42,6 +42,10 @@ bool former_is_undecided(const struct node *n);
 bool former_is_missed(const struct node *n);
 void former_show(const struct node *n, struct node_status *out);
 
+/* ---- fence.c. An evicted host runs no pods. */
+
+extern const struct part part_fence;
+
 /* ---- version.c. Which Kubernetes, where nobody asks for one. */
 
 enum version_why {

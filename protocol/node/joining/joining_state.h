@@ -103,6 +103,8 @@ struct work {
     uint64_t moved_ms;                 /* … and when it told something new */
     char step_line[STEP_DETAIL_BYTES]; /* the last that it told */
     uint64_t able_ms;                  /* would not found before */
+    uint32_t fence_step;               /* see fence.c; 0: none runs */
+    uint64_t fence_ms;                 /* when it is due; UINT64_MAX: not in this run */
     enum leave_stage leaving;
     bool leave_force;
     uint64_t leave_request;

@@ -60,6 +60,7 @@ static const struct part *const parts[] = {
     &part_task,            /* this host's part in it */
     &part_images,          /* loaded images: after all whose steps go first */
     &part_key,             /* the group's keys */
+    &part_fence,           /* the pods of this host, once it is evicted */
     &part_home,            /* whether this identity is ours */
     &part_former,          /* the one that this host gave up */
     &part_links,           /* connections: after all that takes members in or out */

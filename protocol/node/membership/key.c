@@ -308,20 +308,34 @@ void key_rotate(struct node *n, uint64_t request)
         rotate_key(n, request);
 }
 
+static void mark_forgotten(struct node *n, struct member *m)
+{
+    static const uint8_t none[GROUP_KEY_BYTES];
+    m->evicted = m->forgotten = true;
+    alive_evicted(n, m);
+    state_key(n, m, none, 0);
+}
+
+/* They would be failed members again once `m` is evicted, and would keep its Node from being deleted. */
+static void forget_predecessors(struct node *n, const struct member *m)
+{
+    for (EACH_MEMBER(older, n))
+        if (older->has_profile && older->state != STATE_LEFT && node_member_replaces(n, m, older))
+            mark_forgotten(n, older);
+}
+
 /* It is gone for good and took no secret to anybody: the key stays, which everybody else would have to get.
  */
 static void forget_member(struct node *n, uint64_t request, struct member *m)
 {
-    static const uint8_t none[GROUP_KEY_BYTES];
     if (node_lives(m)) {
         out_reply(n, request, KPEER_ESTATE, "this member is alive",
                   "there: `sudo kpeer leave`; or, if it is not trusted: `sudo kpeer evict HOST`, without "
                   "--keep-key");
         return;
     }
-    m->evicted = m->forgotten = true;
-    alive_evicted(n, m);
-    state_key(n, m, none, 0);
+    forget_predecessors(n, m);
+    mark_forgotten(n, m);
     persist_keys(n);
     net_push_kind(n, STATEMENT_KEY);
     out_reply(n, request, 0, TEXTF("%s is forgotten; the group's key stays", m->name), "");
@@ -332,6 +346,10 @@ void key_evict(struct node *n, uint64_t request, const char *who, bool keep_key)
     size_t found = 0;
     struct member *m = node_member_named(n, who, keep_key, &found);
     bool elsewhere = is_for_master(n);
+    if (!m) { /* the command is repeated */
+        m = node_member_evicted(n, who);
+        found = m != NULL;
+    }
     if (!elsewhere && (keep_key ? !may_lead(n, request) : !may_rotate(n, request)))
         return;
     if (found != 1)
@@ -349,6 +367,7 @@ void key_evict(struct node *n, uint64_t request, const char *who, bool keep_key)
     else if (keep_key)
         forget_member(n, request, m);
     else {
+        forget_predecessors(n, m);
         m->evicted = true;
         alive_evicted(n, m);
         rotate_key(n, request);

@@ -78,3 +78,17 @@ struct member *node_member_named(struct node *n, const char *who, bool gone, siz
     struct member *m = find_by(n, who, gone, found, is_named);
     return m ? m : find_by(n, who, gone, found, is_shortened);
 }
+
+struct member *node_member_evicted(struct node *n, const char *name)
+{
+    struct member *last = NULL;
+    for (EACH_MEMBER(m, n))
+        if (m->evicted && m->has_profile && strcmp(m->profile.name, name) == 0)
+            last = m;
+    return last;
+}
+
+bool node_member_replaces(const struct node *n, const struct member *newer, const struct member *older)
+{
+    return !older->self && !node_lives(older) && replaces_member(n, newer, older);
+}

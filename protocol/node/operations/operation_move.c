@@ -158,6 +158,41 @@ const struct operation_type operation_move = {OPERATION_TABLES(steps, cleanup), 
 
 /* ---- volumes restore ---- */
 
+static bool is_name_in_use(const struct node *n, const char *name)
+{
+    for (const EACH_MEMBER(m, n))
+        if (node_in_cluster(n, m) && (m->self || node_lives(m)) && strcmp(m->profile.name, name) == 0)
+            return true;
+    return false;
+}
+
+/* A failed member may have lost only its agent, so it counts only if the user says that its data is missing.
+ */
+static bool is_lost(const struct node *n, const struct member *m, bool data_is_missing)
+{
+    if (!node_has_joined(n, m) || is_name_in_use(n, m->profile.name))
+        return false;
+    return data_is_missing || !node_in_cluster(n, m);
+}
+
+void operation_add_lost_hosts(struct node *n, struct step *step)
+{
+    struct migration request;
+    uint8_t *blob = out_alloc(n, MIGRATION_BYTES);
+
+    if (!blob || schema_decode(&migration_schema, step->blob, step->blob_bytes, &request, NULL))
+        return;
+    request.lost_count = 0;
+    for (size_t i = n->member_count; i-- > 0 && request.lost_count < MIGRATION_LOST_MAX;)
+        if (is_lost(n, n->member[i], request.missing))
+            memcpy(request.lost[request.lost_count++], n->member[i]->profile.name, STEP_NAME_BYTES);
+    size_t bytes = schema_encode_into(&migration_schema, &request, blob, MIGRATION_BYTES);
+    if (!bytes)
+        return;
+    step->blob = blob;
+    step->blob_bytes = bytes;
+}
+
 static int choose_restoring_hosts(const struct step_context *c, const struct rpc_reply *reply,
                                   struct err *err)
 {

@@ -66,4 +66,7 @@ struct operation {
     struct running_task task, parked_task; /* the second runs on during a dry run */
 };
 
+/* operation_move.c. Adds the lost hosts to the migration in a step that chooses a restore's target. */
+void operation_add_lost_hosts(struct node *n, struct step *step);
+
 #endif

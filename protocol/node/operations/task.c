@@ -124,6 +124,8 @@ static void run_step(struct node *n, const struct task_order *order, const struc
     s.blob_bytes = order->data_bytes;
     if (order->kind == TASK_SAVE_BEGIN)
         list_members(n, &s);
+    if (order->kind == TASK_RESTORE_CHECK || order->kind == TASK_RESTORE_BEGIN)
+        operation_add_lost_hosts(n, &s);
     memcpy(s.boot, order->boot, sizeof s.boot);
     memcpy(s.wanted, order->version, sizeof s.wanted);
     memcpy(s.kubernetes_version, order->version, sizeof s.kubernetes_version);

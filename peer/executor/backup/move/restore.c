@@ -3,6 +3,7 @@
 #include "peer/executor/apps/storage/host_volumes.h"
 #include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/backup/move/restore_copies.h"
+#include "peer/executor/backup/move/restore_nodes.h"
 #include "peer/executor/backup/namespace/namespace.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/settings.h"
@@ -55,6 +56,8 @@ int restore_begin(struct migrate_task *t, struct err *err)
                             .volumes = s.volumes};
     if (!m->copy_count && (settings_open_to_read(t->ctx, settings, err) ||
                            settings_write_order(t->ctx, settings, hosts, NULL, err)))
+        return err->code;
+    if (restore_nodes_untaint(t->ctx, s.nodes, err))
         return err->code;
     return order_create(t->ctx, m->id, &o, err);
 }

@@ -10,6 +10,7 @@
 #include "peer/executor/apps/drain/placement.h"
 #include "peer/executor/backup/move/restore.h"
 #include "peer/executor/backup/move/restore_copies.h"
+#include "peer/executor/backup/move/restore_nodes.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/history.h"
 
@@ -266,6 +267,8 @@ static int plan_part(const struct planning *p, const struct selection *s, struct
     if (strcmp(home, part->target) != 0 && check_target(s, p->volumes, part->target, &why))
         json_array_append_new(p->m->missing ? s->notes : p->objections, json_string(why.text));
     NOTE(s, "the target is %s", part->target);
+    if (strcmp(home, part->target) != 0)
+        restore_nodes_choose(s, part->target);
     if (part->source_down && !p->m->missing)
         NOTE(s, "%s is not ready: make sure that its pods no longer run there", part->source);
     json_each (v, s->volumes)
@@ -351,6 +354,7 @@ int restore_select(struct migrate_task *t, const json_t *settings, struct select
         api_list(t->ctx, API_RETRY, APPS_VOLUMES_PATH, volumes, err) ||
         api_list(t->ctx, API_RETRY, "/api/v1/" API_UNFINISHED, s->pods, err))
         return err->code;
+    restore_nodes_adjust(m, s->nodes);
     if (m->copy_count ? add_copied_claims(t, s, volumes, err)
                       : add_saved_claims(t, settings, s, volumes, err))
         return err->code;

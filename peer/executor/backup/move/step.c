@@ -57,6 +57,7 @@ int migrate_step(struct exec_ctx *ctx, const struct step *step, struct step_resu
     if (!code)
         code = run_task(&tasks[step->task], &t, err);
     order_fini(&t.order);
+    t.request.lost_count = 0;
     t.request.notes = (const uint8_t *)t.notes;
     t.request.notes_bytes = strlen(t.notes);
     return code ? code

@@ -13,7 +13,7 @@
 #define COMMANDS_MS 900000
 #define REST_MAX_MS 300000
 #define MARGIN_MS   500
-#define NAMES_BYTES (STEP_CLAIMS_BYTES / 2 - 64) /* of one list in the summary */
+#define NAMES_BYTES (STEP_CLAIMS_BYTES / 3 - 64) /* of one list in the summary */
 
 /* Not the claims that the user has excluded, ephemeral ones, or those of `kpeer verify`. */
 static bool needs_backup(const json_t *claim)
@@ -64,15 +64,15 @@ static json_t *summarize_claims(const json_t *claims, bool local)
     return json_pack("{s:I,s:o}", "count", count, "names", names);
 }
 
-void inventory_summarize(struct exec_ctx *ctx, char out[static STEP_CLAIMS_BYTES])
+void inventory_summarize(struct exec_ctx *ctx, json_t *unavailable, char out[static STEP_CLAIMS_BYTES])
 {
     json_auto_t *claims = json_array();
 
     out[0] = '\0';
     if (api_list(ctx, API_ONCE, APPS_CLAIMS_PATH, claims, &(struct err){0}))
         return;
-    json_auto_t *summary = json_pack("{s:o,s:o}", "local", summarize_claims(claims, true), "other",
-                                     summarize_claims(claims, false));
+    json_auto_t *summary = json_pack("{s:o,s:o,s:O*}", "local", summarize_claims(claims, true), "other",
+                                     summarize_claims(claims, false), "unavailable", unavailable);
     size_t bytes = json_dumpb(summary, out, STEP_CLAIMS_BYTES, JSON_COMPACT);
     out[bytes < STEP_CLAIMS_BYTES ? bytes : 0] = '\0';
 }

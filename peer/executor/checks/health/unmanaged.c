@@ -1,4 +1,5 @@
-/* Nodes whose hosts have no kpeer. They are the user's, so kpeer only names them. */
+/* Nodes whose hosts have no kpeer. They are the user's, so kpeer only names them. The master deletes those of
+ * evicted hosts. */
 #include <string.h>
 
 #include "peer/base/jpath.h"
@@ -16,6 +17,14 @@ static bool is_member(const struct step *step, const char *name)
     return memmem(step->blob, step->blob_bytes, word, strlen(word)) != NULL;
 }
 
+static void report_evicted(struct health *h, const char *name)
+{
+    struct finding finding = probe_finding(PROBE_EVICTED, FINDING_GREEN, "an evicted host has a Node", "");
+
+    mem_clip_text(finding.host, sizeof finding.host, name);
+    probe_add(h->result, finding);
+}
+
 void unmanaged_check(struct health *h)
 {
     char names[STEP_DETAIL_BYTES] = "";
@@ -27,6 +36,10 @@ void unmanaged_check(struct health *h)
     json_each (node, json_object_get(list, "items")) {
         if (is_member(h->step, apps_name(node)))
             continue;
+        if (is_member(h->step, TEXTF("!%s", apps_name(node)))) {
+            report_evicted(h, apps_name(node));
+            continue;
+        }
         count++;
         if (count <= NAMED_MAX)
             text_append(names, sizeof names, ", ", "%s%s", apps_name(node),

@@ -14,4 +14,11 @@ int role_list_masters(struct exec_ctx *ctx, json_t *nodes, struct err *err);
 /* Makes the Node a worker's. A missing Node is no error. */
 int role_unmark(struct exec_ctx *ctx, const char *name, struct err *err);
 
+/* Removes only the taints, so that the master runs ordinary pods. */
+int role_untaint(struct exec_ctx *ctx, const char *name, struct err *err);
+
+/* These two read and change an object, without a request. */
+bool role_has_taint(const json_t *node);
+void role_drop_taints(const json_t *node);
+
 #endif

@@ -46,7 +46,7 @@ static const char *report_lines(const json_t *repository)
     struct claim_summary summary;
     char text[ERR_TEXT_BYTES];
 
-    inventory_summarize(NULL, summary.json);
+    inventory_summarize(NULL, NULL, summary.json);
     json_auto_t *groups = report_claims_without_backup(&summary, repository);
     lines[0] = '\0';
     json_each (group, groups)
@@ -99,7 +99,7 @@ static void test_a_failed_list_is_no_empty_one(void **state)
     struct claim_summary summary = {"stale"};
 
     claims = NULL;
-    inventory_summarize(NULL, summary.json);
+    inventory_summarize(NULL, NULL, summary.json);
     assert_string_equal(summary.json, "");
 }
 

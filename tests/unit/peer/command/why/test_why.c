@@ -484,6 +484,27 @@ static void test_evicted(void **state)
     is(&f, "evicted", "node1", "was evicted", "do it");
 }
 
+#define WITH_CLAIM(backup)                                                                                   \
+    "'status': {'healthy': true, 'phase': 'ready', 'signs': {}, 'unavailable_claims': [{'host': 'node2', "   \
+    "'state': 'down', 'count': 1, 'claims': [{'claim': 'shop/db', " backup "}]}]},"
+
+static void test_the_claims_of_a_dead_host(void **state)
+{
+    struct found f =
+        look(NULL, WITH_CLAIM("'made': 'then', 'age_s': 125") CLUSTER("node1", SELF("ready") GONE2));
+    is(&f, "absent", "node2", "shop/db (backed up 2 min 5 s ago)",
+       "`sudo kpeer evict --keep-key --restore node2`");
+    f = look(NULL, WITH_CLAIM("'made': null") CLUSTER("node1", SELF("ready") GONE2));
+    is(&f, "absent", "node2", "shop/db (no backup)", "`sudo kpeer evict --keep-key node2`");
+    f = look(
+        NULL,
+        "'status': {'healthy': true, 'phase': 'ready', 'conditions': [{'name': 'lost-claims', 'host': "
+        "null, 'severity': 'error', 'cause': 'no data', 'next': 'do it'}]}," CLUSTER("node1", SELF("ready")));
+    assert_string_equal(f.symptom, "node1 is ready, but has problems");
+    assert_int_equal(json_array_size(json_object_get(f.answer, "notes")), 0);
+    is(&f, "claims", "", "no data", "do it");
+}
+
 /* Whoever is no member any more: what it said last is no matter. */
 static void test_who_has_left(void **state)
 {
@@ -880,6 +901,7 @@ int main(void)
         TEST(test_what_is_mended_anyway),
         TEST(test_silent_agent),
         TEST(test_evicted),
+        TEST(test_the_claims_of_a_dead_host),
         TEST(test_who_has_left),
         TEST(test_others_are_missing),
         TEST(test_another_number),
