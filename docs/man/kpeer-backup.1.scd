@@ -19,7 +19,8 @@ from the backup; see *kpeer-restore*(1).
 
 If the setting _backup.repository_ is set and you give no _file_, the command then stores that backup in the
 repository, together with the data of kpeer's volumes. The first run shows the repository's password, which is shown
-only once. Container images are not backed up.
+only once. Without that setting, a cluster of several hosts stores the volumes in its built-in repository. Container
+images are not backed up.
 
 If the backup of the cluster fails, the command still stores the volumes, and then fails. While a large volume is being
 uploaded, the command stores a backup of everything else about once per _backup.interval_.
@@ -53,7 +54,8 @@ _code_. On a member other than the master, it prints a _message_.
 
 The field _repository_ has _location_, _made_, _error_, _claims_, _checked_, _damage_, _settings\_warning_ and
 _inherited_ (the backups that *--adopt* would take over). The first time, it also has _password_. Each claim has
-_claim_, _made_, _bytes_, _pause_ms_, _warning_ (why its backup may be inconsistent) and _error_.
+_claim_, _made_, _bytes_, _pause_ms_, _warning_ (why its backup may be inconsistent) and _error_. The field _builtin_
+is null for _backup.repository_; otherwise its _hosts_ are those that have the last backup.
 
 The field _claims\_without\_backup_ is a list with one entry for each _reason_: _no-repository_, _not-yet_ or
 _other-provisioner_. An entry also has _count_, _claims_ (the names, up to 4 KB of them) and _hint_. The field is null

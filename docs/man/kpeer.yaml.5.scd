@@ -469,6 +469,11 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 	_s3:URL_, or a _rest:_, _b2:_, _azure:_, _gs:_, _swift:_ or _rclone:_ location, without a password. Flag: *--backup-repository*.
 	Scope: _cluster_. Example: _backup: {repository: /mnt/usb/kpeer}_.
 
+*backup.builtin*
+	Whether the volumes are backed up to the cluster's own hosts while _backup.repository_ has no complete backup. With
+	_false_, the hosts delete those backups after seven days. Default: _true_.
+	Scope: _cluster_. Example: _backup: {builtin: false}_.
+
 *backup.credentials_file*
 	A file that only root can read, with an SSH private key, or lines such as AWS_ACCESS_KEY_ID=... and
 	RESTIC_PASSWORD=... It may be an environment file for restic, or an AWS credentials file. Shell syntax is not

@@ -118,6 +118,7 @@ void config_for_node(const struct config *cfg, struct node_config *out)
     out->health_ms = cfg->dry_run ? 0 : HEALTH_BEATS * cfg->heartbeat_ms;
     out->backup_ms = cfg->executor.backup_keep ? cfg->executor.backup_ms : 0;
     out->repository = cfg->executor.backup_repository[0];
+    out->builtin_backups = cfg->executor.backup_builtin;
     out->notifies = cfg->executor.notify_url[0];
     out->sends_heartbeat = cfg->executor.notify_heartbeat[0];
 }

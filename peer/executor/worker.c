@@ -14,6 +14,7 @@
 #include "peer/executor/checks/alert/alert.h"
 #include "peer/executor/backup/etcd/backup.h"
 #include "peer/executor/backup/namespace/namespace.h"
+#include "peer/executor/backup/restic/copies.h"
 #include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/backup/rollback/rollback.h"
 #include "peer/executor/base/files.h"

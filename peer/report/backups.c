@@ -25,6 +25,17 @@ static json_t *add_time(json_t *object, json_int_t made_s)
     return object;
 }
 
+/* Null for backup.repository. */
+static json_t *describe_builtin(const json_t *report, const char *master)
+{
+    if (!json_object_get(report, "server"))
+        return json_null();
+    json_t *hosts = json_pack("[O]", json_object_get(report, "server"));
+    json_array_extend(hosts, json_object_get(report, "copies"));
+    return json_pack("{s:o,s:b,s:b}", "hosts", hosts, "alone", jpath_flag(report, "alone"), "is_on_master",
+                     master && jpath_is(report, "server", master));
+}
+
 json_t *report_backups(const struct repository_status *status)
 {
     if (!status->report && !status->error[0] && !status->configured)
@@ -46,6 +57,7 @@ json_t *report_backups(const struct repository_status *status)
                                      "hint", status->hint[0] ? status->hint : NULL, "claims", claims),
                            jpath_number(report, "made_s"));
     json_object_set(all, "uploading", json_object_get(report, "uploading"));
+    json_object_set_new(all, "builtin", describe_builtin(report, status->master));
     long long interval_s = jpath_number(report, "interval_s");
     json_object_set_new(
         all, "overdue",
@@ -70,7 +82,8 @@ static void add_group(json_t *groups, const char *reason, json_int_t count, json
     json_decref(group);
 }
 
-json_t *report_claims_without_backup(const struct claim_summary *summary, const json_t *repository)
+json_t *report_claims_without_backup(const struct claim_summary *summary, const json_t *repository,
+                                     bool expects_builtin)
 {
     json_auto_t *claims = json_loads(summary->json, 0, NULL), *saved = json_object();
     const json_t *local = jpath_at(claims, "local.names");
@@ -86,7 +99,7 @@ json_t *report_claims_without_backup(const struct claim_summary *summary, const 
     json_int_t unnamed = jpath_number(claims, "local.count") - (json_int_t)json_array_size(local);
     json_int_t count =
         (json_int_t)json_array_size(lacking) + MAX(0, unnamed - (json_int_t)json_object_size(saved));
-    if (json_is_object(repository))
+    if (expects_builtin || (json_is_object(repository) && !jpath_flag(repository, "builtin.alone")))
         add_group(groups, "not-yet", count, lacking, "back up now: `sudo kpeer backup`");
     else
         add_group(

@@ -259,7 +259,8 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
     struct claim_summary claims;
     json_object_set_new(status, "claims_without_backup",
                         node_claims(node, &claims)
-                            ? report_claims_without_backup(&claims, json_object_get(status, "repository"))
+                            ? report_claims_without_backup(&claims, json_object_get(status, "repository"),
+                                                           repository.expects_builtin)
                             : json_null());
     json_object_set_new(status, "unavailable_claims", report_unavailable_claims(node, now_ms));
     json_object_set_new(status, "operation", report_operation(node));

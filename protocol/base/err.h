@@ -52,6 +52,7 @@ struct reason {
         REASON_RETRYING,    /* a line of progress: an error, after which the step tries again */
         REASON_OWN_COMMAND, /* the hint says how to repeat the command, with other arguments */
         REASON_NO_ROOM,     /* the disk of the host in `subject` cannot take the volumes */
+        REASON_NO_BACKUPS,  /* this host has no repository that it could read */
     } kind;
     char subject[128];
 };

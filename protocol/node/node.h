@@ -123,6 +123,7 @@ struct node_config {
     bool floating;           /* virtual_ip or load_balancer_ips is set here */
     uint32_t health_ms;      /* from one look at this host's Node to the next; 0: nobody looks */
     bool repository;         /* backup.repository is set */
+    bool builtin_backups;    /* backup.builtin */
     bool notifies;           /* notify.url is set */
     bool sends_heartbeat;    /* notify.heartbeat is set */
     uint32_t backup_ms;      /* from one backup to the next; 0: none is taken without being asked for */

@@ -33,6 +33,12 @@ enum operation_option {
     OPTION_EXPORT = 1 << 6,    /* config export, which needs only the master, and never confirms */
     OPTION_SCHEDULED = 1 << 7, /* a backup that no user has asked for */
     OPTION_SKIP = 1 << 8,      /* workers that do not respond */
+
+    /* A backup's pass, see backup_pass_of. A command sets only the first, and the driver the others. */
+    OPTION_RESCUE = 1 << 9,
+    OPTION_GATHER = 1 << 10,
+    OPTION_BUILTIN = 1 << 11,
+    OPTION_COPIED = 1 << 12, /* the copies of the built-in repository are updated, so the report is final */
 };
 
 struct operation_order {
@@ -147,6 +153,15 @@ enum backup_stage { BACKUP_COLLECTING, BACKUP_OFF, BACKUP_REPORTED };
 static inline enum backup_stage backup_stage_of(const uint8_t *data, size_t bytes)
 {
     return !bytes || data[0] != '{' ? BACKUP_COLLECTING : bytes > 2 ? BACKUP_REPORTED : BACKUP_OFF;
+}
+
+static inline enum backup_pass backup_pass_of(uint32_t options)
+{
+    if (options & OPTION_RESCUE)
+        return PASS_RESCUE;
+    if (options & OPTION_BUILTIN)
+        return PASS_BUILTIN;
+    return options & OPTION_GATHER ? PASS_GATHER : PASS_CONFIGURED;
 }
 
 int plan_version_compare(struct plan_version a, struct plan_version b);

@@ -53,6 +53,7 @@ static const struct carried {
     {STEP_F_WANTED, is_wanted, "a version such as v1.20 or v1.20.2, or stable", SCHEMA_FIELD(step, wanted)},
     {STEP_F_FORCE, .field = SCHEMA_FIELD(step, force)},
     {STEP_F_FORMING, .field = SCHEMA_FIELD(step, is_forming)},
+    {STEP_F_PASS, .field = SCHEMA_FIELD(step, pass, .max = PASS_BUILTIN)},
     {STEP_F_TTL, .field = SCHEMA_FIELD(step, ttl_s)},
     {STEP_F_MINOR, .field = SCHEMA_FIELD(step, minor)},
     {STEP_F_GROUP_KEY, .field = SCHEMA_FIELD(step, group_key)},
@@ -313,6 +314,7 @@ static const struct schema_field repeat_fields[] = {
     SCHEMA_FIELD(step_result, repeat.again_s),
     SCHEMA_FIELD(step_result, repeat.apps_left, .max = APPS_LEFT_RESERVATIONS),
     SCHEMA_FIELD(step_result, repeat.claims),
+    SCHEMA_FIELD(step_result, repeat.has_local_claims),
 };
 static const struct schema_field backup_fields[] = {
     SCHEMA_FIELD(step_result, backup.made_s, .max = UINT32_MAX),

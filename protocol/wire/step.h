@@ -96,6 +96,15 @@ enum step_field {
     STEP_F_FORCE = 1 << 20,
     STEP_F_TASK = 1 << 21, /* with `boot` */
     STEP_F_FORMING = 1 << 22,
+    STEP_F_PASS = 1 << 23,
+};
+
+/* What a backup is working on. protocol/node/operations/operation_backup.c has the sequence. */
+enum backup_pass {
+    PASS_CONFIGURED, /* it writes to backup.repository */
+    PASS_GATHER,     /* the master collects the hosts' copies of the built-in repository, before a backup */
+    PASS_RESCUE,     /* the same before a restore */
+    PASS_BUILTIN,    /* it writes to the built-in repository, and updates the copies */
 };
 
 /* The pod network of a Node. */
@@ -134,6 +143,7 @@ struct step {
     char token[STEP_TOKEN_BYTES]; /* secret: wipe after use, never log */
     enum task_kind task;
     char boot[TASK_BOOT_DIGITS + 1];
+    enum backup_pass pass;
     uint32_t ttl_s;
     uint32_t minor; /* of Kubernetes, that the group takes where nobody asks for another; 0: none yet */
     char pod_address[STEP_ADDRESS_BYTES];
@@ -229,6 +239,7 @@ struct repeat_result {
     enum apps_left apps_left; /* APPS */
     /* APPS: JSON, see inventory_summarize; empty: the API did not list them */
     char claims[STEP_CLAIMS_BYTES];
+    bool has_local_claims; /* APPS: some of those are kpeer's own */
 };
 
 /* The answer that ends a step. */

@@ -31,7 +31,7 @@ static void serve(const uint8_t *bytes, size_t n)
     FUZZ_MUST(BIO_new_bio_pair(&client, 0, &server, 0));
     server = BIO_push(BIO_new(BIO_f_buffer()), server);
     BIO_write(client, bytes, (int)n);
-    server_answer(server, &(struct space_guard){0});
+    server_answer(server, &(struct server_rules){.hides_data = false});
     BIO_read(client, reply, sizeof reply - 1);
     BIO_free_all(server);
     BIO_free(client);

@@ -104,6 +104,10 @@ static int list_backups(const struct call *call, struct err *err)
     }
     json_each (backup, json_object_get(local, "backups"))
         add_local(rows, jpath_text(backup, "made"));
+    if (code && err->reason.kind == REASON_NO_BACKUPS) {
+        (void)fprintf(stderr, "kpeer: %s; %s\n", err->text, err->hint);
+        code = 0;
+    }
     int written = print_table(call, &backups_table, rows, err);
     return code ? code : written;
 }

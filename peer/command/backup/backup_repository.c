@@ -57,7 +57,44 @@ const char *backup_repository_lacking(char out[static ERR_TEXT_BYTES], const jso
     return out;
 }
 
+const char *backup_repository_place(char out[static ERR_TEXT_BYTES], const json_t *repository)
+{
+    const json_t *hosts = jpath_at(repository, "builtin.hosts");
+    char names[ERR_TEXT_BYTES] = "";
+
+    json_each (host, hosts)
+        text_append(names, sizeof names, ", ", "%s", json_string_value(host));
+    if (hosts)
+        text_format(out, ERR_TEXT_BYTES, "the built-in repository on %s", names);
+    else
+        text_format(out, ERR_TEXT_BYTES, "%s", jpath_text(repository, "location"));
+    return out;
+}
+
 /* ---- queries ---- */
+
+static bool is_rescue(const struct operating *op)
+{
+    return jpath_number(op->plan, "options") & OPTION_RESCUE;
+}
+
+int backup_repository_rescue(const struct call *call, struct err *err)
+{
+    static bool is_done;
+    json_auto_t *status = is_done ? NULL : backup_repository_status(call);
+    struct call own = *call;
+    cleanup_operating struct operating op = {&own,
+                                             {.kind = OPERATION_BACKUP, .options = OPTION_RESCUE},
+                                             .is_same = is_rescue,
+                                             .only_detaches = true};
+
+    if (!json_is_false(jpath_at(status, "builtin.is_on_master")))
+        return 0;
+    if (operate_run(&op, err))
+        return err_wrap(err, "the new master cannot fetch the backups of volumes");
+    is_done = true;
+    return 0;
+}
 
 /* A dry run of `restore` reads the real repository. */
 static int run_step(const struct call *call, struct step *step, const struct executor_staging *staging,
@@ -111,9 +148,11 @@ int backup_repository_ask(const struct call *call, json_t *request, json_t **out
 
     if (code ? code != KPEER_ENOAGENT : kubeconfig_check(staging.kubeconfig, err) != 0)
         return err->code;
-    if (!jpath_is(owned, "query", "password") && !jpath_is(owned, "query", "hold") &&
-        !jpath_is(owned, "query", "readiness") &&
-        run_step(call, &(struct step){.kind = STEP_REPOSITORY_INSTALL}, &staging, &installed, err))
+    bool reads_repository = !jpath_is(owned, "query", "password") && !jpath_is(owned, "query", "hold") &&
+                            !jpath_is(owned, "query", "readiness");
+    if (reads_repository &&
+        (backup_repository_rescue(call, err) ||
+         run_step(call, &(struct step){.kind = STEP_REPOSITORY_INSTALL}, &staging, &installed, err)))
         return err->code;
     code = run_query(call, staging, owned, out, err);
     if (code == KPEER_EAUTH && !admin && (code = ask_password(owned, err)) == 0)
@@ -181,7 +220,7 @@ static int show_password(struct operating *op, struct err *err)
 /* A scheduled backup may lack the user's latest changes. */
 static bool is_manual(const struct operating *op)
 {
-    return !(jpath_number(op->plan, "options") & OPTION_SCHEDULED);
+    return !(jpath_number(op->plan, "options") & (OPTION_SCHEDULED | OPTION_RESCUE));
 }
 
 static void show_claims(const struct operating *op, const json_t *claims)
@@ -222,8 +261,8 @@ int backup_repository_save(struct call *call, uint32_t plan, json_t **out, struc
     if (!code && op.attached && op.order.id != plan)
         operate_say(&op, "warning: that backup began before this command, and may lack the latest changes");
     if (!code && *jpath_text(*out, "made")) {
-        operate_say(&op,
-                    TEXTF("stored backup %s in %s", jpath_text(*out, "made"), jpath_text(*out, "location")));
+        operate_say(&op, TEXTF("stored backup %s in %s", jpath_text(*out, "made"),
+                               backup_repository_place((char[ERR_TEXT_BYTES]){0}, *out)));
     } else if (!code && (after || call->cfg.executor.backup_repository[0] || creates)) {
         err_set(err, KPEER_ESTATE, "the master's agent has no backup.repository, so no volume was backed up");
         return err_hint(err, "`sudo kpeer config set backup.repository=LOCATION`");
@@ -234,10 +273,9 @@ int backup_repository_save(struct call *call, uint32_t plan, json_t **out, struc
 int backup_repository_check(struct call *call, struct err *err)
 {
     cleanup_operating struct operating op = {call, {.kind = OPERATION_CHECK_BACKUPS}, .only_detaches = true};
-    int code = operate_run(&op, err);
 
-    if (code)
-        return code;
+    if (backup_repository_rescue(call, err) || operate_run(&op, err))
+        return err->code;
     operate_say(&op, "the repository is intact: all of its data was read");
     return writer_is_data(&call->out)
                ? writer_value_new(&call->out,

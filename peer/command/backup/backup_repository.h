@@ -25,6 +25,13 @@ void backup_repository_hold(const struct call *call, const char *made, bool held
 int backup_repository_save(struct call *call, uint32_t plan, json_t **out, struct err *err);
 
 /* kpeer backup --check, --adopt and --list */
+/* Before a restore: if the master has changed since the last backup, it fetches the hosts' copies of the
+ * built-in repository. backup_repository_ask does this too. */
+int backup_repository_rescue(const struct call *call, struct err *err);
+
+/* Where the backups of a backup_repository_status are. Returns `out`. */
+const char *backup_repository_place(char out[static ERR_TEXT_BYTES], const json_t *repository);
+
 int backup_repository_check(struct call *call, struct err *err);
 int backup_repository_adopt(struct call *call, struct err *err);
 int backup_repository_list(struct call *call, struct err *err);

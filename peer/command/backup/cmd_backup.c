@@ -115,6 +115,15 @@ static bool is_uploading(const json_t *before, const json_t *saved)
     return jpath_flag(saved, "uploading") && !jpath_is(before, "made", jpath_text(saved, "made"));
 }
 
+/* Whether the cluster has claims for the first backup to its built-in repository. */
+static bool has_new_claims(const struct call *call)
+{
+    json_auto_t *status = NULL;
+
+    (void)command_ask(call, "status", NULL, ANSWER_MS, &status, &(struct err){0});
+    return jpath_find(json_object_get(status, "claims_without_backup"), "reason", "not-yet") != NULL;
+}
+
 /* Volumes are backed up even if the cluster's backup fails. Both repeat until every upload is complete. */
 static int back_up_all(struct call *call, struct words *w, json_t **out, struct err *err)
 {
@@ -126,7 +135,8 @@ static int back_up_all(struct call *call, struct words *w, json_t **out, struct 
         int code = back_up(call, NULL, plan, w, out, err);
         json_auto_t *status = backup_repository_status(call); /* the master has just updated it */
         bool asked = call->cfg.executor.backup_repository[0] || command_flag(call, "init");
-        if (code == KPEER_ECANCELED || code == KPEER_EREFUSED || (!status && (code || !asked)))
+        if (code == KPEER_ECANCELED || code == KPEER_EREFUSED ||
+            (!status && (code || !asked) && !has_new_claims(call)))
             return code;
         int failure = backup_repository_save(call, plan, &saved, code ? &why : err);
         json_object_update_missing(saved, json_object_get(previous, "repository")); /* a new password */

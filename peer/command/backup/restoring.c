@@ -89,6 +89,8 @@ int restoring_run(const struct restoring *r, struct migration m, struct err *err
 {
     struct err first = {0};
 
+    if (!m.copy_count && backup_repository_rescue(r->call, err))
+        return err->code;
     for (;;) {
         int code = run_operation(r, m, err);
         if (!code || err->reason.kind != REASON_NO_ROOM || m.target[0])

@@ -101,8 +101,9 @@ static void show_repository(struct call *call, const json_t *r)
 
     if (*jpath_text(r, "made"))
         print_line(call, "repository", TINT_NONE,
-                   TEXTF("%s: last backup %s (%s); claims: %zu", jpath_text(r, "location"),
-                         backup_repository_age(age, r), jpath_text(r, "made"), json_array_size(claims)));
+                   TEXTF("%s: last backup %s (%s); claims: %zu",
+                         backup_repository_place((char[ERR_TEXT_BYTES]){0}, r), backup_repository_age(age, r),
+                         jpath_text(r, "made"), json_array_size(claims)));
     if (jpath_number(r, "inherited")) {
         print_line(call, "repository", TINT_NONE,
                    TEXTF("keeps the %lld backups of the original cluster", jpath_number(r, "inherited")));

@@ -191,6 +191,7 @@ struct executor_config {
     size_t pool_count;
     uint32_t backup_keep_daily, backup_keep_weekly, backup_keep_monthly; /* or EXECUTOR_AUTO */
     bool backup_keep_is_default;
+    bool backup_builtin;
     char notify_url[512], notify_heartbeat[512], notify_template[512]; /* empty: none */
 
     uint32_t backup_keep;  /* backups that are kept on this host */

@@ -36,6 +36,7 @@
 #include "peer/executor/host/network/service_route.h"
 #include "peer/executor/host/network/rules.h"
 #include "peer/executor/host/node/sandboxes.h"
+#include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/apps/storage/host_volumes.h"
 #include "protocol/base/mem.h"
 
@@ -291,6 +292,7 @@ static void remove_files(struct exec_ctx *ctx, bool etcd_is_ours)
     renewal_end(ctx);
     files_private_sweep(ctx);
     host_tidy_volumes(ctx);
+    backup_store_leave(ctx);
     (void)kubeconfigs_forget(ctx->cfg->state_dir, NULL);
 }
 

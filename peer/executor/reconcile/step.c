@@ -199,7 +199,7 @@ int kube_apps(struct exec_ctx *ctx, const struct step *step, struct step_result 
             failed = why;
     }
     if (l.unavailable)
-        inventory_summarize(ctx, l.unavailable, result->repeat.claims);
+        result->repeat.has_local_claims = inventory_summarize(ctx, l.unavailable, result->repeat.claims);
     if (rc == 0)
         rc = write_orders(&l, result, err);
     if (rc == 0 && failed.code != 0) {

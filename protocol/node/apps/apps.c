@@ -272,7 +272,7 @@ static void take_look(struct node *n, const struct step_result *r)
         look_in(a, n->now_ms);
         return;
     }
-    repository_publish_claims(n, r->repeat.claims);
+    repository_publish_claims(n, &r->repeat);
     for (EACH_MEMBER(m, n)) {
         m->apps->checked |= m->apps->used && m->apps->checking && r->code == 0 &&
                             r->repeat.apps_left != APPS_LEFT_RESERVATIONS;

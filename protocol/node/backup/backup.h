@@ -15,6 +15,7 @@ struct backup_order {
     uint64_t request; /* is answered after the snapshot; 0: the backup is scheduled */
     bool with_key;    /* the answer has the snapshot's key */
     uint32_t plan;    /* the ID of that operation; 0: only the snapshot */
+    bool for_builtin; /* the schedule starts that operation even if the cluster has no repository yet */
 };
 
 void backup_request(struct node *n, struct backup_order order);

@@ -1,6 +1,7 @@
 #include "protocol/node/backup/backup_state.h"
 
-#define STORED_MAX ((size_t)STEP_BLOB_MAX + 2048)
+#define STORED_MAX     ((size_t)STEP_BLOB_MAX + 2048)
+#define FIRST_CLAIM_MS 600000
 
 static const struct schema_field status_fields[] = {
     SCHEMA_VERSION(1),
@@ -24,14 +25,27 @@ void repository_load(struct node *n, const struct stored *s)
         (void)schema_decode(&status_schema, r->stored, r->stored_bytes, &r->status, NULL);
 }
 
+static bool expects_builtin(const struct node *n)
+{
+    struct claim_summary summary;
+    size_t hosts = 0;
+
+    for (const EACH_MEMBER(m, n))
+        hosts += node_in_cluster(n, m) && view_shows(n, m);
+    return n->cfg.builtin_backups && hosts > 1 && node_claims(n, &summary) && summary.has_local;
+}
+
 struct repository_status node_repository(const struct node *n)
 {
     struct repository_status status = n->repository->status;
     status.configured = n->cfg.repository || n->repository->on_master;
+    status.expects_builtin = expects_builtin(n);
+    status.master = n->acting.name;
     return status;
 }
 
-static const struct schema_field summary_fields[] = {SCHEMA_FIELD(claim_summary, json)};
+static const struct schema_field summary_fields[] = {SCHEMA_FIELD(claim_summary, json),
+                                                     SCHEMA_FIELD(claim_summary, has_local)};
 static const struct schema summary_schema = SCHEMA(claim_summary, summary_fields, .fields_max = 16);
 
 bool node_claims(const struct node *n, struct claim_summary *out)
@@ -41,21 +55,29 @@ bool node_claims(const struct node *n, struct claim_summary *out)
     return item && schema_decode(&summary_schema, item->payload, item->payload_bytes, out, NULL) == 0;
 }
 
-void repository_publish_claims(struct node *n, const char *json)
+void repository_publish_claims(struct node *n, const struct repeat_result *result)
 {
-    struct claim_summary summary;
+    struct claim_summary summary = {0};
 
-    if (!json[0] || (node_claims(n, &summary) && strcmp(summary.json, json) == 0))
+    if (!result->claims[0] || !node_is_acting(n))
         return;
-    if (node_is_acting(n) && mem_copy_text(summary.json, sizeof summary.json, json) == 0)
-        further_publish(n, STATEMENT_CLAIMS, &summary_schema, &summary);
+    if (node_claims(n, &summary) && strcmp(summary.json, result->claims) == 0)
+        return;
+    /* The cluster's first claim does not wait for the hourly backup. */
+    if (result->has_local_claims && !summary.has_local && !n->repository->status.report)
+        n->backup->due_ms = MIN(n->backup->due_ms, n->now_ms + FIRST_CLAIM_MS);
+    summary.has_local = result->has_local_claims;
+    memcpy(summary.json, result->claims, sizeof summary.json);
+    further_publish(n, STATEMENT_CLAIMS, &summary_schema, &summary);
 }
 
 /* False if the plan has no result yet. */
 static bool update_status(struct repository_status *s, const struct operation_plan *p)
 {
     enum backup_stage stage = backup_stage_of(p->data, p->data_bytes);
-    bool has_report = p->checked && stage != BACKUP_COLLECTING, has_verdict = p->notes[0] == '{';
+    bool is_final = backup_pass_of(p->options) == PASS_CONFIGURED || p->options & OPTION_COPIED;
+    bool has_report = p->checked && stage != BACKUP_COLLECTING && is_final;
+    bool has_verdict = p->notes[0] == '{';
     if (has_report) {
         s->report = stage == BACKUP_REPORTED ? p->data : NULL;
         s->report_bytes = s->report ? p->data_bytes : 0;
@@ -76,7 +98,7 @@ void repository_keep_status(struct node *n, const struct operation_plan *p)
     struct repository_status next = r->status;
     cleanup_free uint8_t *bytes = NULL;
     size_t size = 0;
-    if ((p->kind != OPERATION_BACKUP && p->kind != OPERATION_CHECK_BACKUPS) ||
+    if ((p->kind != OPERATION_BACKUP && p->kind != OPERATION_CHECK_BACKUPS) || p->options & OPTION_RESCUE ||
         !mem_put(&r->seen, &p->at, sizeof r->seen) || !update_status(&next, p))
         return;
     r->on_master = false;
@@ -112,7 +134,7 @@ void repository_take_reply(struct node *n, struct member *from, uint64_t number,
 
 struct backup_order repository_scheduled(struct node *n)
 {
-    return (struct backup_order){.plan = (uint32_t)node_random(n) | 1};
+    return (struct backup_order){.plan = (uint32_t)node_random(n) | 1, .for_builtin = expects_builtin(n)};
 }
 
 void repository_schedule(struct node *n, bool is_due)
@@ -122,8 +144,9 @@ void repository_schedule(struct node *n, bool is_due)
 
 const struct backup_order *repository_due(const struct node *n)
 {
-    return n->backup->upload.plan && is_in_use(n) && !n->stopped && node_is_acting(n) ? &n->backup->upload
-                                                                                      : NULL;
+    if (!n->backup->upload.plan || n->stopped || !node_is_acting(n))
+        return NULL;
+    return is_in_use(n) || n->backup->upload.for_builtin ? &n->backup->upload : NULL;
 }
 
 void repository_free(struct node *n)

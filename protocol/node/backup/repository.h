@@ -19,6 +19,8 @@ struct repository_status {
     enum reason_kind reason;
     char verdict[ERR_TEXT_BYTES]; /* JSON, of the last verification */
     bool configured;              /* on this host */
+    bool expects_builtin;         /* the cluster has claims, and several hosts for their backups */
+    const char *master;           /* the acting one's name */
 };
 
 /* A status that cannot be read is dropped: the next backup replaces it. */
@@ -35,10 +37,11 @@ struct repository_status node_repository(const struct node *n);
  */
 struct claim_summary {
     char json[STEP_CLAIMS_BYTES];
+    bool has_local; /* kpeer can back up some of them */
 };
 
 /* On the acting master: gossips the summary of a STEP_APPS, if it has changed. An empty one is ignored. */
-void repository_publish_claims(struct node *n, const char *json);
+void repository_publish_claims(struct node *n, const struct repeat_result *result);
 
 /* False: the acting master has published none since its start, or runs kpeer 0.8.0. */
 bool node_claims(const struct node *n, struct claim_summary *out);

@@ -354,7 +354,7 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         verify_request(n, ev->request, ev->timeout_ms);
         break;
     case EV_BACKUP:
-        backup_request(n, (struct backup_order){ev->request, ev->check, ev->plan});
+        backup_request(n, (struct backup_order){ev->request, ev->check, .plan = ev->plan});
         break;
     case EV_RESTORE:
         unseal_request(n, ev->request, ev->backup, !ev->check, ev->n == SHARES_KEY_BYTES ? ev->bytes : NULL);

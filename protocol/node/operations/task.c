@@ -97,16 +97,24 @@ static struct rpc_reply check_start(const struct node *n, const struct task_orde
     return verdict;
 }
 
-/* " NAME NAME ". The Nodes do not say who is a member: an evicted host can register its Node again. */
+/* " NAME NAME ". The Nodes do not say who is a member: an evicted host can register its Node again. A second
+ * word, "+NAME", marks a member that may have the admin kubeconfig, and "^NAME" a master. */
 static void list_members(struct node *n, struct step *s)
 {
     char *names = out_alloc(n, STEP_BLOB_MAX);
     size_t used = 0;
     if (!names)
         return;
-    for (size_t i = 0; i < n->member_count && used + STEP_NAME_BYTES + 1 < STEP_BLOB_MAX; i++)
-        if (node_in_cluster(n, n->member[i]))
-            used += (size_t)snprintf(names + used, STEP_BLOB_MAX - used, " %s", n->member[i]->profile.name);
+    for (size_t i = 0; i < n->member_count && used + (size_t)2 * (STEP_NAME_BYTES + 2) < STEP_BLOB_MAX; i++) {
+        const struct member *m = n->member[i];
+        if (!node_in_cluster(n, m) || !view_shows(n, m))
+            continue;
+        used += (size_t)snprintf(names + used, STEP_BLOB_MAX - used, " %s", m->profile.name);
+        if (masters_has(n, &m->id))
+            used += (size_t)snprintf(names + used, STEP_BLOB_MAX - used, " ^%s", m->profile.name);
+        else if (serve_may_be_console(n, m))
+            used += (size_t)snprintf(names + used, STEP_BLOB_MAX - used, " +%s", m->profile.name);
+    }
     names[used] = ' ';
     s->blob = (uint8_t *)names;
     s->blob_bytes = used + 1;
@@ -122,7 +130,8 @@ static void run_step(struct node *n, const struct task_order *order, const struc
     s.minor = version_newest(n);
     s.blob = order->data;
     s.blob_bytes = order->data_bytes;
-    if (order->kind == TASK_SAVE_BEGIN)
+    s.pass = backup_pass_of(n->operation->plan->options);
+    if (order->kind == TASK_SAVE_BEGIN || order->kind == TASK_COPIES_BEGIN)
         list_members(n, &s);
     if (order->kind == TASK_RESTORE_CHECK || order->kind == TASK_RESTORE_BEGIN)
         operation_add_lost_hosts(n, &s);

@@ -14,6 +14,7 @@
  *   snapshot, made_s, bytes, disk_bytes, group, pause_ms   its data; after a failure, from an earlier backup
  *   warning                                                why that snapshot is not of one moment
  *   error, uploading                                       why it has no new snapshot
+ *   size, left_out                                         in the built-in repository: see room.h
  */
 #ifndef KPEER_CATALOG_H
 #define KPEER_CATALOG_H

@@ -6,6 +6,8 @@
 #include "peer/base/backup_lock.h"
 #include "peer/base/file.h"
 #include "peer/base/location.h"
+#include "peer/executor/apps/storage/backup_store.h"
+#include "peer/executor/backup/restic/builtin.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/history.h"
 #include "peer/executor/backup/restic/ledger.h"
@@ -19,7 +21,8 @@
 #include "peer/executor/kube/manifest.h"
 #include "protocol/base/mem.h"
 
-#define FRESH_S 900 /* an older backup of the cluster does not name the volumes' */
+#define FRESH_S      900  /* an older backup of the cluster does not name the volumes' */
+#define SURVEY_BYTES 8192 /* of the plan's data, for the hosts' answers about their copies */
 
 /* That of the cluster's backup, unless that has failed. */
 static int64_t choose_time(const struct exec_ctx *ctx, const json_t *ledger)
@@ -63,6 +66,11 @@ size_t catalog_add_results(json_t *claims, const char *results, uint64_t made_s)
     size_t lacking = 0;
 
     json_each (claim, claims) {
+        if (json_object_get(claim, "left_out")) {
+            json_object_set(claim, "error", json_object_get(claim, "left_out"));
+            lacking++;
+            continue;
+        }
         const char *host = jpath_text(claim, "host"),
                    *line = "it is not a member, or there are too many claims";
         for (const char *at = results; (at = strstr(at, TEXTF("\n%s ", host))) != NULL; at++)
@@ -193,11 +201,12 @@ static int store_backup(struct exec_ctx *ctx, const json_t *settings, const json
 
     node_name_read(ctx, host);
     source = source ? source : json_array_get(local, 0);
-    bool failed =
-        inherit_fields(ctx, settings, ledger, host, catalog, err) || file_remove_tree(directory, true, err) ||
-        file_make_dirs(directory, S_IRWXU, err) ||
-        (source && files_exists(ctx, KUBE_CA_KEY) && export_cluster(ctx, settings, directory, source, err)) ||
-        catalog_store(ctx, settings, directory, catalog, err);
+    /* The hosts have their own copies of the cluster's backup. */
+    bool has_objects = source && files_exists(ctx, KUBE_CA_KEY) && !jpath_flag(settings, "builtin");
+    bool failed = inherit_fields(ctx, settings, ledger, host, catalog, err) ||
+                  file_remove_tree(directory, true, err) || file_make_dirs(directory, S_IRWXU, err) ||
+                  (has_objects && export_cluster(ctx, settings, directory, source, err)) ||
+                  catalog_store(ctx, settings, directory, catalog, err);
     (void)file_remove_tree(directory, true, NULL);
     if (failed)
         return err->code;
@@ -209,10 +218,11 @@ static int store_backup(struct exec_ctx *ctx, const json_t *settings, const json
                          err);
 }
 
-/* For every member's status: peer/report/backups.c. If it is too long, the last claims are left out. */
+/* For every member's status: peer/report/backups.c. copies_end completes that of the built-in repository. */
 static int report_claims(const json_t *settings, const json_t *claims, uint64_t made_s, uint32_t interval_ms,
                          struct step_result *result, struct err *err)
 {
+    const bool is_builtin = jpath_flag(settings, "builtin");
     json_t *rows = json_array();
     json_auto_t *report = json_pack(
         "{s:b,s:s*,s:s,s:I,s:I,s:b,s:o}", "uploading", catalog_count(claims, "continues") > 0, "warning",
@@ -225,35 +235,85 @@ static int report_claims(const json_t *settings, const json_t *claims, uint64_t 
                                               json_object_get(c, "made_s"), json_object_get(c, "bytes"),
                                               json_object_get(c, "pause_ms"), json_object_get(c, "warning"),
                                               json_object_get(c, "error")));
-        if (json_object_get(c, "error") && !result->text[0])
+        if (json_object_get(c, "error") && !result->text[0] && !is_builtin)
             mem_clip_words(result->text, sizeof result->text,
                            TEXTF("the backup failed for %zu of %zu claims; %s: %s",
                                  catalog_count(claims, "error"), json_array_size(claims),
                                  jpath_text(c, "claim"), jpath_text(c, "error")));
     }
-    while (json_dumpb(report, NULL, 0, JSON_COMPACT) >= REPOSITORY_ANSWER_BYTES)
-        json_array_remove(rows, json_array_size(rows) - 1);
-    return repository_answer(report, result, err);
+    if (!is_builtin)
+        return repository_answer_report(report, 0, result, err);
+    json_object_del(report, "password_shown");
+    json_object_set_new(report, "lacks_room",
+                        json_boolean(catalog_count(claims, "left_out") || catalog_count(claims, "full")));
+    return repository_answer_report(report, SURVEY_BYTES, result, err);
 }
 
-int repository_end(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+/* Whether a backup is all that may be left of a claim: its host is down, or lacks the data. */
+static bool has_orphans(const json_t *claims)
+{
+    json_each (claim, claims) {
+        bool is_known_to_exist = json_object_get(claim, "left_out") || json_object_get(claim, "full") ||
+                                 json_object_get(claim, "continues");
+        if (json_object_get(claim, "error") && json_object_get(claim, "snapshot") && !is_known_to_exist)
+            return true;
+    }
+    return false;
+}
+
+/* The first claim of which the repository has no data at all; NULL: the backup is complete. */
+static const json_t *find_unsaved(const json_t *claims)
+{
+    json_each (claim, claims)
+        if (!json_object_get(claim, "snapshot"))
+            return claim;
+    return NULL;
+}
+
+/* The caller releases *out, also after a failure. */
+static int complete_backup(struct exec_ctx *ctx, const struct step *step, const json_t *settings,
+                           json_t **out, struct err *err)
 {
     cleanup_free char *results = strndup((const char *)step->blob, step->blob_bytes);
-    json_auto_t *settings = NULL, *order = NULL, *ledger = NULL, *nodes = json_array();
+    json_auto_t *order = NULL, *ledger = NULL, *nodes = json_array();
 
-    if (settings_load(ctx, &settings, err) || settings_check(ctx, settings, err) ||
-        settings_read_order(ctx, &order, err) || ledger_read(ctx, &ledger, err) ||
-        api_list(ctx, API_BRIEF, API_NODES, nodes, err))
+    if (settings_check(ctx, settings, err) || settings_read_order(ctx, &order, err) ||
+        ledger_read(ctx, &ledger, err) || api_list(ctx, API_BRIEF, API_NODES, nodes, err))
         return err->code;
     int64_t began_s = backup_name_time(jpath_text(ledger, "began"));
     uint64_t made_s = (uint64_t)(began_s ? began_s : choose_time(ctx, ledger));
     json_t *claims = json_object_get(order, "claims");
-    json_auto_t *catalog =
-        json_pack("{s:s,s:s,s:i,s:O}", "made", BACKUP_NAME(made_s), "cluster", restic_host(ctx, ledger),
-                  "hosts", (int)json_array_size(nodes), "claims", claims);
+    *out = json_pack("{s:s,s:s,s:i,s:O}", "made", BACKUP_NAME(made_s), "cluster", restic_host(ctx, ledger),
+                     "hosts", (int)json_array_size(nodes), "claims", claims);
     catalog_add_results(claims, results ? results : "", made_s);
-    if (store_backup(ctx, settings, ledger, catalog, err))
+    return store_backup(ctx, settings, ledger, *out, err);
+}
+
+int repository_end(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
+{
+    json_auto_t *settings = NULL, *catalog = NULL;
+
+    if (settings_load_for(ctx, step->pass, &settings, err))
         return err->code;
-    return report_claims(settings, claims, made_s, ctx->cfg->backup_keep ? ctx->cfg->backup_ms : 0, result,
-                         err);
+    int code = complete_backup(ctx, step, settings, &catalog, err);
+    const json_t *claims = json_object_get(catalog, "claims");
+    const json_int_t made_s = catalog_time(catalog).made_s;
+    if (step->pass == PASS_CONFIGURED && code != KPEER_ECANCELED && builtin_is_in_use(ctx, settings)) {
+        const json_t *unsaved = code ? NULL : find_unsaved(claims);
+        if (unsaved)
+            code =
+                err_set(err, KPEER_EIO, "%s: %s", jpath_text(unsaved, "claim"), jpath_text(unsaved, "error"));
+        const struct err failure = *err;
+        if (code)
+            return builtin_take_over(ctx, &failure, catalog_count(claims, "continues") > 0, result, err);
+        code = builtin_replace(ctx, err);
+    }
+    if (!code && step->pass == PASS_BUILTIN) {
+        backup_store_mark(ctx, BACKUP_STORE_NEEDED, has_orphans(claims));
+        code = builtin_write_time(ctx, made_s, err);
+    }
+    if (code)
+        return code;
+    return report_claims(settings, claims, (uint64_t)made_s, ctx->cfg->backup_keep ? ctx->cfg->backup_ms : 0,
+                         result, err);
 }

@@ -1,7 +1,10 @@
 #include "peer/executor/backup/restic/inventory.h"
 
+#include "peer/base/text.h"
+#include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/apps/storage/deleted_claims.h"
 #include "peer/executor/apps/storage/volume_objects.h"
+#include "peer/executor/backup/restic/builtin.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/hooks.h"
 #include "peer/executor/backup/restic/repository.h"
@@ -64,17 +67,18 @@ static json_t *summarize_claims(const json_t *claims, bool local)
     return json_pack("{s:I,s:o}", "count", count, "names", names);
 }
 
-void inventory_summarize(struct exec_ctx *ctx, json_t *unavailable, char out[static STEP_CLAIMS_BYTES])
+bool inventory_summarize(struct exec_ctx *ctx, json_t *unavailable, char out[static STEP_CLAIMS_BYTES])
 {
     json_auto_t *claims = json_array();
 
     out[0] = '\0';
     if (api_list(ctx, API_ONCE, APPS_CLAIMS_PATH, claims, &(struct err){0}))
-        return;
+        return false;
     json_auto_t *summary = json_pack("{s:o,s:o,s:O*}", "local", summarize_claims(claims, true), "other",
                                      summarize_claims(claims, false), "unavailable", unavailable);
     size_t bytes = json_dumpb(summary, out, STEP_CLAIMS_BYTES, JSON_COMPACT);
     out[bytes < STEP_CLAIMS_BYTES ? bytes : 0] = '\0';
+    return jpath_number(summary, "local.count") > 0;
 }
 
 /* Merges the claim's application with that of the previous claim that had this key in its namespace. */
@@ -167,34 +171,85 @@ static int prepare_pods(struct exec_ctx *ctx, json_t *claims, struct err *err)
     return code;
 }
 
-/* The step names the members: " NAME NAME ". */
-static bool is_member(const struct step *step, const char *host)
+/* The words are those of list_members in protocol/node/operations/task.c. */
+json_t *inventory_read_members(const struct step *step)
 {
-    const char *word = TEXTF(" %s ", host);
+    cleanup_free char *words = strndup(step->blob ? (const char *)step->blob : "", step->blob_bytes);
+    json_t *members = json_object();
+    char word[STEP_NAME_BYTES + 1];
 
-    return step->blob && memmem(step->blob, step->blob_bytes, word, strlen(word));
+    for (const char *at = words; at && text_next_word(&at, " ", word, sizeof word);) {
+        const bool is_master = word[0] == '^';
+        const bool is_trusted = is_master || word[0] == '+';
+        json_object_set_new(members, is_trusted ? word + 1 : word,
+                            json_pack("{s:b,s:b}", "trusted", is_trusted, "master", is_master));
+    }
+    return members;
 }
 
-/* Answers the names of the hosts that have work, or an empty report if backups are off. */
+/* Answers the names of the hosts that have work. With the built-in repository, a host that roles.console
+ * excludes may only write. */
+static int order_backup(struct exec_ctx *ctx, const struct step *step, json_t *settings,
+                        struct step_result *result, struct err *err)
+{
+    const bool is_builtin = step->pass == PASS_BUILTIN;
+    json_auto_t *members = inventory_read_members(step);
+    json_auto_t *claims = json_array();
+    json_auto_t *hosts = json_object();
+
+    if (catalog_begin(ctx, settings, err) || inventory_list(ctx, claims, err) ||
+        (is_builtin && builtin_make_room(ctx, settings, claims, err)) || prepare_pods(ctx, claims, err))
+        return err->code;
+    json_each (claim, claims) {
+        const json_t *member = json_object_get(members, jpath_text(claim, "host"));
+        if (member)
+            json_object_set_new(hosts, jpath_text(claim, "host"),
+                                json_boolean(!is_builtin || jpath_flag(member, "trusted")));
+    }
+    if (is_builtin)
+        json_object_set_new(
+            settings, "order",
+            json_pack("{s:I}", "reserve", (json_int_t)backup_store_measure(ctx).reserve_bytes));
+    json_auto_t *list = json_pack("[O]", hosts);
+    return settings_write_order(ctx, settings, hosts, claims, err) ? err->code
+                                                                   : repository_answer(list, result, err);
+}
+
+/* Without backup.repository. Answers an empty report if backups are off. */
+static int begin_unconfigured(struct exec_ctx *ctx, const struct step *step, json_t *settings,
+                              struct step_result *result, struct err *err)
+{
+    json_auto_t *members = inventory_read_members(step);
+    json_auto_t *claims = json_array();
+    json_auto_t *none = json_object();
+
+    if ((json_object_size(settings) && settings_store(ctx, settings, err)) ||
+        inventory_list(ctx, claims, err))
+        return err->code;
+    bool is_wanted = ctx->cfg->backup_builtin && json_array_size(claims) > 0 && json_object_size(members) > 1;
+    if (is_wanted || builtin_is_in_use(ctx, settings))
+        return builtin_take_over(ctx, NULL, false, result, err);
+    return settings_write_order(ctx, settings, none, claims, err) ? err->code
+                                                                  : repository_answer(none, result, err);
+}
+
 int repository_begin(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                      struct err *err)
 {
-    json_auto_t *settings = NULL, *claims = json_array(), *hosts = json_object();
+    json_auto_t *settings = NULL;
 
-    if (settings_load(ctx, &settings, err))
+    if (settings_load_for(ctx, step->pass, &settings, err))
         return err->code;
-    bool on = jpath_text(settings, "location")[0];
-    if (on)
-        exec_say(ctx, NULL, -1, "opening the repository");
-    if (on ? settings_open(ctx, settings, step->force, err) || catalog_begin(ctx, settings, err) ||
-                 inventory_list(ctx, claims, err) || prepare_pods(ctx, claims, err)
-           : json_object_size(settings) && settings_store(ctx, settings, err))
-        return err->code;
-    json_each (claim, claims)
-        if (is_member(step, jpath_text(claim, "host")))
-            json_object_set_new(hosts, jpath_text(claim, "host"), json_true());
-    json_auto_t *list = json_pack("[O]", hosts);
-    return settings_write_order(ctx, settings, hosts, claims, err)
-               ? err->code
-               : repository_answer(on ? list : hosts, result, err);
+    if (!jpath_text(settings, "location")[0])
+        return begin_unconfigured(ctx, step, settings, result, err);
+    exec_say(ctx, NULL, -1, "opening the repository");
+    if (step->pass == PASS_BUILTIN)
+        return builtin_open(ctx, settings, step->force, err) ? err->code
+                                                             : order_backup(ctx, step, settings, result, err);
+    if (settings_open(ctx, settings, step->force, err) == 0)
+        return order_backup(ctx, step, settings, result, err);
+    const struct err failure = *err;
+    if (failure.code == KPEER_ECANCELED || !builtin_is_in_use(ctx, settings))
+        return failure.code;
+    return builtin_take_over(ctx, &failure, false, result, err);
 }

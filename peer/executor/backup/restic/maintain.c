@@ -61,7 +61,8 @@ static int check_data(struct exec_ctx *ctx, const json_t *settings, long long sh
                          err);
 }
 
-/* Damage is remembered until a full check passes, or the repository is another one. */
+/* Damage is remembered until a full check passes, or the repository is another one. The copies of the
+ * built-in one may have repaired it. */
 static int check_daily(struct exec_ctx *ctx, const json_t *settings, struct err *err)
 {
     json_auto_t *ledger = NULL, *config = NULL;
@@ -69,13 +70,15 @@ static int check_daily(struct exec_ctx *ctx, const json_t *settings, struct err 
     if (ledger_read(ctx, &ledger, err) ||
         (json_object_get(ledger, "damage") && read_identity(ctx, settings, &config, err)))
         return err->code;
+    if (json_object_get(ledger, "damage") && jpath_flag(settings, "builtin"))
+        return check_data(ctx, settings, 0, err);
     bool is_due = json_object_get(ledger, "damage")
                       ? !jpath_is(ledger, "damaged", jpath_text(config, "id"))
                       : number_in(ledger, "checked") / RETENTION_DAY_S != time(NULL) / RETENTION_DAY_S;
     return is_due ? check_data(ctx, settings, number_in(ledger, "share") % SHARES + 1, err) : 0;
 }
 
-/* restic cannot know that a snapshot is missing. */
+/* restic cannot know that a snapshot is missing. The built-in repository drops some on purpose. */
 static int check_catalogs(const struct history *h, struct err *err)
 {
     json_each (backup, h->backups) {
@@ -149,8 +152,7 @@ int repository_prune(struct exec_ctx *ctx, const struct step *step, struct step_
 {
     json_auto_t *settings = NULL;
 
-    (void)step;
-    if (settings_load(ctx, &settings, err) || check_daily(ctx, settings, err) ||
+    if (settings_load_for(ctx, step->pass, &settings, err) || check_daily(ctx, settings, err) ||
         prune_daily(ctx, settings, err))
         return err->code;
     return report_state(ctx, result, err);
@@ -166,7 +168,7 @@ int repository_check(struct exec_ctx *ctx, const struct step *step, struct step_
     if (settings_load(ctx, &settings, err) || settings_check(ctx, settings, err) ||
         settings_open(ctx, settings, false, err) || check_data(ctx, settings, 0, err) ||
         history_open(&h, ctx, settings, err) ||
-        (!json_object_get(h.ledger, "damage") && check_catalogs(&h, err)))
+        (!json_object_get(h.ledger, "damage") && !jpath_flag(settings, "builtin") && check_catalogs(&h, err)))
         return err->code;
     return report_state(ctx, result, err);
 }

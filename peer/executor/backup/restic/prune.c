@@ -1,11 +1,15 @@
 #include "peer/executor/backup/restic/prune.h"
 
+#include <errno.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/ledger.h"
+#include "peer/executor/backup/restic/mirror.h"
 #include "peer/executor/cluster/archive/keep.h"
 #include "protocol/base/mem.h"
 
@@ -19,6 +23,9 @@ struct pruning {
     json_t *numbers;   /* of the claims, by UID */
     json_t *newest;    /* this cluster's newest signed catalog */
     bool has_objects;  /* one of these has the cluster's backup file */
+    enum prune_depth depth;
+    const json_t *claims; /* of prune_for_room */
+    json_t *precious;     /* the snapshots that even PRUNE_LEFT_OUT keeps, as keys */
 };
 
 static void free_pruning(struct pruning *p)
@@ -29,6 +36,19 @@ static void free_pruning(struct pruning *p)
     json_decref(p->snapshots);
     json_decref(p->numbers);
     json_decref(p->newest);
+    json_decref(p->precious);
+}
+
+/* Whether a claim's entry in a backup of that time may be the only copy of data that the user wants. */
+static bool is_precious(const struct pruning *p, const json_t *entry, int64_t made_s)
+{
+    const json_t *claim = jpath_find(p->claims, "uid", jpath_text(entry, "uid"));
+
+    if (!claim)
+        return time(NULL) - made_s < BACKUP_STORE_DAYS * RETENTION_DAY_S;
+    return !json_object_get(claim, "left_out") ||
+           retention_has_shrunk((uint64_t)jpath_number(entry, "disk_bytes"),
+                                (uint64_t)jpath_number(claim, "size"));
 }
 
 /* False: out of memory. */
@@ -50,6 +70,8 @@ static bool add_backup(struct pruning *p, const json_t *backup, json_t *catalog)
         failed = json_object_update_missing_new(p->numbers,
                                                 json_pack("{s:i}", uid, (int)json_object_size(p->numbers))) ||
                  json_object_set_new(snapshots, snapshot, json_true());
+        if (p->depth == PRUNE_LEFT_OUT && (b->needed || is_precious(p, entry, time.made_s)))
+            json_object_set_new(p->precious, snapshot, json_true());
         claims[b->claim_count++] = (struct retention_claim){(size_t)jpath_number(p->numbers, uid),
                                                             (uint64_t)jpath_number(entry, "bytes"),
                                                             snapshot[0], !json_object_get(entry, "warning")};
@@ -82,7 +104,10 @@ static bool list_expired(const struct pruning *p, json_t *backups, json_t *volum
     }
     json_each_member (key, volume, p->history->volumes) {
         const char *id = jpath_text(volume, "id");
-        if (jpath_flag(volume, "own") && !json_object_get(used, id) && !is_uploading(p, volume))
+        bool is_wanted = json_object_get(used, id) || is_uploading(p, volume);
+        if (p->depth == PRUNE_LEFT_OUT)
+            is_wanted = json_object_get(used, id) && json_object_get(p->precious, id);
+        if (jpath_flag(volume, "own") && !is_wanted)
             json_object_set_new(volumes, id, json_true());
     }
     return true;
@@ -118,21 +143,35 @@ static bool should_await_upload(const struct pruning *p)
 {
     const json_t *claims = json_object_get(p->newest, "claims");
 
-    if (catalog_count(claims, "full"))
+    if (catalog_count(claims, "full") || p->depth > PRUNE_BY_POLICY)
         return false;
     return catalog_count(claims, "uploading") && !json_object_get(p->history->ledger, "began");
+}
+
+/* restic writes the used parts of a pack again before it deletes the pack. */
+static json_int_t room_for_repacking(const struct history *h)
+{
+    const struct space_guard guard = space_guard_of(jpath_text(h->settings, "location"));
+    json_int_t bytes = (json_int_t)space_available(guard.path) - (json_int_t)guard.reserve_bytes;
+
+    return MAX(bytes / 2, 1);
 }
 
 static int delete_expired(const struct pruning *p, struct err *err)
 {
     const struct history *h = p->history;
-    const struct restic_call prune = {RESTIC_ARGS("prune", "--cleanup-cache"), .doing = "deleting"};
+    const char *limit =
+        jpath_flag(h->settings, "builtin") ? TEXTF("--max-repack-size=%lld", room_for_repacking(h)) : NULL;
+    const struct restic_call prune = {RESTIC_ARGS("prune", "--cleanup-cache", limit), .doing = "deleting"};
     json_auto_t *backups = json_object(), *volumes = json_object();
     long days = strtol(jpath_text(h->ledger, "unpruned"), NULL, 10);
 
     if (!list_expired(p, backups, volumes))
         return err_set(err, KPEER_ENOMEM, "out of memory");
-    if (!days && !json_object_size(backups) && !json_object_size(volumes))
+    /* An upload that ran out of room has left data that is in no snapshot. */
+    bool has_remains =
+        p->depth != PRUNE_NOTHING && catalog_count(json_object_get(p->newest, "claims"), "full");
+    if (!days && !has_remains && !json_object_size(backups) && !json_object_size(volumes))
         return 0;
     exec_say(h->ctx, NULL, -1, "deleting old backups");
     if (ledger_update(h->ctx, json_pack("{s:s}", "unpruned", TEXTF("%ld", days + 1)), err) ||
@@ -145,11 +184,28 @@ static int delete_expired(const struct pruning *p, struct err *err)
                : ledger_update(h->ctx, json_pack("{s:n}", "unpruned"), err);
 }
 
-int prune_run(const struct history *h, struct err *err)
+/* The hosts' copies follow the list of deleted files. */
+static int delete_from_builtin(const struct pruning *p, struct err *err)
+{
+    if (chdir(jpath_text(p->history->settings, "location")) != 0)
+        return err_errno(err, errno, "cannot open " BACKUP_STORE);
+    json_auto_t *before = mirror_list();
+    int code = delete_expired(p, err);
+    (void)mirror_record_deleted(before, &(struct err){0}); /* otherwise the files return, and expire again */
+    return code;
+}
+
+int prune_for_room(const struct history *h, enum prune_depth depth, const json_t *claims, struct err *err)
 {
     __attribute__((cleanup(free_pruning))) struct pruning p = {
-        h, calloc(json_array_size(h->backups) + 1, sizeof *p.backups), .snapshots = json_array(),
-        .numbers = json_object()};
+        h,
+        calloc(json_array_size(h->backups) + 1, sizeof *p.backups),
+        .snapshots = json_array(),
+        .numbers = json_object(),
+        .depth = depth,
+        .claims = claims,
+        .precious = json_object()};
+    const bool is_builtin = jpath_flag(h->settings, "builtin");
     struct retention_policy policy;
 
     if (h->incomplete) {
@@ -166,7 +222,16 @@ int prune_run(const struct history *h, struct err *err)
     }
     if (!catalog_policy(p.newest, &policy))
         return 0;
+    if (is_builtin)
+        policy.keep[KEEP_WEEKLY] = policy.keep[KEEP_MONTHLY] = 0;
     keep_apply_settings(h->ctx->cfg, &policy); /* a full repository cannot store a shorter policy first */
+    if (depth >= PRUNE_TO_NEWEST)
+        policy = (struct retention_policy){{[KEEP_LAST] = 1}};
     retention_decide(p.backups, p.count, &policy, time(NULL));
-    return delete_expired(&p, err);
+    return is_builtin ? delete_from_builtin(&p, err) : delete_expired(&p, err);
+}
+
+int prune_run(const struct history *h, struct err *err)
+{
+    return prune_for_room(h, PRUNE_NOTHING, NULL, err);
 }

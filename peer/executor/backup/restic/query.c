@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/history.h"
@@ -29,22 +30,34 @@ struct query {
 
 static int load_settings(struct exec_ctx *ctx, json_t **out, struct err *err)
 {
-    if (!ctx->cfg->staging || ctx->kubeconfig)
-        return ctx->kubeconfig || files_exists(ctx, KUBE_ADMIN) ? settings_load(ctx, out, err)
-                                                                : settings_read_order(ctx, out, err);
+    if (ctx->kubeconfig)
+        return settings_load(ctx, out, err);
     *out = json_object();
     return settings_configure(ctx, *out, err);
+}
+
+/* A backup writes to backup.repository while restores may still read the built-in one. */
+static int load_for_installation(struct exec_ctx *ctx, enum backup_pass pass, json_t **out, struct err *err)
+{
+    if (ctx->cfg->staging)
+        return load_settings(ctx, out, err);
+    if (!files_exists(ctx, KUBE_ADMIN))
+        return settings_read_order(ctx, out, err);
+    return settings_load_for(ctx, pass, out, err);
 }
 
 int repository_install_restic(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
                               struct err *err)
 {
     json_auto_t *settings = NULL;
-    int code = load_settings(ctx, &settings, err);
+    int code = load_for_installation(ctx, step->pass, &settings, err);
     const char *location = jpath_text(settings, "location");
+    bool is_needed = location[0] || backup_store_exists(ctx);
 
-    (void)step, (void)result;
-    if (!code && location[0] && !exec_has_program("restic"))
+    (void)result;
+    if (ctx->cfg->staging && jpath_flag(settings, "builtin"))
+        is_needed = backup_store_exists(ctx);
+    if (!code && is_needed && !exec_has_program("restic"))
         code = packages_install_program(ctx, "restic", err);
     if (!code && text_after(location, "sftp:") && !exec_has_program("ssh"))
         code = packages_install_program(ctx, "openssh-client", err);
@@ -210,10 +223,10 @@ static int answer_query(struct query *q, struct err *err)
         const char *name;
         int (*answer)(struct query *q, struct err *err);
         bool reads_repository;
-    } queries[] = {{"password", query_password, false}, {"hold", query_hold, false},
-                   {"adopt", query_adopt, true},        {"backups", query_backups, true},
-                   {"contents", query_contents, true},  {"versions", query_versions, true},
-                   {"claims", query_claims, true},      {"cluster", query_cluster, true}};
+    } queries[] = {{"hold", query_hold, false},        {"adopt", query_adopt, true},
+                   {"backups", query_backups, true},   {"contents", query_contents, true},
+                   {"versions", query_versions, true}, {"claims", query_claims, true},
+                   {"cluster", query_cluster, true}};
 
     if (jpath_is(q->request, "query", "local"))
         return json_object_set_new(q->answer, "backups", keep_list(q->ctx))
@@ -221,6 +234,9 @@ static int answer_query(struct query *q, struct err *err)
                    : 0;
     if (jpath_is(q->request, "query", "readiness"))
         return readiness_check(q->ctx, json_object_get(q->request, "scope"), q->answer, err);
+    if (jpath_is(q->request, "query", "password") && q->ctx->kubeconfig)
+        return settings_load_for(q->ctx, PASS_CONFIGURED, &q->settings, err) ? err->code
+                                                                             : query_password(q, err);
     if (load_settings(q->ctx, &q->settings, err))
         return err->code;
     json_object_set_new(q->settings, "offered", json_pack("[O]", json_object_get(q->request, "password")));

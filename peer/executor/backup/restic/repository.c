@@ -11,3 +11,13 @@ int repository_answer(const json_t *value, struct step_result *result, struct er
     result->blob_bytes = text ? strlen(text) : 0;
     return text ? 0 : err_set(err, KPEER_ENOMEM, "out of memory");
 }
+
+int repository_answer_report(json_t *report, size_t spare_bytes, struct step_result *result, struct err *err)
+{
+    json_t *rows = json_object_get(report, "claims");
+
+    while (json_array_size(rows) &&
+           json_dumpb(report, NULL, 0, JSON_COMPACT) + spare_bytes >= REPOSITORY_ANSWER_BYTES)
+        json_array_remove(rows, json_array_size(rows) - 1);
+    return repository_answer(report, result, err);
+}

@@ -13,6 +13,7 @@
  *   maintain.c   verifies the repository, and deletes old backups with prune.c
  *   ledger.c     what the masters remember between backups
  *   query.c      answers commands
+ *   builtin.c    the repository that the hosts keep themselves
  *
  * backup/move/restore.h restores volumes.
  */
@@ -40,6 +41,10 @@ step_function repository_query;
 
 /* Makes `value` the step's answer. */
 int repository_answer(const json_t *value, struct step_result *result, struct err *err);
+
+/* The same for the report of a backup. If it is too long, the last claims are left out. `spare_bytes` of the
+ * plan's data stay free. */
+int repository_answer_report(json_t *report, size_t spare_bytes, struct step_result *result, struct err *err);
 
 /* Removes the temporary copies of a backup that was interrupted. The host may never take another one. */
 void repository_remove_scratch(const struct exec_ctx *ctx);

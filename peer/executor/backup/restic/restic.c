@@ -94,10 +94,14 @@ int restic_await_drive(struct exec_ctx *ctx, const char *location, struct err *e
     return why.code;
 }
 
-struct space_guard restic_guard(const struct exec_ctx *ctx, const char *location)
+struct space_guard restic_guard(const struct exec_ctx *ctx, const json_t *access)
 {
+    const char *location = jpath_text(access, "location");
+
     if (location[0] != '/')
         return (struct space_guard){0};
+    if (jpath_number(access, "reserve"))
+        return (struct space_guard){location, (uint64_t)jpath_number(access, "reserve")};
     return restic_is_on_host_disk(ctx, location) ? space_guard_of(location)
                                                  : (struct space_guard){location, PRUNE_BYTES};
 }
@@ -366,7 +370,7 @@ int restic_run(struct exec_ctx *ctx, const json_t *access, const struct restic_c
     if (!code)
         code = restic_await_drive(ctx, w.location, err);
     if (!code && strcmp(call->args[0], "backup") == 0)
-        w.disks[0] = restic_guard(ctx, w.location);
+        w.disks[0] = restic_guard(ctx, access);
     if (call->target)
         w.disks[1] = (struct space_guard){
             call->target, is_on_system_disk(ctx, call->target) ? space_reserve(call->target) : PRUNE_BYTES};

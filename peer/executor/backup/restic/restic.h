@@ -53,7 +53,7 @@ bool restic_is_on_host_disk(const struct exec_ctx *ctx, const char *path);
  * reports it, waits a little, and fails with KPEER_EIO. */
 int restic_await_drive(struct exec_ctx *ctx, const char *location, struct err *err);
 
-/* For writes to a repository at this location. */
-struct space_guard restic_guard(const struct exec_ctx *ctx, const char *location);
+/* For writes to the repository of `access`, whose `reserve` replaces the usual one. */
+struct space_guard restic_guard(const struct exec_ctx *ctx, const json_t *access);
 
 #endif

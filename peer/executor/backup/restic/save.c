@@ -370,6 +370,8 @@ static int list_claims(struct exec_ctx *ctx, const char *host, const json_t *ord
             continue;
         if (!volume_find(&store.directories, jpath_text(claim, "id")))
             report_failure(results, claim, "its data is missing", false);
+        else if (json_object_get(claim, "left_out"))
+            continue;
         else if (record && record->uid[0] && !jpath_is(claim, "uid", record->uid))
             report_failure(results, claim, "its directory holds the data of another claim", false);
         else

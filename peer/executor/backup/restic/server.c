@@ -1,11 +1,10 @@
 /*
  * restic's REST protocol, version 2, for a directory on the master: a USB drive is attached to only one host.
  * Clients need the address and the kubelet's certificate of one of the order's readers. They can read and add
- * files, and delete only locks. A file is verified and synced before it gets its name.
+ * files, and delete only locks. A reader with the value false gets no file that holds data.
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <grp.h>
 #include <linux/capability.h>
 #include <poll.h>
@@ -22,6 +21,7 @@
 #include "peer/base/file.h"
 #include "peer/executor/backup/restic/clients.h"
 #include "peer/executor/backup/restic/repository.h"
+#include "peer/executor/backup/restic/rest.h"
 #include "peer/executor/backup/restic/server.h"
 #include "peer/executor/backup/restic/settings.h"
 #include "peer/executor/host/node/tunnel.h"
@@ -31,34 +31,20 @@
 #define POLL_MS     200
 #define IDLE_S      600
 #define LINE_BYTES  1024
-#define CHUNK_BYTES 65536
-#define NAME_DIGITS 64
 #define NOBODY      65534
 #define FUSE_TYPE   0x65735546
-#define UPLOADS     "kpeer-uploads"
+#define FORBIDDEN   "403 Forbidden"
 #define NOT_FOUND   "404 Not Found"
 #define FULL        "507 Insufficient Storage"
 #define FAILED      "500 Internal Server Error"
 
 struct request {
     BIO *io;
-    char method[8], type[16], name[NAME_DIGITS + 1];
-    char path[128]; /* in the repository; empty: invalid */
+    char method[8];
+    struct rest_file file; /* without a path: invalid */
     unsigned long long body_bytes, first, last;
     bool ranged;
 };
-
-static void parse_target(const char *target, struct request *r)
-{
-    (void)sscanf(target, "/%15[a-z]/%64[0-9a-f]", r->type, r->name);
-    const char *name = r->name[0] ? r->name : "*";
-
-    if (strcmp(target, "/config") == 0)
-        mem_copy_text(r->path, sizeof r->path, "config");
-    else if (strstr(" data keys locks snapshots index ", TEXTF(" %s ", r->type)) &&
-             strlen(r->name) % NAME_DIGITS == 0 && strcmp(target, TEXTF("/%s/%s", r->type, r->name)) == 0)
-        snprintf(r->path, sizeof r->path, "%s/%.2s/%s", r->type, strcmp(r->type, "data") ? "." : name, name);
-}
 
 static bool read_request(struct request *r)
 {
@@ -66,7 +52,7 @@ static bool read_request(struct request *r)
 
     if (BIO_gets(r->io, line, sizeof line) <= 0 || sscanf(line, "%7s %1023s", r->method, target) != 2)
         return false;
-    parse_target(target, r);
+    (void)rest_parse(target, &r->file);
     while (BIO_gets(r->io, line, sizeof line) > 0) {
         if (strcmp(line, "\r\n") == 0)
             return true;
@@ -79,29 +65,20 @@ static bool read_request(struct request *r)
 static bool send_head(const struct request *r, const char *status, unsigned long long bytes)
 {
     return BIO_printf(r->io, "HTTP/1.1 %s\r\nContent-Type: application/%s\r\nContent-Length: %llu\r\n\r\n",
-                      status, strchr(r->path, '*') ? "vnd.x.restic.rest.v2" : "octet-stream", bytes) > 0;
+                      status, strchr(r->file.path, '*') ? "vnd.x.restic.rest.v2" : "octet-stream", bytes) > 0;
 }
 
 static bool send_list(const struct request *r)
 {
-    json_auto_t *list = json_array();
-    glob_t found = {0};
-    struct stat st;
-    bool failed = glob(r->path, GLOB_ERR | GLOB_NOSORT, NULL, &found) == GLOB_ABORTED && errno != ENOENT;
+    json_auto_t *list = rest_list(&r->file);
+    cleanup_free char *text = json_dumps(list, JSON_COMPACT);
 
-    for (size_t i = 0; i < found.gl_pathc; i++)
-        if (stat(found.gl_pathv[i], &st) == 0)
-            json_array_append_new(list, json_pack("{s:s,s:I}", "name", strrchr(found.gl_pathv[i], '/') + 1,
-                                                  "size", (json_int_t)st.st_size));
-    globfree(&found);
-    cleanup_free char *text = failed ? NULL : json_dumps(list, JSON_COMPACT);
     return text ? send_head(r, "200 OK", strlen(text)) && BIO_puts(r->io, text) > 0 : send_head(r, FAILED, 0);
 }
 
 static bool send_file(const struct request *r)
 {
-    cleanup_fd int fd = open(r->path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    char chunk[CHUNK_BYTES];
+    cleanup_fd int fd = open(r->file.path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     struct stat st;
 
     if (fd < 0 || fstat(fd, &st))
@@ -109,70 +86,57 @@ static bool send_file(const struct request *r)
     uint64_t at = r->first, end = r->last < (uint64_t)st.st_size ? r->last + 1 : (uint64_t)st.st_size;
     if (at > end)
         return send_head(r, "416 Range Not Satisfiable", 0);
-    bool sent = send_head(r, r->ranged ? "206 Partial Content" : "200 OK", end - at);
-    while (sent && at < end && strcmp(r->method, "GET") == 0) {
-        ssize_t n = pread(fd, chunk, end - at < sizeof chunk ? end - at : sizeof chunk, (off_t)at);
-        sent = n > 0 && BIO_write(r->io, chunk, (int)n) == n;
-        at += (uint64_t)n;
-    }
-    return sent;
+    return send_head(r, r->ranged ? "206 Partial Content" : "200 OK", end - at) &&
+           (strcmp(r->method, "GET") != 0 || rest_send(r->io, fd, at, end));
 }
 
-/* A file is named after its SHA-256, so an upload cannot change one that exists. Returns the status. The body
- * is read even after a failure, or the client would not get that status. */
+/* Returns the status. */
 static const char *receive_file(struct request *r, const struct space_guard *space)
 {
-    char upload[] = UPLOADS "/XXXXXX", chunk[CHUNK_BYTES], name[NAME_DIGITS + 1];
-    uint8_t digest[NAME_DIGITS / 2] = {0};
-    EVP_MD_CTX *hash = EVP_MD_CTX_new();
-    cleanup_fd int fd = mkostemp(upload, O_CLOEXEC);
-    int error = fd < 0 ? errno : space_check(space, r->body_bytes, NULL) ? ENOSPC : 0, n;
-    bool hashes = hash && EVP_DigestInit(hash, EVP_sha256());
+    int error = rest_receive(r->io, &r->body_bytes, &r->file, space);
 
-    while (hashes && r->body_bytes &&
-           (n = BIO_read(r->io, chunk, r->body_bytes < sizeof chunk ? (int)r->body_bytes : CHUNK_BYTES)) >
-               0) {
-        r->body_bytes -= (unsigned)n;
-        hashes = EVP_DigestUpdate(hash, chunk, (size_t)n);
-        if (!error && !file_write_all(fd, chunk, (size_t)n))
-            error = errno;
-    }
-    hashes = hashes && EVP_DigestFinal(hash, digest, NULL);
-    EVP_MD_CTX_free(hash);
-    mem_hex(name, digest, sizeof digest);
-    bool valid = hashes && strcmp(name, r->name) == 0;
-    if (valid && !error) {
-        (void)mkdir(TEXTF("%.*s", (int)strlen(r->path) - NAME_DIGITS, r->path), S_IRWXU);
-        if (fsync(fd) || rename(upload, r->path))
-            error = errno;
-        (void)file_sync_folder(r->path, NULL); /* not every network file system can */
-    }
-    (void)unlink(upload);
-    return error == ENOSPC || error == EDQUOT ? FULL : error ? FAILED : valid ? "200 OK" : "400 Bad Request";
+    if (error == ENOSPC || error == EDQUOT)
+        return FULL;
+    if (error == EBADMSG)
+        return "400 Bad Request";
+    return error ? FAILED : "200 OK";
 }
 
-static bool answer_request(struct request *r, const struct space_guard *space)
+static bool may_add(const struct rest_file *file, const struct server_rules *rules)
 {
-    if (!r->path[0])
-        return send_head(r, NOT_FOUND, 0);
-    if (strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0)
-        return strchr(r->path, '*') ? send_list(r) : send_file(r);
-    if (strcmp(r->method, "POST") == 0 && r->name[0] && strcmp(r->type, "keys") != 0)
-        return send_head(r, receive_file(r, space), 0);
-    if (strcmp(r->method, "DELETE") == 0 && strcmp(r->type, "locks") == 0)
-        return send_head(r, unlink(r->path) ? NOT_FOUND : "200 OK", 0);
-    return send_head(r, "403 Forbidden", 0);
+    bool takes_keys = rules->takes_keys && !rules->hides_data;
+
+    if (strcmp(file->path, "config") == 0)
+        return takes_keys;
+    return file->name[0] && (takes_keys || strcmp(file->type, "keys") != 0);
 }
 
-void server_answer(BIO *io, const struct space_guard *space)
+static bool answer_request(struct request *r, const struct server_rules *rules)
+{
+    const struct rest_file *file = &r->file;
+
+    if (!file->path[0])
+        return send_head(r, NOT_FOUND, 0);
+    if (strcmp(r->method, "GET") == 0 && rules->hides_data && strcmp(file->type, "data") == 0)
+        return send_head(r, FORBIDDEN, 0);
+    if (strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0)
+        return strchr(file->path, '*') ? send_list(r) : send_file(r);
+    if (strcmp(r->method, "POST") == 0 && may_add(file, rules))
+        return send_head(r, receive_file(r, &rules->space), 0);
+    if (strcmp(r->method, "DELETE") == 0 && strcmp(file->type, "locks") == 0)
+        return send_head(r, unlink(file->path) ? NOT_FOUND : "200 OK", 0);
+    return send_head(r, FORBIDDEN, 0);
+}
+
+void server_answer(BIO *io, const struct server_rules *rules)
 {
     struct request r;
 
-    (void)mkdir(UPLOADS, S_IRWXU);
+    (void)mkdir(REST_UPLOADS, S_IRWXU);
     (void)mkdir("locks", S_IRWXU);
     do
         r = (struct request){.io = io, .last = ULLONG_MAX};
-    while (read_request(&r) && answer_request(&r, space) && BIO_flush(io) > 0 && !r.body_bytes);
+    while (read_request(&r) && answer_request(&r, rules) && BIO_flush(io) > 0 && !r.body_bytes);
 }
 
 static bool keep_capabilities(uint32_t mask)
@@ -202,8 +166,7 @@ static bool confine_process(void)
 }
 
 /* In a process of its own, which reads from the client only once it is confined. */
-static void serve_client(const struct exec_ctx *ctx, const json_t *hosts, int fd,
-                         const struct space_guard *space)
+static void serve_client(const struct exec_ctx *ctx, const json_t *hosts, int fd, struct server_rules rules)
 {
     const struct timeval idle = {.tv_sec = IDLE_S};
     cleanup_tunnel struct tunnel tunnel = tunnel_for_server(ctx);
@@ -211,12 +174,14 @@ static void serve_client(const struct exec_ctx *ctx, const json_t *hosts, int fd
 
     (void)close_range(STDERR_FILENO + 1, (unsigned)fd - 1, 0);
     (void)close_range((unsigned)fd + 1, UINT_MAX, 0);
-    if (tls && io != tls && confine_process() && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
-        tunnel_accept_node(&tunnel, hosts, fd) &&
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &idle, sizeof idle) == 0 &&
+    if (!tls || io == tls || !confine_process() || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0)
+        return;
+    const json_t *may_read = tunnel_accept_node(&tunnel, hosts, fd);
+    rules.hides_data = !json_is_true(may_read);
+    if (may_read && setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &idle, sizeof idle) == 0 &&
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &idle, sizeof idle) == 0 &&
         BIO_set_ssl(tls, tunnel.ssl, BIO_NOCLOSE))
-        server_answer(io, space);
+        server_answer(io, &rules);
 }
 
 int repository_serve(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
@@ -227,12 +192,16 @@ int repository_serve(struct exec_ctx *ctx, const struct step *step, struct step_
     const char *directory = jpath_text(order, "location");
 
     (void)step, (void)result;
-    if (code || directory[0] != '/' || (code = settings_check(ctx, order, err)) != 0)
+    if (code || directory[0] != '/')
         return code;
+    if (!jpath_flag(order, "builtin") && settings_check(ctx, order, err))
+        return err->code;
     if (chdir(directory))
         return err_errno(err, errno, "cannot open %s", directory);
-    (void)file_remove_tree(TEXTF("%s/" UPLOADS, directory), true, NULL);
-    const struct space_guard space = {".", restic_guard(ctx, directory).reserve_bytes};
+    (void)file_remove_tree(TEXTF("%s/" REST_UPLOADS, directory), true, NULL);
+    rest_lower_priority();
+    const struct server_rules rules = {{".", restic_guard(ctx, order).reserve_bytes},
+                                       .takes_keys = access("config", F_OK) != 0};
     struct clients allowed = {json_object_get(order, "readers"), .addresses = addresses};
     const struct tunnel_route route = {.own_address = jpath_text(order, "address"),
                                        .port = (uint16_t)jpath_number(order, "port")};
@@ -245,7 +214,7 @@ int repository_serve(struct exec_ctx *ctx, const struct step *step, struct step_
         cleanup_fd int fd = clients_accept(ctx, &allowed, listener);
         pid_t child = fd < 0 ? -1 : fork();
         if (child == 0) {
-            serve_client(ctx, allowed.hosts, fd, &space);
+            serve_client(ctx, allowed.hosts, fd, rules);
             _exit(0);
         }
         clients += child > 0;

@@ -8,6 +8,8 @@
 #include "peer/base/backup_lock.h"
 #include "peer/base/credentials.h"
 #include "peer/base/file.h"
+#include "peer/executor/apps/storage/backup_store.h"
+#include "peer/executor/backup/restic/builtin.h"
 #include "peer/executor/backup/restic/clients.h"
 #include "peer/executor/backup/restic/keys.h"
 #include "peer/executor/backup/restic/locks.h"
@@ -24,7 +26,6 @@
 #define SHARED            "*" /* in the place of a master's name: the cluster's settings */
 #define ORDER_NAME        "kpeer-backup-order"
 #define ORDER             PROBE_PATH "/secrets/" ORDER_NAME
-#define KEY               "backup.json"
 #define COMPRESSION_MINOR 14
 #define SERVER_MS         30000
 #define CREATE            "`sudo kpeer backup --init`"
@@ -64,7 +65,9 @@ int settings_share_credentials(struct exec_ctx *ctx, const char *name, struct er
         return err->code;
     if (jpath_text(fields, "doubt")[0])
         return err_set(err, KPEER_EINVAL, "%s", jpath_text(fields, "doubt"));
-    return cfg->staging->dry_run ? 0 : access_write_secret(ctx, API_BRIEF, CREDENTIALS, KEY, fields, err);
+    return cfg->staging->dry_run
+               ? 0
+               : access_write_secret(ctx, API_BRIEF, CREDENTIALS, SETTINGS_KEY, fields, err);
 }
 
 /* A rollback returns both Secrets to their earlier content, but not the master's copy. */
@@ -77,7 +80,7 @@ static void take_credentials(struct exec_ctx *ctx, json_t *settings, const json_
 
     if (!text_after(name, EXECUTOR_SECRET "-") || jpath_is(settings, "credentials", name))
         return;
-    (void)access_read_secret(ctx, API_BRIEF, CREDENTIALS, KEY, &shared, &(struct err){0});
+    (void)access_read_secret(ctx, API_BRIEF, CREDENTIALS, SETTINGS_KEY, &shared, &(struct err){0});
     const json_t *source = jpath_is(shared, "credentials", name) ? shared : copy;
     for (size_t i = 0; jpath_is(source, "credentials", name) && i < COUNT_OF(fields); i++)
         if (json_object_set(settings, fields[i], json_object_get(source, fields[i])))
@@ -89,8 +92,8 @@ static void take_credentials(struct exec_ctx *ctx, json_t *settings, const json_
 /* Does not contact the repository. */
 static int read_settings(struct exec_ctx *ctx, json_t **out, struct err *err)
 {
-    json_auto_t *copy = json_load_file(RESTIC_STATE(ctx, KEY), 0, NULL);
-    int code = access_read_secret(ctx, API_BRIEF, SETTINGS, KEY, out, err);
+    json_auto_t *copy = json_load_file(RESTIC_STATE(ctx, SETTINGS_KEY), 0, NULL);
+    int code = access_read_secret(ctx, API_BRIEF, SETTINGS, SETTINGS_KEY, out, err);
 
     if (code == KPEER_ENOTFOUND)
         *out = copy ? json_incref(copy) : json_object();
@@ -103,13 +106,33 @@ static int read_settings(struct exec_ctx *ctx, json_t **out, struct err *err)
     return settings_configure(ctx, *out, err);
 }
 
+static void choose_password(struct exec_ctx *ctx, json_t *settings)
+{
+    if (jpath_text(settings, "location")[0] && keys_have_choice(settings))
+        (void)keys_choose_password(ctx, settings, &(struct err){0}); /* the next use reports a failure */
+}
+
+int settings_load_for(struct exec_ctx *ctx, enum backup_pass pass, json_t **out, struct err *err)
+{
+    if (pass != PASS_CONFIGURED)
+        return builtin_load(ctx, out, err);
+    if (read_settings(ctx, out, err))
+        return err->code;
+    choose_password(ctx, *out);
+    return 0;
+}
+
 int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err)
 {
-    int code = read_settings(ctx, out, err);
-
-    if (!code && jpath_text(*out, "location")[0] && keys_have_choice(*out))
-        (void)keys_choose_password(ctx, *out, &(struct err){0}); /* the next use reports a failure */
-    return code;
+    if (read_settings(ctx, out, err))
+        return err->code;
+    if (!builtin_is_in_use(ctx, *out)) {
+        choose_password(ctx, *out);
+        return 0;
+    }
+    json_decref(*out);
+    *out = NULL;
+    return builtin_load(ctx, out, err);
 }
 
 int settings_store_copy(const struct exec_ctx *ctx, const json_t *settings, struct err *err)
@@ -119,13 +142,14 @@ int settings_store_copy(const struct exec_ctx *ctx, const json_t *settings, stru
     if (!text)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     int code = file_make_dirs(FILES_STATE(ctx, "repository"), S_IRWXU, err);
-    return code ? code : file_put_text(RESTIC_STATE(ctx, KEY), text, S_IRUSR, err);
+    return code ? code : file_put_text(RESTIC_STATE(ctx, SETTINGS_KEY), text, S_IRUSR, err);
 }
 
 int settings_store(struct exec_ctx *ctx, const json_t *settings, struct err *err)
 {
-    int code = access_write_secret(ctx, API_BRIEF, SETTINGS, KEY, settings, err);
-
+    if (jpath_flag(settings, "builtin"))
+        return access_write_secret(ctx, API_BRIEF, PROBE_PATH BUILTIN_SECRET, SETTINGS_KEY, settings, err);
+    int code = access_write_secret(ctx, API_BRIEF, SETTINGS, SETTINGS_KEY, settings, err);
     return code || !files_exists(ctx, KUBE_ADMIN) ? code : settings_store_copy(ctx, settings, err);
 }
 
@@ -153,12 +177,14 @@ int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *h
     json_object_update(order, json_object_get(settings, "hosts"));
     json_object_set_new(order, "interval_ms", json_integer(ctx->cfg->backup_keep ? ctx->cfg->backup_ms : 0));
     json_object_set(order, "cluster", json_object_get(settings, "cluster"));
-    return access_write_secret(ctx, API_BRIEF, ORDER, KEY, order, err);
+    json_object_set(order, "builtin", json_object_get(settings, "builtin"));
+    json_object_update(order, json_object_get(settings, "order"));
+    return access_write_secret(ctx, API_BRIEF, ORDER, SETTINGS_KEY, order, err);
 }
 
 int settings_read_order(struct exec_ctx *ctx, json_t **out, struct err *err)
 {
-    return access_read_secret(ctx, API_RETRY, ORDER, KEY, out, err);
+    return access_read_secret(ctx, API_RETRY, ORDER, SETTINGS_KEY, out, err);
 }
 
 int settings_connect(struct exec_ctx *ctx, json_t **out, struct err *err)
@@ -191,8 +217,11 @@ int settings_check(struct exec_ctx *ctx, const json_t *settings, struct err *err
 
     if (!location[0]) {
         err_set(err, KPEER_ESTATE, "this cluster has no backup repository");
+        err_reason(err, REASON_NO_BACKUPS, "");
         return err_hint(err, "`sudo kpeer config set backup.repository=LOCATION`");
     }
+    if (jpath_flag(settings, "builtin"))
+        return builtin_check(ctx, settings, err);
     if (restic_await_drive(ctx, location, err))
         return err->code;
     if (location[0] != '/' || access(TEXTF("%s/config", location), R_OK) == 0)
@@ -223,7 +252,7 @@ static json_t *offered_password(const json_t *settings)
 }
 
 /* The restic of these distributions cannot open a repository that has compression. */
-static int create_repository(struct exec_ctx *ctx, json_t *settings, struct err *err)
+int settings_create(struct exec_ctx *ctx, json_t *settings, struct err *err)
 {
     json_auto_t *nodes = json_array(), *access = json_copy(settings);
     const char *version = NULL;
@@ -262,7 +291,7 @@ static int find_or_create(struct exec_ctx *ctx, json_t *settings, bool create, s
         (!create && settings_check(ctx, settings, err) && check_new_directory(ctx, location, err)))
         return err->code;
     int code = keys_choose_password(ctx, settings, err);
-    return code == KPEER_ENOTFOUND && !doubt_of(settings) ? create_repository(ctx, settings, err) : code;
+    return code == KPEER_ENOTFOUND && !doubt_of(settings) ? settings_create(ctx, settings, err) : code;
 }
 
 static bool was_opened(const json_t *settings)
@@ -330,5 +359,7 @@ int settings_open_to_read(struct exec_ctx *ctx, json_t *settings, struct err *er
 {
     if (settings_check(ctx, settings, err) || (!was_opened(settings) && keys_admit_hosts(ctx, settings, err)))
         return err->code;
+    if (jpath_flag(settings, "builtin"))
+        backup_store_mark(ctx, BACKUP_STORE_NEEDED, true); /* the restore itself may fill the disk */
     return settings_store(ctx, settings, err);
 }

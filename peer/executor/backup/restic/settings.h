@@ -14,11 +14,15 @@
  *
  * The kubelets of `readers` may read the order: the location, its credentials, the second key, `server` (the
  * master), its `address` and `port`, and `claims` (catalog.h).
+ *
+ * The built-in repository has settings of its own: builtin.h.
  */
 #ifndef KPEER_BACKUP_RESTIC_SETTINGS_H
 #define KPEER_BACKUP_RESTIC_SETTINGS_H
 
 #include "peer/executor/backup/restic/restic.h"
+
+#define SETTINGS_KEY "backup.json" /* in each Secret */
 
 /* Adds this host's own settings, if it has any. */
 int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err *err);
@@ -27,9 +31,15 @@ int settings_configure(const struct exec_ctx *ctx, json_t *settings, struct err 
  * then have as `credentials`. An empty name deletes it. */
 int settings_share_credentials(struct exec_ctx *ctx, const char *name, struct err *err);
 
-/* With the admin kubeconfig. The location is empty if backups to a repository are off. The caller releases
- * *out, also after a failure. */
+/* With the admin kubeconfig: the settings of the repository that restores read. The location is empty if
+ * there is none. The caller releases *out, also after a failure. */
 int settings_load(struct exec_ctx *ctx, json_t **out, struct err *err);
+
+/* The same for the repository that this pass of a backup writes to. */
+int settings_load_for(struct exec_ctx *ctx, enum backup_pass pass, json_t **out, struct err *err);
+
+/* Runs restic init. */
+int settings_create(struct exec_ctx *ctx, json_t *settings, struct err *err);
 
 /* Fails if backups are off, or if the location is a directory that holds no repository. */
 int settings_check(struct exec_ctx *ctx, const json_t *settings, struct err *err);
@@ -52,7 +62,8 @@ int settings_open_to_read(struct exec_ctx *ctx, json_t *settings, struct err *er
 const char *settings_warning(const json_t *settings);
 
 /* On the master. If backups are off, it deletes the order. Only `hosts`, {NAME: true}, may read it.
- * `claims` may be NULL. */
+ * A host with the value false cannot read data from a directory. `claims` may be NULL. The order also gets
+ * the fields of `order` in the settings. */
 int settings_write_order(struct exec_ctx *ctx, const json_t *settings, json_t *hosts, json_t *claims,
                          struct err *err);
 

@@ -138,10 +138,13 @@ int upload_run(struct upload *u, const struct upload_request *request, json_t **
     if (upload_store(u, err))
         return err->code;
 
+    /* A host that may not read the repository cannot load a parent snapshot. */
+    const bool has_no_parent = reads_all || json_is_false(json_object_get(jpath_at(u->order, "readers"),
+                                                                          jpath_text(u->claim, "host")));
     struct run run = plan_run(u, request);
     struct restic_call call = {RESTIC_ARGS("backup", "--json", "--tag", RESTIC_VOLUME_TAG, "--host",
                                            restic_host(u->ctx, u->order), request->view,
-                                           reads_all ? "--force" : parent),
+                                           has_no_parent ? "--force" : parent),
                                .doing = jpath_text(u->claim, "claim"),
                                .lacks_files = request->live,
                                .watch = watch_time,

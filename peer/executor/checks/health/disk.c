@@ -6,6 +6,7 @@
 
 #include "peer/base/mounts.h"
 #include "peer/base/text.h"
+#include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/apps/storage/host_volumes.h"
 #include "peer/executor/apps/storage/volume_expiry.h"
 
@@ -45,6 +46,7 @@ void disk_check(struct exec_ctx *ctx, struct disk_usage *out)
     if (mounts_check_path(ctx->cfg->root, VOLUMES_DIR, NULL) != 0)
         return;
     volume_expiry_check(ctx);
+    backup_store_give_way(ctx);
     if (statvfs(exec_at(ctx, VOLUMES_DIR), &disk) != 0 && statvfs(exec_at(ctx, "/var/lib"), &disk) != 0)
         return;
     out->size_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;

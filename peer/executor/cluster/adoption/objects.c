@@ -178,6 +178,8 @@ static int empty_namespace(struct exec_ctx *ctx, struct err *err)
                                         RBAC "/namespaces/" PROBE_NAMESPACE "/roles"};
     int code = api_delete(ctx, API_BRIEF, PROBE_PATH "/secrets/kpeer-backup-order", err);
 
+    if (code == 0)
+        code = api_delete(ctx, API_BRIEF, PROBE_PATH "/secrets/kpeer-backup-builtin", err);
     for (size_t i = 0; i < COUNT_OF(lists) && code == 0; i++)
         code = remove_from_list(ctx, lists[i], "", err);
     return code;

@@ -129,25 +129,34 @@ static SSL *new_session(const struct exec_ctx *ctx, bool serves)
 }
 
 /* Takes over `fd`. */
-static int shake_hands(struct tunnel *t, int fd, bool accepts, const json_t *peers, struct err *err)
+static int shake_hands(struct tunnel *t, int fd, bool accepts, struct err *err)
 {
-    char name[2 * STEP_NAME_BYTES] = "";
-
     ERR_clear_error();
     if (!t->ssl || !SSL_set_fd(t->ssl, fd)) {
         close(fd);
         return err_set(err, KPEER_EIO, "cannot load " API_CERTIFICATE);
     }
     (accepts ? SSL_set_accept_state : SSL_set_connect_state)(t->ssl);
-    if (SSL_do_handshake(t->ssl) != 1) {
-        const char *reason = ERR_reason_error_string(ERR_get_error());
-        return err_set(err, KPEER_EAUTH, "TLS handshake failed: %s", reason ? reason : "no response");
-    }
+    if (SSL_do_handshake(t->ssl) == 1)
+        return 0;
+    const char *reason = ERR_reason_error_string(ERR_get_error());
+    return err_set(err, KPEER_EAUTH, "TLS handshake failed: %s", reason ? reason : "no response");
+}
+
+/* As shake_hands. Returns the peer's value in `peers`, or NULL. */
+static const json_t *meet_node(struct tunnel *t, int fd, bool accepts, const json_t *peers, struct err *err)
+{
+    char name[2 * STEP_NAME_BYTES] = "";
+
+    if (shake_hands(t, fd, accepts, err))
+        return NULL;
     X509_NAME_get_text_by_NID(X509_get_subject_name(SSL_get0_peer_certificate(t->ssl)), NID_commonName, name,
                               sizeof name);
-    return text_after(name, "system:node:") && json_object_get(peers, text_after(name, "system:node:"))
-               ? 0
-               : err_set(err, KPEER_EAUTH, "the certificate belongs to %s", name);
+    const char *node = text_after(name, "system:node:");
+    const json_t *value = node ? json_object_get(peers, node) : NULL;
+    if (!value)
+        err_set(err, KPEER_EAUTH, "the certificate belongs to %s", name);
+    return value;
 }
 
 int tunnel_open(struct tunnel *t, const struct exec_ctx *ctx, const struct tunnel_route *route, int listener,
@@ -159,7 +168,7 @@ int tunnel_open(struct tunnel *t, const struct exec_ctx *ctx, const struct tunne
     for (uint64_t end_ms = clock_ms() + route->wait_ms; clock_ms() < end_ms;) {
         int fd = listener < 0 ? connect_peer(route, &why) : accept_peer(route, listener);
         t->ssl = fd >= 0 && ctx ? new_session(ctx, false) : NULL;
-        if (fd >= 0 && (ctx ? shake_hands(t, fd, listener >= 0, peers, &why) : close(fd)) == 0)
+        if (fd >= 0 && (ctx ? meet_node(t, fd, listener >= 0, peers, &why) != NULL : close(fd) == 0))
             return 0;
         tunnel_close(t);
         int code = spawn_pause(listener < 0 ? RETRY_MS : 0, err);
@@ -182,9 +191,20 @@ struct tunnel tunnel_for_server(const struct exec_ctx *ctx)
     return (struct tunnel){.ssl = new_session(ctx, true)};
 }
 
-bool tunnel_accept_node(struct tunnel *t, const json_t *nodes, int fd)
+const json_t *tunnel_accept_node(struct tunnel *t, const json_t *nodes, int fd)
 {
-    return shake_hands(t, fd, true, nodes, NULL) == 0;
+    return meet_node(t, fd, true, nodes, NULL);
+}
+
+int tunnel_connect_server(struct tunnel *t, const struct exec_ctx *ctx, const struct tunnel_route *route,
+                          struct err *err)
+{
+    t->ssl = new_session(ctx, false);
+    if (!t->ssl || !SSL_set_purpose(t->ssl, X509_PURPOSE_SSL_SERVER) ||
+        !X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(t->ssl), route->peer_address))
+        return err_set(err, KPEER_EIO, "cannot load " API_CERTIFICATE);
+    int fd = connect_peer(route, err);
+    return fd < 0 ? fd : shake_hands(t, fd, false, err);
 }
 
 void tunnel_close(struct tunnel *t)

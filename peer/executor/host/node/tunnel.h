@@ -43,8 +43,13 @@ int tunnel_open(struct tunnel *t, const struct exec_ctx *ctx, const struct tunne
  * server's. */
 struct tunnel tunnel_for_server(const struct exec_ctx *ctx);
 
-/* Then accepts one of `nodes`, {NAME: true}, without reading a file. Takes over `fd`. */
-bool tunnel_accept_node(struct tunnel *t, const json_t *nodes, int fd);
+/* Then accepts one of `nodes`, {NAME: VALUE}, without reading a file. Takes over `fd`. Returns that Node's
+ * value, or NULL. */
+const json_t *tunnel_accept_node(struct tunnel *t, const json_t *nodes, int fd);
+
+/* The client's side: connects to the master at route->peer_address. */
+int tunnel_connect_server(struct tunnel *t, const struct exec_ctx *ctx, const struct tunnel_route *route,
+                          struct err *err);
 
 /* Waits until the peer's port accepts connections. Errors as of tunnel_open. */
 int tunnel_await_listener(const struct tunnel_route *route, struct err *err);

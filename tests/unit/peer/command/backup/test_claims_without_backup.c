@@ -47,7 +47,7 @@ static const char *report_lines(const json_t *repository)
     char text[ERR_TEXT_BYTES];
 
     inventory_summarize(NULL, NULL, summary.json);
-    json_auto_t *groups = report_claims_without_backup(&summary, repository);
+    json_auto_t *groups = report_claims_without_backup(&summary, repository, false);
     lines[0] = '\0';
     json_each (group, groups)
         text_append(lines, sizeof lines, "\n", "%s", backup_repository_lacking(text, group));
@@ -96,7 +96,7 @@ static void test_claims_whose_names_do_not_fit_are_counted(void **state)
 
 static void test_a_failed_list_is_no_empty_one(void **state)
 {
-    struct claim_summary summary = {"stale"};
+    struct claim_summary summary = {.json = "stale"};
 
     claims = NULL;
     inventory_summarize(NULL, NULL, summary.json);

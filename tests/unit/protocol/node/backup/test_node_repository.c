@@ -11,6 +11,7 @@
 #include "protocol/node/backup/repository.h"
 #include "protocol/node/base/state.h"
 #include "protocol/node/operations/operations_state.h"
+#include "peer/base/text.h"
 #include "tests/unit/node_world.h"
 
 #define MINUTE_MS UINT64_C(60000)
@@ -18,15 +19,23 @@
 
 static struct world *world;
 static char results[256], hosts[64], report[] = "{\"claims\":[]}", saved[] = "{}";
+static char builtin_hosts[] = "[{\"node2\":true}]";
 static char verdict[] = "{\"damage\":\"rot\"}";
 static unsigned cancels, runs[STEP_KIND_COUNT];
 static int failure, etcd_failure;
+static enum backup_pass pass;
+static char final_report[] = "{\"copies\":[]}", passes[256];
 
 static void note_action(struct world *w, size_t who, const struct action *a)
 {
     cancels += a->kind == ACT_CANCEL && who == 1;
     if (a->kind == ACT_RUN)
         runs[a->step->kind]++;
+    if (a->kind == ACT_RUN && (a->step->kind == STEP_REPOSITORY_BEGIN || a->step->kind == STEP_COPIES_END)) {
+        pass = a->step->pass;
+        text_append(passes, sizeof passes, " ", "%s:%d", a->step->kind == STEP_COPIES_END ? "copy" : "open",
+                    (int)pass);
+    }
     if (a->kind == ACT_RUN && a->step->kind == STEP_REPOSITORY_END)
         snprintf(results, sizeof results, "%.*s", (int)a->step->blob_bytes, a->step->blob);
 }
@@ -37,6 +46,10 @@ static void answer_step(struct world *w, size_t who, struct step_result *r)
                  : r->kind == STEP_REPOSITORY_SAVE ? saved
                  : r->kind == STEP_REPOSITORY_END  ? report
                                                    : NULL;
+    if (r->kind == STEP_REPOSITORY_BEGIN && pass == PASS_BUILTIN)
+        text = builtin_hosts;
+    if (r->kind == STEP_COPIES_END && pass == PASS_BUILTIN)
+        text = final_report;
     if (r->kind == STEP_BACKUP && (r->code = etcd_failure) != 0)
         strcpy(r->text, "no snapshot");
     if (w->peer[who].node->operation->task.kind == TASK_POWER_CHECK &&
@@ -65,6 +78,7 @@ static int start_cluster(void **state)
     memset(runs, 0, sizeof runs);
     etcd_failure = 0;
     results[0] = 0;
+    passes[0] = 0;
     cancels = 0;
     world = world_new(HOSTS, HOSTS);
     world->on_action = note_action;
@@ -139,6 +153,39 @@ static void test_every_member_remembers_damage(void **state)
     const struct repository_status status = node_repository(world->peer[1].node);
     assert_string_equal(status.verdict, verdict);
     assert_int_equal(world->peer[1].node->latest_plan->reason.kind, REASON_DAMAGED);
+}
+
+static void test_a_builtin_backup_counts_once_it_is_copied(void **state)
+{
+    world->peer[0].node->cfg.backup_ms = 0;
+    strcpy(hosts, "[]");
+    world->slow = STEP_COPIES_SYNC;
+    const struct operation_plan *plan = start_operation(OPERATION_BACKUP, OPTION_GATHER | OPTION_BUILTIN);
+    assert_int_equal(runs[STEP_REPOSITORY_END], 1);
+    assert_null(node_repository(world->peer[2].node).report);
+    assert_int_equal(plan->state, OPERATION_RUNNING);
+}
+
+static void test_the_master_gathers_before_a_builtin_backup(void **state)
+{
+    world->peer[0].node->cfg.backup_ms = 0;
+    strcpy(hosts, "[]");
+    world_stop(world, 1);
+    world_run(world, MINUTE_MS);
+    start_operation(OPERATION_BACKUP, 0);
+    world_run(world, MINUTE_MS / 4);
+    assert_string_equal(passes, "open:0 copy:1 open:3 copy:3");
+    assert_int_equal(runs[STEP_COPIES_SYNC], 2 * (HOSTS - 1));
+    assert_int_equal(runs[STEP_COPIES_RETIRE], 0);
+    assert_memory_equal(node_repository(world->peer[2].node).report, final_report, strlen(final_report));
+
+    assert_int_equal(start_operation(OPERATION_BACKUP, OPTION_RESCUE)->state, OPERATION_ENDED);
+    assert_string_equal(passes, "open:0 copy:1 open:3 copy:3 copy:2");
+    assert_memory_equal(node_repository(world->peer[2].node).report, final_report, strlen(final_report));
+
+    strcpy(hosts, "{}");
+    start_operation(OPERATION_BACKUP, 0);
+    assert_int_equal(runs[STEP_COPIES_RETIRE], HOSTS - 1);
 }
 
 static void test_a_reason_reaches_every_member(void **state)
@@ -269,6 +316,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_refused_upload_follows_later, start_cluster, stop_cluster),
+        cmocka_unit_test_setup_teardown(test_a_builtin_backup_counts_once_it_is_copied, start_cluster,
+                                        stop_cluster),
+        cmocka_unit_test_setup_teardown(test_the_master_gathers_before_a_builtin_backup, start_cluster,
+                                        stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_reason_reaches_every_member, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_the_master_completes_a_backup_without_the_command, start_cluster,
                                         stop_cluster),

@@ -22,7 +22,7 @@
 
 static struct executor_config cfg;
 static struct exec_ctx ctx = {.cfg = &cfg};
-static struct space_guard space;
+static struct server_rules rules;
 static struct err err;
 
 static void expect_reply(const char *request, const char *part)
@@ -33,7 +33,7 @@ static void expect_reply(const char *request, const char *part)
     assert_true(BIO_new_bio_pair(&client, 0, &server, 0));
     server = BIO_push(BIO_new(BIO_f_buffer()), server);
     BIO_puts(client, request);
-    server_answer(server, &space);
+    server_answer(server, &rules);
     BIO_read(client, reply, sizeof reply - 1);
     BIO_free_all(server);
     BIO_free(client);
@@ -65,7 +65,7 @@ static void test_hosts_can_only_read_and_add(void **state)
     for (size_t i = 0; i < COUNT_OF(exchanges); i++)
         expect_reply(exchanges[i][0], exchanges[i][1]);
     assert_string_equal(get_file("/data/ba/" ABC), "abc");
-    space = (struct space_guard){root, UINT64_MAX / 2};
+    rules.space = (struct space_guard){root, UINT64_MAX / 2};
     expect_reply("POST /index/" ABC BODY("abc"), " 507 ");
     assert_int_equal(rmdir("kpeer-uploads"), 0);
 }
