@@ -121,7 +121,6 @@ def test_every_claim_is_backed_up_with_no_set_up(trial: Trial) -> None:
         shop, notes = bed.add_writer("shop", bed.workers[0]), add_writer_on_master(bed, "notes")
         saved = notes.acknowledged()
         done = bed.kpeer("backup").expect(0, "stored backup .* in the built-in repository on")
-        trial.note(done.text)
         status = bed.workers[1].status()
         assert_copies(bed, status["repository"], *bed.workers)
         assert not status["claims_without_backup"] and "password" not in done.text, status

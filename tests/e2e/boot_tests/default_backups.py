@@ -1,0 +1,44 @@
+"""The backups that every cluster takes, on slow hosts with their own kernel, disk cache and I/O scheduler."""
+
+import json
+import time
+
+from harness import debian
+from harness.lab import SLACK, Host
+from harness.run import Trial
+from harness.workload import Workload
+from lifecycle_tests.repository import PACKAGES
+
+SECONDS = 900
+BACKUPS = 10
+LEASES = ("kube-controller-manager", "kube-scheduler")
+
+
+def lease_holders(master: Host) -> list[str]:
+    """A component that loses its lease exits, and gets a new identity when it starts again."""
+    listed = master.kubectl("-n", "kube-system", "get", "lease", *LEASES, "-o", "json", seconds=SECONDS).expect(0)
+    return [lease["spec"]["holderIdentity"] for lease in json.loads(listed.out)["items"]]
+
+
+def test_ten_backups_fail_no_request(trial: Trial) -> None:
+    lab = trial.full(3, own_kernel=True)
+    master, servers, clients = lab.hosts
+    master.configure("role: master\n")
+    for host in lab.hosts:
+        debian.offer(host, *PACKAGES)
+    for job in [host.up("--expect", "3", "--timeout", f"{SECONDS * SLACK}s") for host in lab.hosts]:
+        job.wait(SECONDS).expect(0)
+    with Workload(master, servers, clients) as workload:
+        holders, began = lease_holders(master), time.time()
+        for _ in range(BACKUPS):
+            done = master.kpeer("backup", "-o", "json", seconds=SECONDS).expect(0)
+            repository = done.json()["repository"]
+            assert len(repository["builtin"]["hosts"]) == len(lab.hosts), repository
+            assert all(each["made"] == repository["made"] for each in repository["claims"]), repository
+            pause_ms = max(each["pause_ms"] for each in repository["claims"])
+            trial.note(f"a backup took {done.seconds:.0f} s, and paused a pod for up to {pause_ms} ms")
+        report = workload.check(began)
+        trial.note(str(report))
+        assert not report.harm(), report
+        assert all(each.requests and each.share == 1 for each in report.services.values()), report
+        assert lease_holders(master) == holders
