@@ -87,10 +87,10 @@ def download_from(release: str, *names: str) -> pathlib.Path:
     return directory
 
 
-def offer(host: Host, *names: str) -> None:
+def offer(host: Host, *names: str, directory: str = "/srv/debs") -> None:
     """Makes these packages the only ones that apt can install on a full host."""
-    host.put("/etc/apt/sources.list", "deb [trusted=yes] copy:/srv/debs ./\n")
-    shutil.copytree(download(*names) / "debs", host.path("/srv/debs"))
+    host.put("/etc/apt/sources.list", f"deb [trusted=yes] copy:{directory} ./\n")
+    shutil.copytree(download(*names) / "debs", host.path(directory), dirs_exist_ok=True)
 
 
 def add(host: Host, *names: str) -> None:

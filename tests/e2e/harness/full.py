@@ -11,6 +11,7 @@ import signal
 import subprocess
 import tempfile
 
+from . import debian
 from .lab import CONFIG, KEY, TESTS, Lab, Skip, kubernetes, wait_until, write_program
 
 CACHE = kubernetes.cache()
@@ -33,6 +34,7 @@ class FullLab(Lab):
         host.path("/etc/kpeer").mkdir(mode=0o755, exist_ok=True)
         if key:
             host.put(KEY, (self.key if key is True else key) + "\n", 0o600)
+        debian.offer(host, "restic", directory="/srv/restic")  # Each cluster with claims installs it.
         wait_until(f"{host.name}: containerd answers", lambda: host.run("ctr", "version").status == 0, 60)
 
 

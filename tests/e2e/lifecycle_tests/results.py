@@ -62,6 +62,7 @@ def is_running(master: Host) -> bool:
 
 def check_claims_without_backup(master: Host, worker: Host) -> None:
     hosts = [master, worker]
+    master.kpeer("config", "set", "backup.builtin=false", seconds=SECONDS).expect(0)
     await_status(hosts, {})
     apply(master, *yaml.safe_load(OTHERS))
     deploy(master, worker)
