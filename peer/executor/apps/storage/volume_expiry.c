@@ -1,6 +1,7 @@
 #include "peer/executor/apps/storage/volume_expiry.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "peer/base/file.h"
@@ -12,6 +13,7 @@
 
 #define RUN_MS     2000
 #define MEASURE_MS 60000
+#define SMALL_PART 10                    /* less than a tenth of a shortage does not help */
 #define KEPT_MAX   (VOLUME_LIST_MAX / 2) /* the other half is for volumes in use */
 
 bool volume_expiry_applies(const struct exec_ctx *ctx, const struct volume *api)
@@ -87,25 +89,54 @@ static uint64_t move_to_trash(struct exec_ctx *ctx, struct volume_store *store, 
     return bytes;
 }
 
+/* How much kept data makes no difference: to the room that is wanted, to evictions, and to a full disk. */
+static uint64_t negligible_bytes(const struct volume_room *room, uint64_t wanted_bytes)
+{
+    if (room->lacks_inodes || room->available >= wanted_bytes)
+        return 0;
+    uint64_t from_eviction = MAX(room->available, room->reserve) - MIN(room->available, room->reserve);
+    uint64_t shortage = wanted_bytes - room->available;
+    return MIN(MIN(shortage, from_eviction), room->available) / SMALL_PART;
+}
+
+/* Whether the volume fits in *allowance, which is then reduced. One that takes too long to measure does not.
+ */
+static bool spare_volume(const struct volume_store *store, const char *id, uint64_t *allowance,
+                         uint64_t until_ms)
+{
+    uint64_t bytes = 0;
+
+    if (*allowance == 0 || !tree_size(TEXTF("%s/%s", store->path, id), until_ms, &bytes) ||
+        bytes > *allowance)
+        return false;
+    *allowance -= bytes;
+    return true;
+}
+
+/* `allowance` bytes of kept data may stay although the disk has less than `wanted_bytes`. */
 static void delete_due(struct exec_ctx *ctx, struct volume_store *store, uint64_t wanted_bytes,
-                       uint64_t until_ms)
+                       uint64_t allowance, uint64_t until_ms)
 {
     if (!empty_trash(ctx, store, until_ms))
         return;
     cleanup_volumes struct volume_list kept = list_deletable(ctx, store);
     uint64_t expected = volume_disk_room(ctx).available;
+    uint64_t measure_until_ms = clock_ms() + RUN_MS / 2;
 
     for (size_t i = 0; i < kept.count && clock_ms() <= until_ms; i++) {
         const struct volume_room room = volume_disk_room(ctx);
         const char *reason = NULL;
+        bool lacks_room = (room.available < wanted_bytes && expected < wanted_bytes) || room.lacks_inodes;
         if (kept.item[i].deleted_s + ctx->cfg->keep_deleted_ms / 1000 <= (uint64_t)time(NULL))
             reason = "it has expired";
-        else if ((room.available < wanted_bytes && expected < wanted_bytes) || room.lacks_inodes)
-            reason = "the disk needs the room";
         else if (kept.count - i > KEPT_MAX)
             reason = "the host keeps too many";
-        else
+        else if (!lacks_room)
             return;
+        else if (spare_volume(store, kept.item[i].id, &allowance, measure_until_ms))
+            continue;
+        else
+            reason = "the disk needs the room";
         expected += move_to_trash(ctx, store, &kept.item[i], reason);
         if (!empty_trash(ctx, store, until_ms))
             return;
@@ -114,7 +145,9 @@ static void delete_due(struct exec_ctx *ctx, struct volume_store *store, uint64_
 
 void volume_expiry_run(struct exec_ctx *ctx, struct volume_store *store)
 {
-    delete_due(ctx, store, volume_disk_room(ctx).comfortable, clock_ms() + RUN_MS);
+    const struct volume_room room = volume_disk_room(ctx);
+
+    delete_due(ctx, store, room.comfortable, negligible_bytes(&room, room.comfortable), clock_ms() + RUN_MS);
 }
 
 /* A disk that is not mounted has no records here, and so nothing to delete. */
@@ -132,7 +165,10 @@ void volume_expiry_check(struct exec_ctx *ctx)
 
 int volume_expiry_make_room(struct exec_ctx *ctx, struct volume_store *store, uint64_t bytes, struct err *err)
 {
-    delete_due(ctx, store, bytes, UINT64_MAX);
+    const struct volume_room room = volume_disk_room(ctx);
+
+    delete_due(ctx, store, bytes, negligible_bytes(&room, bytes), UINT64_MAX);
+    delete_due(ctx, store, bytes, 0, UINT64_MAX); /* if the small ones are needed after all */
     return volumes_save(store, err);
 }
 

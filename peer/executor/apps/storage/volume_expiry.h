@@ -1,7 +1,8 @@
 /*
  * The data of deleted claims. It stays in its directory, and its record has the time of the deletion. So a
  * restored API that has the PersistentVolume again finds the data in place. It is deleted when the setting
- * keep_deleted_volumes has passed, or earlier, oldest first, when the disk needs the room.
+ * keep_deleted_volumes has passed, or earlier, oldest first, when the disk needs the room. Data that is
+ * far too small to help stays.
  */
 #ifndef KPEER_STORAGE_VOLUME_EXPIRY_H
 #define KPEER_STORAGE_VOLUME_EXPIRY_H

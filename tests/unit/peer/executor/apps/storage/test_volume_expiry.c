@@ -9,14 +9,14 @@
 
 #define WRAP(name) __typeof__(name) fake_##name __asm__("__wrap_" #name)
 
-enum { DAY_S = 86400, WEEK_S = 7 * DAY_S, MS = 1000, COMFORTABLE = 1 << 20 };
+enum { DAY_S = 86400, WEEK_S = 7 * DAY_S, MS = 1000, COMFORTABLE = 1 << 20, RESERVE = COMFORTABLE / 4 * 3 };
 
 static uint64_t available;
 
 WRAP(volume_disk_room);
 struct volume_room fake_volume_disk_room(const struct exec_ctx *ctx)
 {
-    return (struct volume_room){.available = available, .comfortable = COMFORTABLE};
+    return (struct volume_room){.available = available, .reserve = RESERVE, .comfortable = COMFORTABLE};
 }
 
 static int open_keeping_world(void **state)
@@ -86,6 +86,22 @@ static void test_the_oldest_gives_way_and_nothing_else(void **state)
     volume_expiry_check(&world.ctx);
     assert_false(exists(young.directory));
     assert_true(exists(bound.file) && exists(retained.file));
+}
+
+static void test_data_that_is_too_small_to_help_stays(void **state)
+{
+    static char bulk[COMFORTABLE / 8];
+    struct pv small = write_and_delete("a", DAY_S);
+    struct pv large = write_and_delete("b", 0);
+    memset(bulk, 'x', sizeof bulk - 1);
+    put_program(large.file, bulk);
+    available = RESERVE / 2;
+    volume_expiry_check(&world.ctx);
+    assert_false(exists(large.directory));
+    assert_true(exists(small.file));
+    available = RESERVE + 1; /* now it decides whether pods are evicted */
+    volume_expiry_check(&world.ctx);
+    assert_false(exists(small.directory));
 }
 
 static void test_deleting_a_claim_frees_a_full_disk_at_once(void **state)
@@ -241,6 +257,7 @@ int main(void)
         TEST(test_the_data_outlives_its_volume),
         TEST(test_it_expires_without_a_master),
         TEST(test_the_oldest_gives_way_and_nothing_else),
+        TEST(test_data_that_is_too_small_to_help_stays),
         TEST(test_deleting_a_claim_frees_a_full_disk_at_once),
         TEST(test_a_rollback_brings_it_back),
         TEST(test_an_interrupted_restore_keeps_its_volume_and_policy),
