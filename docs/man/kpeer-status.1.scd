@@ -72,7 +72,8 @@ With *-o json* it prints one object with these fields:
   with _made_ and _age_s_ of its last backup
 - _filling_disks_: _host_ and _text_ for each member whose disk is filling (see *kpeer-metrics*(1))
 - _operation_, the latest upgrade, reboot or the like, or null: _name_, _state_ (_checking_, _waiting_, _running_,
-  _undoing_, _finished_ or _failed_), _step_, _host_, _changed_, _code_, _error_, _hint_, _cleanup_error_
+  _undoing_, _finished_ or _failed_), _step_, _host_, _changed_, _code_, _error_, _hint_, _cleanup_error_,
+  _result_ (what it has achieved although its cleanup is stuck)
 - _hand_edits_: this host's edited static pod manifests
 - _warning_: null, or _check_, _text_ and _next_
 - _admission_error_: null, or the master's last failure to admit a host: that host's _id_, _step_, _text_ and _next_

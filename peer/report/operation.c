@@ -39,11 +39,13 @@ json_t *report_operation(const struct node *node)
     const struct operation_plan *p = node_operation(node, &doing, &host);
     if (!p)
         return json_null();
-    return json_pack("{s:s, s:s, s:s?, s:s?, s:b, s:s?, s:s?, s:s?, s:s?, s:o}", "name",
+    char result[ERR_TEXT_BYTES];
+    node_operation_result(p, result);
+    return json_pack("{s:s, s:s, s:s?, s:s?, s:b, s:s?, s:s?, s:s?, s:s?, s:s?, s:o}", "name",
                      operation_name(p->kind), "state", describe_state(p), "step", doing, "host", host,
                      "changed", p->changed, "code", p->code ? err_word(p->code) : NULL, "error",
                      or_null(location_hide(TEXTF("%s", p->error))), "hint", or_null(p->hint), "cleanup_error",
-                     p->stuck ? p->cleanup_error : NULL, "missed", list_missed(p));
+                     p->stuck ? p->cleanup_error : NULL, "result", or_null(result), "missed", list_missed(p));
 }
 
 static json_t *report_host(const struct node *node, const struct operation_host *h)
@@ -104,11 +106,13 @@ void report_operation_conditions(const struct node *node, struct conditions *lis
 {
     json_auto_t *op = report_operation(node);
     const char *name = jpath_text(op, "name"), *host = jpath_text(op, "host"), *step = jpath_text(op, "step");
+    const char *result = jpath_text(op, "result");
 
     if (*jpath_text(op, "cleanup_error"))
         conditions_add(list, probe_condition(PROBE_OPERATION_CLEANUP),
                        "fix that, or skip the cleanup: `sudo kpeer cancel --force`",
-                       "kpeer %s retries its cleanup: %s", name, jpath_text(op, "cleanup_error"));
+                       "%s%skpeer %s retries its cleanup: %s", result, *result ? ", but " : "", name,
+                       jpath_text(op, "cleanup_error"));
     else if (jpath_is(op, "state", "failed") && jpath_flag(op, "changed") &&
              !jpath_is(op, "code", err_word(KPEER_ECANCELED)))
         conditions_add(list, probe_condition(PROBE_OPERATION_FAILED), jpath_text(op, "hint"),

@@ -526,6 +526,8 @@ const struct peer_id *node_id(const struct node *node);
 const struct peer_id *node_giver(const struct node *node);
 /* The latest operation, its current step and that step's host; each may be NULL. */
 const struct operation_plan *node_operation(const struct node *n, const char **doing, const char **host);
+/* What a plan whose cleanup is stuck has achieved, such as "claim shop/db is now on node3"; else empty. */
+void node_operation_result(const struct operation_plan *p, char out[static ERR_TEXT_BYTES]);
 /* The time since this host last stored a change of it, or since the agent started. */
 uint64_t node_operation_idle_ms(const struct node *n, uint64_t now_ms);
 const char *node_drop_word(size_t i); /* i < 8 */

@@ -207,6 +207,11 @@ static int report_outcome(const struct operating *op, struct err *err)
 
     if (!plan_is(op, "checked") && code)
         operate_show_notes(op);
+    if (*stuck && *jpath_text(op->plan, "result")) {
+        err_set(err, KPEER_EIO, "%s, but the cleanup is incomplete, and is retried: %s",
+                jpath_text(op->plan, "result"), stuck);
+        return err_hint(err, "`sudo kpeer why`");
+    }
     if (*stuck) {
         err_set(err, code ? code : KPEER_EIO, "%s%sthe cleanup is incomplete, and is retried: %s",
                 jpath_text(op->plan, "error"), code ? "; " : "", stuck);

@@ -277,9 +277,11 @@ static struct member *find_sender(const struct node *n, const struct node_event 
 static void dispatch_event(struct node *n, const struct node_event *ev)
 {
     struct member *m = find_sender(n, ev);
-    bool changes_members = ev->kind == EV_MASTERS || ev->kind == EV_RESTORE ||
-                           (ev->kind == EV_LEAVE && !ev->force && work_has_joined(n) && !n->evicted);
+    bool changes_members =
+        ev->kind == EV_MASTERS || (ev->kind == EV_LEAVE && !ev->force && work_has_joined(n) && !n->evicted);
     if (changes_members && operation_refuses(n, ev->request))
+        return;
+    if (ev->kind == EV_RESTORE && operation_refuses_restore(n, ev->request))
         return;
     switch (ev->kind) {
     case EV_START:

@@ -51,6 +51,8 @@ void operation_task_reply(struct node *n, struct member *from, uint64_t number,
 
 void operation_request(struct node *n, uint64_t request, const struct operation_order *order);
 void operation_gone(struct node *n, uint64_t request);
+/* operation_refuses for the restore of a lost master: only if the operation may have stopped that master. */
+bool operation_refuses_restore(struct node *n, uint64_t request);
 /* On the driver. Until the reply is done, the order has to be repeated. */
 struct rpc_reply operation_take_order(struct node *n, const struct member *from,
                                       const struct operation_order *order);

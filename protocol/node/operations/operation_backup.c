@@ -166,8 +166,8 @@ static const struct operation_step steps[] = {
      .judge = operation_ignore_failure},
 };
 
-const struct operation_type operation_backup = {steps, .step_count = COUNT_OF(steps),
-                                                .timeout_ms = TIMEOUT_MS, .expires = true};
+const struct operation_type operation_backup = {
+    steps, .step_count = COUNT_OF(steps), .timeout_ms = TIMEOUT_MS, .expires = true, .spares_masters = true};
 
 static const struct operation_step check_steps[] = {
     {FOR_CLUSTER, TASK_RESTIC_ON_MASTER, .doing = "opening the repository"},
@@ -175,4 +175,5 @@ static const struct operation_step check_steps[] = {
 };
 
 const struct operation_type operation_check_backups = {check_steps, .step_count = COUNT_OF(check_steps),
-                                                       .timeout_ms = TIMEOUT_MS, .expires = true};
+                                                       .timeout_ms = TIMEOUT_MS, .expires = true,
+                                                       .spares_masters = true};

@@ -130,6 +130,25 @@ static void explain_failure(const struct step_context *c)
                     "the data stays on %s; to move it, repeat this command", migration_of(c->plan).source);
 }
 
+static bool is_rebound(const struct operation_plan *p)
+{
+    return !p->code && !(p->cluster.changes & UNBOUND);
+}
+
+static void describe_move(const struct operation_plan *p, char out[static OPERATION_TEXT_BYTES])
+{
+    const struct migration m = migration_of(p);
+
+    if (is_rebound(p))
+        text_format(out, OPERATION_TEXT_BYTES, "claim %s is now on %s", m.claim, m.target);
+}
+
+static void describe_restore(const struct operation_plan *p, char out[static OPERATION_TEXT_BYTES])
+{
+    if (is_rebound(p))
+        text_format(out, OPERATION_TEXT_BYTES, "claim %s has the restored data", migration_of(p).claim);
+}
+
 static const struct operation_step steps[] = {
     {FOR_CLUSTER, TASK_MOVE_CHECK, .judge = choose_hosts},
     {FOR_ALL, TASK_MOVE_CHECK_HOST, .applies = is_source, .judge = keep_findings},
@@ -152,9 +171,10 @@ static const struct operation_step cleanup[] = {
      .judge = keep_findings},
 };
 
-const struct operation_type operation_move = {OPERATION_TABLES(steps, cleanup), .timeout_ms = TIMEOUT_MS,
-                                              .reconciled = true, .admit = admit_host,
-                                              .ended = explain_failure};
+const struct operation_type operation_move = {
+    OPERATION_TABLES(steps, cleanup), .timeout_ms = TIMEOUT_MS, .reconciled = true,
+    .spares_masters = true,           .admit = admit_host,      .ended = explain_failure,
+    .describe_result = describe_move};
 
 /* ---- volumes restore ---- */
 
@@ -246,5 +266,8 @@ static const struct operation_step restore_cleanup[] = {
 };
 
 const struct operation_type operation_restore_volumes = {OPERATION_TABLES(restore_steps, restore_cleanup),
-                                                         .timeout_ms = TIMEOUT_MS, .reconciled = true,
-                                                         .admit = admit_host};
+                                                         .timeout_ms = TIMEOUT_MS,
+                                                         .reconciled = true,
+                                                         .spares_masters = true,
+                                                         .admit = admit_host,
+                                                         .describe_result = describe_restore};

@@ -185,6 +185,14 @@ void operation_request(struct node *n, uint64_t request, const struct operation_
     o->order.rpc.operation.data = o->order_data = node_copy(n, order->data, order->data_bytes);
 }
 
+/* This host may have missed the plan's end, and without a master it can neither learn of that nor wait. */
+bool operation_refuses_restore(struct node *n, uint64_t request)
+{
+    const struct operation_plan *p = operation_active(n);
+    const struct operation_type *type = p ? operation_type_of(p->kind) : NULL;
+    return !(type && type->spares_masters) && operation_refuses(n, request);
+}
+
 void operation_gone(struct node *n, uint64_t request)
 {
     const struct operation *o = n->operation;

@@ -9,6 +9,7 @@
 #define LATE_MS         10000
 #define CLEANUP_MS      UINT64_C(5000) /* between attempts; it doubles with each failed task */
 #define CLEANUP_DOUBLES 8
+#define RESTORED        "the cluster was restored from a backup"
 #define POLL_MS         250
 
 const struct operation_type *operation_type_of(enum operation_kind kind)
@@ -359,11 +360,21 @@ static void stop_outdated(struct node *n, struct operation_plan *p)
     bool paused = n->operation->expired == p->id || node_operation_idle_ms(n, n->now_ms) > limit_ms ||
                   (uint64_t)n->wall_ms > p->written_s * 1000 + limit_ms;
     if (p->succession != n->masters.base.succession)
-        operation_stop(n, KPEER_ESTATE, "the cluster was restored from a backup", "");
+        operation_stop(n, KPEER_ESTATE, RESTORED, "");
     else if (paused && type && type->expires)
         operation_stop(n, KPEER_ETIMEOUT, OPERATION_EXPIRED, "");
     else if (p->state == OPERATION_WAITING && n->now_ms > n->operation->step_ms + CONFIRM_MS)
         operation_stop(n, KPEER_ETIMEOUT, "it was not confirmed within 5 minutes", "");
+}
+
+/* The restored API has no order for its cleanup, and the periodic pass does not need one. */
+static void end_if_restored(struct node *n, struct operation_plan *p)
+{
+    if (p->succession == n->masters.base.succession || !operation_type_of(p->kind)->reconciled)
+        return;
+    record_failure(p, KPEER_ECANCELED, RESTORED, "to see which host has the data: `sudo kpeer volumes`");
+    p->state = OPERATION_ENDED;
+    operation_proceed(n);
 }
 
 static void run_tick(struct node *n)
@@ -378,6 +389,7 @@ static void run_tick(struct node *n)
     if ((takes_over && !take_over(n)) || !p || p->state == OPERATION_ENDED || !operation_type_of(p->kind))
         return;
     o->step_ms = takes_over ? n->now_ms : o->step_ms;
+    end_if_restored(n, p);
     if (p->state < OPERATION_CLEANING)
         stop_outdated(n, p);
     if (p->at.term != o->term)
@@ -408,4 +420,12 @@ const struct operation_plan *node_operation(const struct node *n, const char **d
         s--;
     *doing = s ? s->doing : NULL;
     return p;
+}
+
+void node_operation_result(const struct operation_plan *p, char out[static ERR_TEXT_BYTES])
+{
+    const struct operation_type *type = operation_type_of(p->kind);
+    out[0] = '\0';
+    if (p->stuck && type && type->describe_result)
+        type->describe_result(p, out);
 }

@@ -65,9 +65,12 @@ struct operation_type {
     bool expires;    /* it is not resumed after a pause longer than its timeout */
     bool resumes;    /* a new one takes over the changes of one whose cleanup is stuck */
     bool reconciled; /* any operation replaces one whose cleanup is stuck: the periodic pass does the rest */
+    bool spares_masters; /* it stops no master, so it does not explain a missing one */
     /* For each host of a new plan: sets its rank (the lowest goes first), skips it, or refuses to start. */
     int (*admit)(const struct step_context *c, struct err *err);
     void (*ended)(const struct step_context *c); /* its steps, before the cleanup; may be NULL */
+    /* What it has achieved although its cleanup is stuck; `out` stays empty if nothing. May be NULL. */
+    void (*describe_result)(const struct operation_plan *p, char out[static OPERATION_TEXT_BYTES]);
 };
 
 #define OPERATION_TABLES(first, second)                                                                      \

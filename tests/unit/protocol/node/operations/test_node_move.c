@@ -8,6 +8,7 @@
 
 #include "peer/base/text.h"
 #include "protocol/node/base/state.h"
+#include "protocol/node/operations/operations_state.h"
 #include "protocol/wire/migration.h"
 #include "tests/unit/node_world.h"
 
@@ -124,6 +125,50 @@ static void test_a_stuck_cleanup_blocks_no_other_operation(void **state)
     world_free(world);
 }
 
+static void check_stuck_result(enum task_kind hanging, const char *expected)
+{
+    char result[ERR_TEXT_BYTES];
+    start_move(hanging, false);
+    hangs = TASK_NONE;
+    world_stop(world, TARGET);
+    world_stop(world, MASTER);
+    world_start(world, MASTER);
+    world_run(world, 2 * MINUTE_MS);
+    assert_true(world->peer[SOURCE].node->latest_plan->stuck);
+    node_operation_result(world->peer[SOURCE].node->latest_plan, result);
+    assert_string_equal(result, expected);
+    world_free(world);
+}
+
+static void test_a_stuck_cleanup_says_whether_the_claim_has_moved(void **state)
+{
+    check_stuck_result(TASK_MOVE_COMMIT, "claim shop/db is now on node3");
+    check_stuck_result(TASK_MOVE_STOP, "");
+}
+
+static void test_a_move_does_not_block_the_restore_of_its_lost_master(void **state)
+{
+    start_move(TASK_MOVE_COMMIT, false);
+    world_stop(world, MASTER);
+    assert_true(operation_refuses(world->peer[SOURCE].node, 0));
+    assert_false(operation_refuses_restore(world->peer[SOURCE].node, 0));
+    world_free(world);
+}
+
+static void test_a_restored_master_does_not_continue_the_cleanup(void **state)
+{
+    start_move(TASK_MOVE_COMMIT, false);
+    world_stop(world, MASTER);
+    world_start(world, MASTER);
+    world->peer[MASTER].node->operation->plan->succession++;
+    tasks[0] = '\0';
+    world_run(world, MINUTE_MS);
+    assert_string_equal(tasks, "");
+    assert_int_equal(world->peer[SOURCE].node->latest_plan->state, OPERATION_ENDED);
+    assert_int_equal(world->peer[SOURCE].node->latest_plan->code, KPEER_ECANCELED);
+    world_free(world);
+}
+
 static void test_a_skipped_commit_is_no_success(void **state)
 {
     const struct operation_order order = {ORDER_CANCEL, 1, .options = OPTION_FORCE};
@@ -166,6 +211,9 @@ int main(void)
         cmocka_unit_test(test_a_verified_move_only_goes_forward),
         cmocka_unit_test(test_a_stuck_cleanup_blocks_no_other_operation),
         cmocka_unit_test(test_a_plain_move_has_only_the_fields_of_the_last_release),
+        cmocka_unit_test(test_a_stuck_cleanup_says_whether_the_claim_has_moved),
+        cmocka_unit_test(test_a_move_does_not_block_the_restore_of_its_lost_master),
+        cmocka_unit_test(test_a_restored_master_does_not_continue_the_cleanup),
         cmocka_unit_test(test_a_skipped_commit_is_no_success),
         cmocka_unit_test(test_a_worker_needs_the_console_role),
     };
