@@ -16,6 +16,7 @@
 
 #define LINE_BYTES    512
 #define LIST_MAX      ((size_t)VOLUME_LIST_MAX * LINE_BYTES)
+#define MORE_BYTES    sizeof ",  and 4096 more"
 #define DELETED_WORD  "deleted=" /* and a Unix time, among the flags */
 #define SINCE_WORD    "since="
 #define OWNERS_HEADER "# kpeer volumes 1: ID CLAIM UID NODE CLUSTER FLAGS"
@@ -26,9 +27,15 @@ static const struct {
 } flag_words[] = {{VOLUME_BOUND, "bound"},       {VOLUME_RELEASED, "released"}, {VOLUME_RETAIN, "retain"},
                   {VOLUME_DELETING, "deleting"}, {VOLUME_MISSING, "missing"},   {VOLUME_AHEAD, "ahead"}};
 
+bool volumes_is_withheld(const struct volume_store *store, const char *id)
+{
+    return faccessat(store->fd, TEXTF("%s" VOLUMES_WITHHELD, id), F_OK, 0) == 0;
+}
+
 void volumes_path(const struct volume_store *store, const char *id, char out[static PATH_MAX])
 {
-    snprintf(out, PATH_MAX, "%s/%.32s", store->path, id);
+    snprintf(out, PATH_MAX, "%s/%.32s%s", store->path, id,
+             volumes_is_withheld(store, id) ? VOLUMES_WITHHELD : "");
 }
 
 /* ---- reading ---- */
@@ -108,8 +115,11 @@ static int read_directories(struct volume_store *store, struct err *err)
 
     for (size_t i = 0; i < list.count; i++) {
         struct volume v = {0};
-        if (apps_is_volume(list.of[i].name) && mem_copy_text(v.id, sizeof v.id, list.of[i].name) == 0 &&
-            !volume_add(&store->directories, &v))
+        snprintf(v.id, sizeof v.id, "%.*s", APPS_VOLUME_BYTES - 1, list.of[i].name);
+        const char *ending = list.of[i].name + strlen(v.id);
+        if (!apps_is_volume(v.id) || (ending[0] && strcmp(ending, VOLUMES_WITHHELD) != 0))
+            continue;
+        if (!volume_add(&store->directories, &v))
             return err_set(err, KPEER_ELIMIT, "%s has too many volumes", store->path);
     }
     return list.error ? err_errno(err, list.error, "cannot read %s", store->path) : 0;
@@ -229,6 +239,24 @@ bool volumes_read_mark(const struct volume_store *store, const char *id, char ou
     return true;
 }
 
+uint64_t volumes_mark_time(const struct volume_store *store, const char *id)
+{
+    struct stat st;
+
+    return fstatat(store->fd, TEXTF("%s" VOLUMES_MOVING, id), &st, 0) == 0 ? (uint64_t)st.st_mtime : 0;
+}
+
+int volumes_set_withheld(const struct volume_store *store, const char *id, bool withheld, struct err *err)
+{
+    const char *hidden = TEXTF("%s" VOLUMES_WITHHELD, id);
+
+    if (volumes_is_withheld(store, id) == withheld)
+        return 0;
+    if (renameat(store->fd, withheld ? id : hidden, store->fd, withheld ? hidden : id) || fsync(store->fd))
+        return err_errno(err, errno, "cannot rename %s/%s", store->path, id);
+    return 0;
+}
+
 /* A pod gets a volume by a bind mount, whose source ends in the random id. */
 bool volumes_is_mounted(const char *mounts, const char *id)
 {
@@ -254,11 +282,14 @@ int volumes_create(const struct volume_store *store, char id[static APPS_VOLUME_
 /* Both names are on record during the rename, so a power cut leaves the data with its owner. */
 int volumes_move(struct volume_store *store, const char *id, struct volume *record, struct err *err)
 {
+    char path[PATH_MAX];
+
+    volumes_path(store, id, path);
     draw_id(record->id);
     if (!volume_add(&store->records, record))
         return err_set(err, KPEER_ELIMIT, "%s has too many volumes", store->path);
     int rc = volumes_save(store, err);
-    if (rc == 0 && (renameat(store->fd, id, store->fd, record->id) || fsync(store->fd)))
+    if (rc == 0 && (renameat(AT_FDCWD, path, store->fd, record->id) || fsync(store->fd)))
         rc = err_errno(err, errno, "cannot rename %s/%s", store->path, id);
     if (rc != 0)
         return rc;
@@ -279,32 +310,66 @@ int volumes_retire(struct volume_store *store, const char *id, const char *claim
 
 int volumes_discard(struct volume_store *store, const char *id, char path[static PATH_MAX], struct err *err)
 {
+    char directory[PATH_MAX];
+
+    volumes_path(store, id, directory);
     volumes_path(store, TEXTF("%s" VOLUMES_TRASH, id), path);
-    if (renameat(store->fd, id, AT_FDCWD, path) || fsync(store->fd))
+    if (rename(directory, path) || fsync(store->fd))
         return err_errno(err, errno, "cannot delete %s/%s", store->path, id);
     volume_drop(&store->records, id);
     volume_drop(&store->directories, id);
     return 0;
 }
 
-size_t volumes_in_use(const char *path, char *claims, size_t room)
+/* ---- claims with data on this host ---- */
+
+static int compare_claims(const void *a, const void *b)
+{
+    return strcmp(((const struct volume *)a)->claim, ((const struct volume *)b)->claim);
+}
+
+/* Sorted by claim. A volume whose claim is unknown gets its own name there. The caller releases the list. */
+static struct volume_list list_in_use(const char *path)
 {
     cleanup_volume_store struct volume_store store = {.fd = -1};
     bool has_records = volumes_open(&store, path, NULL) == 0;
-    size_t count = 0;
+    struct volume_list used = {0};
 
-    claims[0] = '\0';
     for (size_t i = 0; i < store.directories.count; i++) {
-        const char *id = store.directories.item[i].id;
-        const struct volume *record = volume_find(&store.records, id);
+        struct volume v = store.directories.item[i];
+        const struct volume *record = volume_find(&store.records, v.id);
         bool has_claim = record && record->claim[0];
         bool is_needed = has_claim && !record->deleted_s;
-        if (has_records && !is_needed && !volumes_is_moving(&store, id))
+        if (has_records && !is_needed && !volumes_is_moving(&store, v.id))
             continue;
-        const char *name = has_claim ? record->claim : TEXTF("local-%s", id);
-        if (strlen(claims) + strlen(name) + 5 < room)
+        mem_clip_text(v.claim, sizeof v.claim, has_claim ? record->claim : TEXTF("local-%s", v.id));
+        store.directories.item[used.count++] = v;
+    }
+    used.item = store.directories.item;
+    store.directories = (struct volume_list){0};
+    if (used.count > 1)
+        qsort(used.item, used.count, sizeof *used.item, compare_claims);
+    return used;
+}
+
+size_t volumes_in_use(const char *path, char *claims, size_t room)
+{
+    cleanup_volumes struct volume_list used = list_in_use(path);
+    size_t count = 0;
+    size_t unnamed = 0;
+
+    claims[0] = '\0';
+    for (size_t i = 0; i < used.count; i++) {
+        const char *name = used.item[i].claim;
+        if (i > 0 && strcmp(name, used.item[i - 1].claim) == 0)
+            continue;
+        if (count > 0 && (unnamed > 0 || strlen(claims) + strlen(name) + MORE_BYTES > room))
+            unnamed++;
+        else
             text_append(claims, room, ", ", "%s", name);
         count++;
     }
+    if (unnamed > 0)
+        text_append(claims, room, " ", "and %zu more", unnamed);
     return count;
 }

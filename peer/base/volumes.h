@@ -16,12 +16,13 @@
 /* While the file ID.moving exists, only the move changes that volume's directory and record. It holds the
  * move's token, by which the master tells whether an operation still works on it. */
 #define VOLUMES_MOVING   ".moving"
-#define VOLUMES_SCRATCH  "moving" /* a directory for the incomplete data of a move or restore */
-#define VOLUMES_TRASH    ".trash" /* the ending of a directory that is being deleted */
+#define VOLUMES_SCRATCH  "moving"    /* a directory for the incomplete data of a move or restore */
+#define VOLUMES_TRASH    ".trash"    /* the ending of a directory that is being deleted */
+#define VOLUMES_WITHHELD ".withheld" /* the ending of a directory that a move has handed over */
 #define VOLUMES_DISABLED "its kpeer.yaml has volumes: false"
 
-/* How many volumes in the directory `path` hold a claim's data, without those of deleted claims that expire.
- * The first few claims ("default/data-web-0, …") go into `claims`. If the records are unreadable, every
+/* How many claims have data in the directory `path`, without deleted claims, whose data expires. `claims`
+ * gets their sorted names: "default/data-web-0, shop/db and 3 more". If the records are unreadable, every
  * volume counts. */
 size_t volumes_in_use(const char *path, char *claims, size_t room);
 
@@ -41,6 +42,7 @@ void volumes_close(struct volume_store *store);
 /* Writes the records if they have changed. */
 int volumes_save(const struct volume_store *store, struct err *err);
 
+/* Of a file in the store, or of a volume's directory, also while that is withheld. */
 void volumes_path(const struct volume_store *store, const char *id, char out[static PATH_MAX]);
 
 /* False also where the directory cannot be read. */
@@ -50,6 +52,14 @@ bool volumes_is_moving(const struct volume_store *store, const char *id);
 
 /* The token in the volume's mark. False: it has no mark. */
 bool volumes_read_mark(const struct volume_store *store, const char *id, char out[static VOLUME_STAMP_BYTES]);
+
+/* The mark's modification time, which the move sets to the API's time of its order. 0: there is no mark. */
+uint64_t volumes_mark_time(const struct volume_store *store, const char *id);
+
+/* A withheld volume has another name on the disk, so that no kubelet can mount it. The other functions here
+ * still know it by its id. Setting the state that it has already does nothing. */
+bool volumes_is_withheld(const struct volume_store *store, const char *id);
+int volumes_set_withheld(const struct volume_store *store, const char *id, bool withheld, struct err *err);
 
 /* `mounts` is the text of a mountinfo file. */
 bool volumes_is_mounted(const char *mounts, const char *id);

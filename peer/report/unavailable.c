@@ -124,7 +124,8 @@ static const char *advise_on_lost(const json_t *lost)
     if (jpath_find(lost, "state", "gone"))
         return "if that host still has the data, add it again; if it is lost: `sudo kpeer volumes restore "
                "--missing`";
-    return "`sudo kpeer volumes restore --missing`";
+    return "if a host is down, switch it on first, because a claim may have moved there; otherwise: `sudo "
+           "kpeer volumes restore --missing`";
 }
 
 void unavailable_add_condition(const json_t *entries, struct conditions *list)

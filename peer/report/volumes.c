@@ -181,6 +181,8 @@ static struct bindings read_bindings(const struct volumes_host *hosts, size_t co
             continue;
         const struct bindings api = {note.has_bindings, note.bindings};
         note.bindings = (struct volume_list){0};
+        if (api.list.count > 1)
+            qsort(api.list.item, api.list.count, sizeof api.list.item[0], compare_volumes);
         return api;
     }
     return (struct bindings){.known = false};

@@ -81,6 +81,7 @@ static const struct schema_field volume_fields[] = {
     SCHEMA_FIELD(volume, used_bytes, .max = INT64_MAX),
     SCHEMA_FIELD(volume, deleted_s, .max = INT64_MAX / 2),
     SCHEMA_FIELD(volume, since_s),
+    SCHEMA_FIELD(volume, superseded_s),
 };
 static const struct schema volume_schema =
     SCHEMA(volume, volume_fields, .fields_min = 7, .fields_max = FIELDS_MAX);

@@ -37,7 +37,8 @@ enum volume_flag {
     /* In orders only: */
     VOLUME_SCRATCH = 1 << 12,   /* its data is not kept after its claim */
     VOLUME_ELSEWHERE = 1 << 13, /* its PersistentVolume is on another host, so this host's copy is not live */
-    /* In records: a released copy that was live after its claim's PersistentVolume was created. */
+    /* In records: a released copy that was live after its claim's PersistentVolume was created. In an order
+     * without VOLUME_RELEASED: such a copy keeps its name, because the claim may get it back. */
     VOLUME_AHEAD = 1 << 14,
 };
 
@@ -51,8 +52,10 @@ struct volume {
     uint32_t flags;
     uint64_t used_bytes; /* for `kpeer volumes` */
     uint64_t deleted_s;  /* Unix time since which a deleted claim's data is kept; else 0 */
-    uint64_t
-        since_s; /* when its PersistentVolume was created, which each move or restore repeats; may be 0 */
+    /* When its PersistentVolume was created, which each move or restore repeats. May be 0. */
+    uint64_t since_s;
+    /* In orders: another host has had the live copy since this time. Else 0. */
+    uint64_t superseded_s;
 };
 
 struct volume_list {

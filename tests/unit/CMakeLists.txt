@@ -81,7 +81,7 @@ add_library(fake_api OBJECT fake_api.c)
 target_link_libraries(fake_api PRIVATE kpeer_options)
 target_link_options(fake_api INTERFACE -Wl,--wrap=api_exchange)
 foreach(test backup kube_api kube_apps kube_services kube_steps kube_verify node_settings policy promote rejoin
-             health_cluster new_pod upgrade_host drain live_copy volume_claims volume_expiry volumes)
+             health_cluster new_pod upgrade_host drain live_copy outdated volume_claims volume_expiry volumes)
   target_link_libraries(test_${test} PRIVATE fake_api)
 endforeach()
 
@@ -142,7 +142,7 @@ target_sources(test_migrate PRIVATE objects.c)
 target_link_libraries(test_migrate PRIVATE fake_api)
 target_sources(test_repository PRIVATE objects.c)
 target_link_options(test_migrate PRIVATE -Wl,--wrap=node_name_read,--wrap=exec_has_program,--wrap=transfer_fetch
-                    -Wl,--wrap=dial_kubelet)
+                    -Wl,--wrap=dial_kubelet,--wrap=transfer_serve)
 
 target_sources(test_backup_history PRIVATE objects.c)
 target_link_libraries(test_backup_history PRIVATE fake_api)

@@ -146,6 +146,7 @@ static inline char *list_objects(const char *plural)
     static const char *const kinds[][2] = {{"persistentvolumes", "PersistentVolume"},
                                            {"persistentvolumeclaims", "PersistentVolumeClaim"},
                                            {"storageclasses", "StorageClass"},
+                                           {"pods", "Pod"},
                                            {"csistoragecapacities", "CSIStorageCapacity"}};
     const char *kind = NULL;
     for (size_t i = 0; i < COUNT_OF(kinds); i++)
@@ -166,6 +167,8 @@ static inline int apply_write(const struct web_request *request, const char *nam
     bool creates = strcmp(request->method, "POST") == 0;
     if (world.last_write && world.writes >= world.last_write)
         return 0;
+    if (strstr(request->path, "dryRun="))
+        return WEB_OK;
     if (creates ? find(name_of(body)) != NULL : !find(name))
         return creates ? WEB_CONFLICT : WEB_NOT_FOUND;
     world.writes++;

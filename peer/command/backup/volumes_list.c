@@ -126,6 +126,20 @@ static const json_t *find_copy(const json_t *report, const char *claim)
     return NULL;
 }
 
+static void mention_absent_hosts(FILE *to, const json_t *report, const char *claim)
+{
+    char names[ERR_TEXT_BYTES] = "";
+
+    json_each (host, json_object_get(report, "hosts"))
+        if (jpath_is(host, "state", "down"))
+            text_append(names, sizeof names, ", ", "%s", jpath_text(host, "name"));
+    if (names[0])
+        fprintf(to,
+                "\nThe claim %s may have moved, after a restored backup, to a host that is down (%s).\n"
+                "Switch that host on first: the claim then gets its data automatically.\n",
+                claim, names);
+}
+
 /* A copy on another host has its own advice. */
 static void advise_on_missing(FILE *to, const json_t *report, const json_t *volume)
 {
@@ -133,6 +147,7 @@ static void advise_on_missing(FILE *to, const json_t *report, const json_t *volu
     const char *host = jpath_text(volume, "host");
     if (jpath_flag(find_copy(report, claim), "is_newer"))
         return;
+    mention_absent_hosts(to, report, claim);
     if (*jpath_text(volume, "backup.made"))
         fprintf(to, "\nThe claim %s has no data on %s. To restore it:\n  sudo kpeer volumes restore %s\n",
                 claim, host, claim);
@@ -154,8 +169,10 @@ static void advise_on_unused(FILE *to, const json_t *report, const json_t *volum
         fprintf(to,
                 "\nThe claim %s uses outdated data on %s: it had moved to %s after the backup that was "
                 "restored.\n"
-                "To use the data on %s, and keep the other as a released volume:\n  %s\n",
-                claim, jpath_text(live, "host"), host, host, jpath_text(volume, "commands.restore"));
+                "To use the data on %s, and keep the other as a released volume:\n  %s\n"
+                "To keep the claim as it is, give %s to another claim there, or delete it: see "
+                "kpeer-volumes(1).\n",
+                claim, jpath_text(live, "host"), host, host, jpath_text(volume, "commands.restore"), name);
     } else if (*jpath_text(volume, "commands.restore")) {
         const json_t *bound = live ? live : jpath_find(json_object_get(report, "bindings"), "claim", claim);
         fprintf(to, "\nThe claim %s has no data on %s, but %s has a copy. To use that copy:\n  %s\n", claim,

@@ -14,9 +14,10 @@
 #include "peer/command/manage/leave_check.h"
 #include "peer/command/manage/losses.h"
 
-#define DEFAULT_MS 600000
-#define STOP_MS    15000
-#define ANSWER_MS  5000
+#define DEFAULT_MS   600000
+#define STOP_MS      15000
+#define ANSWER_MS    5000
+#define CLAIMS_BYTES 300
 
 struct leaving {
     bool unit;     /* what leaves is systemd's unit */
@@ -117,7 +118,7 @@ static int leave_cluster(struct call *call, struct leaving *l, struct err *err)
 /* Fails if claims have data on this host, or if that cannot be checked. */
 static int check_volumes(struct err *err)
 {
-    char claims[300];
+    char claims[CLAIMS_BYTES];
 
     if (mounts_check_path("", VOLUMES_DIR, err) != 0)
         return err_hint(err, "start that server, or leave without the volumes: `sudo kpeer leave "
@@ -140,20 +141,36 @@ static int refuse_volumes(const struct call *call, struct err *err)
     return check_volumes(err);
 }
 
+static void add_volume_loss(json_t *losses)
+{
+    char claims[CLAIMS_BYTES];
+    struct err why = {0};
+
+    if (mounts_check_path("", VOLUMES_DIR, &why) != 0) {
+        json_array_append_new(losses, json_sprintf("access to any volumes on this host: %s", why.text));
+        return;
+    }
+    size_t count = volumes_in_use(VOLUMES_DIR, claims, sizeof claims);
+    if (count == 0)
+        return;
+    json_array_append_new(losses,
+                          json_sprintf("access to the data of %zu claim%s (%s) while this host is out of "
+                                       "the cluster. The files stay in " VOLUMES_DIR
+                                       ", and are used again if it rejoins under the same name",
+                                       count, count > 1 ? "s" : "", claims));
+}
+
 /* A dry run only prints the losses, and appends them to `findings`. */
 static int confirm_reset(const struct call *call, const json_t *status, bool releases, json_t *findings,
                          struct err *err)
 {
     json_auto_t *losses = json_array();
-    struct err volumes = {0};
 
     /* A released host keeps its control plane and its volumes, but not its share of the backups' key. */
     if (!releases || jpath_is(status, "role", "worker"))
         losses_of_reset(call, status, losses);
-    if (!releases && !command_flag(call, "abandon-volumes") && check_volumes(&volumes))
-        json_array_append_new(losses, json_sprintf("access to the volumes in " VOLUMES_DIR
-                                                   ", whose files stay there: %s",
-                                                   volumes.text));
+    if (!releases && !command_flag(call, "abandon-volumes"))
+        add_volume_loss(losses);
     if (!command_flag(call, "dry-run"))
         return losses_confirm(call, losses, "Leave anyway?", err);
     losses_print(losses);

@@ -13,6 +13,7 @@
 #include "peer/executor/host/node/node_settings.h"
 #include "peer/executor/host/network/policy.h"
 #include "peer/executor/backup/move/abandoned.h"
+#include "peer/executor/backup/move/outdated.h"
 #include "peer/executor/cluster/power/power.h"
 #include "peer/executor/reconcile/reconcile.h"
 #include "peer/executor/apps/storage/unavailable.h"
@@ -144,10 +145,11 @@ static int prune_users(struct apps_look *l, struct err *err)
 
 static int keep_volumes(struct apps_look *l, struct err *err)
 {
+    int corrected = outdated_correct(l, err);
     int kept = volumes_keep(l, err);
     int released = abandoned_release(l, err);
     l->unavailable = unavailable_list(l);
-    return released ? released : kept;
+    return corrected || kept || released ? err->code : 0;
 }
 
 static const struct part {

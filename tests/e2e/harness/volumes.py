@@ -11,7 +11,7 @@ from .workload import Object
 
 VOLUMES = "/var/lib/kpeer-volumes"
 LIVE_STATES = ("bound", "missing")
-TEMPORARY_FILES = ("*.moving", "moving", "installing")
+TEMPORARY_FILES = ("*.moving", "*.withheld", "moving", "installing")
 TEMPORARY_CONFIGMAPS = ("kpeer-move", "kpeer-rebind")
 
 

@@ -10,6 +10,7 @@ from harness.cluster import operation_of
 from harness.lab import Done, Host, wait_until
 from harness.run import Trial
 from harness.volumes import VOLUMES
+from harness.workload import Object
 from harness.writer import Writer
 
 from .volume_bed import MOVE, RESTORE, SECONDS, Bed, volume_bed
@@ -23,7 +24,7 @@ def cut_move(bed: Bed, writer: Writer, target: Host, victim: Host) -> Done:
     job = bed.start_held(bed.master, "volumes", "move", writer.claim, target.name)
     bed.hold_at(job, lambda plan: (plan.kind, plan.position) == (MOVE, REBINDING))
     bed.cut(victim)
-    done = job.wait(SECONDS).expect(1)
+    done = job.wait(SECONDS).expect(1, f"claim {writer.claim} is now on {target.name}, but the cleanup")
     assert operation_of(bed.master)["cleanup_error"], done
     return done
 
@@ -96,30 +97,83 @@ def test_the_source_is_cut_and_the_cleanup_is_canceled(trial: Trial) -> None:
         assert states(bed, writer) == [("bound", source.name)]
 
 
+def share_backup(bed: Bed) -> None:
+    bed.kpeer("backup").expect(0)
+    made = bed.master.status()["backup"]["made"]
+    wait_until("the workers have the backup", lambda: all(
+        (host.status()["backup"] or {}).get("made") == made for host in bed.workers), SECONDS)
+
+
+def restore_master(bed: Bed, heir: Host) -> Done:
+    """After the master was switched off."""
+    wait_until("a restore is possible", lambda: heir.kpeer(
+        "restore", "--dry-run", seconds=SECONDS).status == 0, 3 * SECONDS)
+    done = heir.kpeer("restore", "--yes", seconds=5 * SECONDS)
+    bed.master = heir
+    for writer in bed.writers:
+        writer.master = heir
+    return done
+
+
+def await_host(writer: Writer, host: Host) -> None:
+    wait_until(f"{writer.claim} is on {host.name}", lambda: writer.host() is host, SECONDS)
+    writer.await_write()
+
+
 def test_the_master_is_lost_after_an_interrupted_move(trial: Trial) -> None:
-    """Its backup has the volume on the source, which never deleted its copy."""
+    """Its backup has the volume on the source, which has neither deleted its copy nor seen the move's end."""
     with volume_bed(trial) as bed:
         bed.form(has_repository=False)
         source, target = bed.workers
         writer = bed.add_writer("shop", source)
-        bed.kpeer("backup").expect(0)
-        made = bed.master.status()["backup"]["made"]
-        wait_until("the workers have the backup", lambda: all(
-            (host.status()["backup"] or {}).get("made") == made for host in bed.workers), SECONDS)
+        share_backup(bed)
         cut_move(bed, writer, target, source)
         bed.kpeer("cancel", "--force").expect(0)
         writer.await_write()
-        written_on_target = set(writer.acknowledged())
         bed.firmware.switch_off(bed.master)
         bed.firmware.switch_on(source)
 
-        wait_until("a restore is possible", lambda: target.kpeer(
-            "restore", "--dry-run", seconds=SECONDS).status == 0, 3 * SECONDS)
-        target.kpeer("restore", "--yes", seconds=5 * SECONDS).expect(0, f"{writer.claim} had moved to {target.name}")
-        writer.master = target
-        assert writer.host() is target
-        assert not written_on_target & set(writer.missing())
-        volumes.assert_agreement(target, target)
+        restore_master(bed, source).expect(0)
+        await_host(writer, target)
+        writer.assert_whole()
+        assert states(bed, writer) == [("bound", target.name), ("released", source.name)]
+
+
+def test_the_target_is_off_while_the_master_is_restored(trial: Trial) -> None:
+    """One claim has moved. Another one was restored while its host was off, so that host serves its old copy."""
+    with volume_bed(trial, count=4) as bed:
+        bed.form()
+        source, target, spare = bed.workers
+        moved, forked = bed.add_writer("shop", source), bed.add_writer("blog", source)
+        bed.back_up()
+        share_backup(bed)
+        bed.kpeer("volumes", "move", "--yes", moved.claim, target.name).expect(0)
+        lose_host(bed, source)
+        bed.kpeer("volumes", "restore", "--yes", forked.claim, target.name).expect(0)
+        forked.given_up |= set(forked.missing())
+        forked.await_write()
+        bed.firmware.switch_off(target)
+        bed.firmware.switch_off(bed.master)
+        written_on_target = set(forked.acknowledged())
+        bed.firmware.switch_on(source)
+
+        restore_master(bed, spare).expect(0, f"{moved.claim} may have moved.* is down .*{target.name}")
+        forked.await_write()
+        bed.firmware.switch_on(target)
+        await_host(moved, target)
+        moved.assert_whole()
+
+        def find_fault() -> Object | None:
+            return next((each for each in spare.status()["conditions"] if each["name"] == "volume-outdated"), None)
+
+        fault = wait_until("status has the fault", find_fault, SECONDS)
+        assert (fault["severity"], fault["host"], forked.host()) == ("error", target.name, source), fault
+        assert f"kpeer volumes restore {forked.claim} --from" in spare.kpeer("why", seconds=SECONDS).expect(1).text
+        Advice(spare, bed.workers).follow_text(spare, fault["next"])
+        await_host(forked, target)
+        assert not written_on_target & set(forked.missing())
+        assert states(bed, forked) == [("bound", target.name), ("released", source.name)]
+        wait_until("the fault is over", lambda: not find_fault(), SECONDS)
 
 
 def test_a_stuck_cleanup_blocks_no_other_claim(trial: Trial) -> None:

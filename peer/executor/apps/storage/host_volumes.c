@@ -18,6 +18,7 @@
 #include "peer/base/file.h"
 #include "peer/base/mounts.h"
 #include "peer/base/text.h"
+#include "peer/executor/apps/storage/tree_size.h"
 #include "peer/executor/apps/storage/volume_expiry.h"
 #include "peer/executor/apps/storage/volume_install.h"
 #include "peer/executor/base/files.h"
@@ -27,8 +28,9 @@
 #define CLAIMED    (VOLUME_BOUND | VOLUME_RELEASED)
 #define OWED_MAX   32 /* in one report; the next one has the rest */
 #define MIB_SHIFT  20
-#define CUT_LENGTH 79 /* of a claim in the records of kpeer 0.2 */
-#define FULL_MIB   16 /* with less free space, a host creates no volumes */
+#define CUT_LENGTH 79   /* of a claim in the records of kpeer 0.2 */
+#define SEARCH_MS  1500 /* for changed files, in one order: the master waits only briefly for a report */
+#define FULL_MIB   16   /* with less free space, a host creates no volumes */
 
 struct sync {
     struct exec_ctx *ctx;
@@ -37,6 +39,7 @@ struct sync {
     const char *node;
     const char *abandoned; /* the token of a move whose marks no longer count */
     char cluster[VOLUME_CLUSTER_BYTES];
+    uint64_t search_until_ms;
     struct apps_report *report;
     struct volume_note *found;
 };
@@ -133,6 +136,7 @@ static struct volume record_from(const struct sync *s, const struct volume *api)
     struct volume record = *api;
     record.stamp[0] = '\0';
     record.deleted_s = 0;
+    record.superseded_s = 0;
     record.flags &= CLAIMED | VOLUME_RETAIN | VOLUME_DELETING;
     mem_clip_text(record.node, sizeof record.node, s->node);
     mem_clip_text(record.cluster, sizeof record.cluster, s->cluster);
@@ -182,7 +186,10 @@ static int report_moving(struct sync *s, struct err *err)
         int rc = report_volume(s, id, VOLUME_MOVING, err);
         if (rc != 0)
             return rc;
-        volumes_read_mark(&s->store, id, volume_find(&s->found->list, id)->stamp);
+        struct volume *reported = volume_find(&s->found->list, id);
+        volumes_read_mark(&s->store, id, reported->stamp);
+        if (!volume_find(&s->store.records, id) && volume_find(&s->store.directories, id))
+            reported->since_s = volumes_mark_time(&s->store, id); /* the move has installed it */
     }
     return 0;
 }
@@ -206,6 +213,49 @@ static void remove_abandoned_marks(const struct sync *s)
         if (apps_is_volume(id) && !is_moving(s, id))
             (void)file_remove(marks.of[i].path, NULL);
     }
+}
+
+/* ---- copies that another host has superseded ---- */
+
+/* The move that has handed this copy over is abandoned. Only a PersistentVolume that was created since shows
+ * that the move was undone. An older one is from a backup. */
+static int settle_withheld(struct sync *s, const char *id, const struct volume *api, struct err *err)
+{
+    const struct volume *record = volume_find(&s->store.records, id);
+
+    if (api && !(api->flags & VOLUME_ELSEWHERE) && api->since_s >= volumes_mark_time(&s->store, id))
+        return volumes_set_withheld(&s->store, id, false, err);
+    return volumes_retire(&s->store, id, record ? record->claim : api ? api->claim : "", err);
+}
+
+static bool is_unused_since(const struct sync *s, const char *id, uint64_t since_s)
+{
+    char path[PATH_MAX];
+
+    volumes_path(&s->store, id, path);
+    return s->mounts && !volumes_is_mounted(s->mounts, id) &&
+           tree_is_unchanged(path, since_s, s->search_until_ms);
+}
+
+/* The volume of a released copy is then missing, and the master binds the claim to the newer copy. */
+static int release_superseded(struct sync *s, const struct volume_list *order, struct err *err)
+{
+    s->search_until_ms = clock_ms() + SEARCH_MS;
+    for (size_t i = 0; i < s->store.directories.count; i++) {
+        const char *id = TEXTF("%s", s->store.directories.item[i].id);
+        const struct volume *api = volume_find(order, id);
+        int rc = 0;
+        if (is_moving(s, id))
+            continue;
+        if (volumes_is_withheld(&s->store, id))
+            rc = settle_withheld(s, id, api, err);
+        else if (api && api->superseded_s && !(api->flags & VOLUME_ELSEWHERE) &&
+                 is_unused_since(s, id, api->superseded_s))
+            rc = volumes_retire(&s->store, id, api->claim, err);
+        if (rc != 0)
+            return rc;
+    }
+    return 0;
 }
 
 /* ---- volumes that the API has ---- */
@@ -275,6 +325,8 @@ static int sync_claimed(struct sync *s, const struct volume *api, struct err *er
     const struct volume *old = volume_find(&s->store.records, api->id);
     uint64_t deleted_s = old ? old->deleted_s : 0;
     struct volume record = record_from(s, api);
+    if (old && volume_is_ahead(old, api))
+        record.since_s = old->since_s; /* for the next restore of a backup */
     enum verdict verdict = has_data(s, api->id) ? judge_binding(old, api) : ACCEPT;
     uint32_t flags = verdict == MOVE ? VOLUME_MOVED : 0;
     int rc = verdict == MOVE ? move_data_away(s, *old, api, err) : 0;
@@ -327,11 +379,22 @@ static int sync_unclaimed(struct sync *s, const struct volume *api, struct err *
     return 0;
 }
 
+/* The claim is about to get this copy back. Until now, only its mark may have shown whose data it is. */
+static int record_newer_copy(struct sync *s, const struct volume *api, struct err *err)
+{
+    const struct volume record = record_from(s, api);
+    int rc = set_record(s, &record, err);
+
+    return rc ? rc : report_volume(s, api->id, VOLUME_DATA, err);
+}
+
 /* The copy gets another name, so that it blocks no move back, and no restored API makes it live again. */
 static int sync_elsewhere(struct sync *s, const struct volume *api, struct err *err)
 {
     if (!volume_find(&s->store.directories, api->id))
         return 0;
+    if ((api->flags & (VOLUME_AHEAD | VOLUME_RELEASED)) == VOLUME_AHEAD)
+        return record_newer_copy(s, api, err);
     struct volume released = {.flags = api->flags & (VOLUME_RELEASED | VOLUME_RETAIN | VOLUME_AHEAD)};
     memcpy(released.claim, api->claim, sizeof released.claim);
     if (has_data(s, api->id))
@@ -367,7 +430,7 @@ static int sync_unlisted(struct sync *s, const struct volume_list *api, struct e
 
 static int sync_all(struct sync *s, const struct volume_list *api, struct err *err)
 {
-    int rc = 0;
+    int rc = release_superseded(s, api, err);
     for (size_t i = 0; rc == 0 && i < api->count; i++) {
         const struct volume *v = &api->item[i];
         if (is_moving(s, v->id))

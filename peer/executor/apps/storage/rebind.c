@@ -53,6 +53,7 @@ static json_t *successor_of(const json_t *volume, const char *host, bool held)
     json_object_del(next, "status");
     for (size_t i = 0; i < COUNT_OF(assigned); i++)
         json_object_del(metadata, assigned[i]);
+    json_object_del(json_object_get(metadata, "annotations"), VOLUME_NEWER_COPY);
     if (json_object_set_new(json_object_get(metadata, "labels"), VOLUME_HOST_LABEL, json_string(host)) ||
         json_object_set_new(json_object_get(next, "spec"), "nodeAffinity",
                             affinity_for(held ? NO_HOST : host)))
@@ -137,4 +138,25 @@ int rebind_finish_all(struct exec_ctx *ctx, struct err *err)
         code = name ? rebind_finish(ctx, name, err) : 0;
     }
     return code == KPEER_ENOTFOUND ? 0 : code;
+}
+
+static bool is_stranded(const json_t *pod, const json_t *claim, const char *host)
+{
+    if (jpath_is(pod, "status.phase", "Succeeded") || jpath_is(pod, "status.phase", "Failed"))
+        return false;
+    return jpath_at(pod, "spec.nodeName") && !jpath_is(pod, "spec.nodeName", host) &&
+           jpath_find(jpath_at(pod, "spec.volumes"), "persistentVolumeClaim.claimName",
+                      jpath_text(claim, "name"));
+}
+
+int rebind_delete_stranded(struct exec_ctx *ctx, const json_t *claim, const char *host, struct err *err)
+{
+    const char *path = TEXTF("/api/v1/namespaces/%s/pods", API_ESCAPE(jpath_text(claim, "namespace")));
+    json_auto_t *pods = json_array();
+    int rc = api_list(ctx, API_RETRY, path, pods, err);
+
+    json_each_while (pod, pods, rc == 0)
+        if (is_stranded(pod, claim, host))
+            rc = api_delete(ctx, API_RETRY, TEXTF("%s/%s", path, apps_name(pod)), err);
+    return rc;
 }

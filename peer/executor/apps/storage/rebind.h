@@ -25,4 +25,8 @@ int rebind_finish_all(struct exec_ctx *ctx, struct err *err);
 
 bool rebind_is_held(const json_t *volume);
 
+/* Deletes the pods on other hosts than `host` that use the claimRef `claim`. A pod cannot change its Node,
+ * and its controller creates another one where the volume is. */
+int rebind_delete_stranded(struct exec_ctx *ctx, const json_t *claim, const char *host, struct err *err);
+
 #endif

@@ -9,6 +9,7 @@
 
 static struct {
     uint64_t bytes, until_ms;
+    uint64_t since_s; /* for tree_is_unchanged */
     dev_t device;
     bool partial;
 } walk; /* nftw passes no argument */
@@ -35,4 +36,18 @@ bool tree_size(const char *path, uint64_t until_ms, uint64_t *bytes)
     int rc = nftw(path, add_entry, OPEN_MAX, FTW_PHYS | FTW_ACTIONRETVAL);
     *bytes = walk.bytes;
     return rc == 0 && !walk.partial;
+}
+
+static int check_entry(const char *path, const struct stat *st, int type, struct FTW *where)
+{
+    (void)path;
+    (void)where;
+    return type == FTW_NS || type == FTW_DNR || (uint64_t)st->st_ctime >= walk.since_s ||
+           clock_ms() > walk.until_ms;
+}
+
+bool tree_is_unchanged(const char *path, uint64_t since_s, uint64_t until_ms)
+{
+    walk = (__typeof__(walk)){.until_ms = until_ms, .since_s = since_s};
+    return nftw(path, check_entry, OPEN_MAX, FTW_PHYS) == 0;
 }

@@ -2,6 +2,7 @@
 
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/backup_name.h"
@@ -15,6 +16,13 @@
 const char *volume_host_of(const json_t *object)
 {
     return jpath_text(object, "metadata.labels." VOLUME_HOST_LABEL);
+}
+
+const char *volume_newer_host_of(const json_t *object)
+{
+    const char *space = strchr(apps_annotation(object, VOLUME_NEWER_COPY), ' ');
+
+    return space ? space + 1 : "";
 }
 
 /* The API does not validate a claimRef. */
@@ -46,6 +54,7 @@ bool volume_read(const json_t *object, struct volume *out)
     mem_clip_text(out->id, sizeof out->id, name + strlen(VOLUME_PREFIX));
     mem_clip_text(out->stamp, sizeof out->stamp, apps_annotation(object, VOLUME_STAMP));
     out->since_s = (uint64_t)backup_name_time(jpath_text(object, "metadata.creationTimestamp"));
+    out->superseded_s = strtoull(apps_annotation(object, VOLUME_NEWER_COPY), NULL, 10);
     if (json_is_object(ref))
         volume_read_claim(ref, out);
     if (out->claim[0] && strcmp(phase, "Released") == 0)

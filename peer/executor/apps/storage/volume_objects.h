@@ -9,8 +9,9 @@
 #define VOLUME_HOST_LABEL   "kpeer/host"
 #define VOLUME_USED_LABEL   "kpeer/used" /* set with the stamp: a claim's selector cannot read annotations */
 #define VOLUME_STAMP        "kpeer/recorded"
-#define VOLUME_CLAIM        "kpeer/claim" /* see deleted_claims.h */
-#define VOLUME_EPHEMERAL    "ephemeral"   /* its value for a claim that belongs to a pod */
+#define VOLUME_CLAIM        "kpeer/claim"      /* see deleted_claims.h */
+#define VOLUME_EPHEMERAL    "ephemeral"        /* its value for a claim that belongs to a pod */
+#define VOLUME_NEWER_COPY   "kpeer/newer-copy" /* "UNIX-TIME HOST": see backup/move/outdated.h */
 #define VOLUME_MANAGED_BY   "app.kubernetes.io/managed-by"
 #define VOLUME_CLASS        "local"
 #define VOLUME_PROVISIONER  "kpeer"
@@ -22,6 +23,9 @@
 #define VOLUME_PATH(object) TEXTF(APPS_VOLUMES_PATH "/%s", apps_name(object))
 
 const char *volume_host_of(const json_t *object);
+
+/* The host in its annotation VOLUME_NEWER_COPY; "": there is none. */
+const char *volume_newer_host_of(const json_t *object);
 
 /* Sets `claim` and `uid` from a claimRef, or from a claim's metadata. */
 void volume_read_claim(const json_t *ref, struct volume *out);

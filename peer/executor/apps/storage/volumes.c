@@ -187,13 +187,15 @@ static void plan_volume(struct plan *p, json_t *object)
     volume_add_to_order(node, &api);
 }
 
-/* A host deletes the empty directories that its order omits, such as one whose claim has gone elsewhere. */
+/* A host forgets the empty and missing directories that its order omits, such as one whose claim has gone
+ * elsewhere. */
 static void finish_order(const struct plan *p, struct apps_node *node)
 {
     uint32_t spares = 0;
     for (size_t i = 0; i < node->volume_report.list.count; i++) {
         const struct volume *v = &node->volume_report.list.item[i];
-        node->ordered |= (v->flags & VOLUME_NEW) && !volume_find(&node->volume_order.list, v->id);
+        bool has_no_data = (v->flags & (VOLUME_NEW | VOLUME_MISSING)) && !(v->flags & VOLUME_MOVING);
+        node->ordered |= has_no_data && !volume_find(&node->volume_order.list, v->id);
     }
     if (p->offers && node->free_volumes < SPARES && volume_has_room(&node->volume_order.list, ""))
         spares = SPARES - node->free_volumes;
@@ -219,9 +221,30 @@ static void abandon_move(struct apps_look *l, struct apps_node *node)
     }
 }
 
-/* A host that has missed the end of a move or restore still has a directory with the volume's name. That copy
- * cannot get a PersistentVolume, and must not go to a later claim of the same name. */
-static void release_copies(struct apps_look *l, struct apps_node *node)
+/* That copy cannot get a PersistentVolume, and must not go to a later claim of the same name. */
+static void release_copy(struct apps_look *l, struct apps_node *node, const struct volume *copy,
+                         const json_t *object, struct volume api)
+{
+    bool is_ahead = volume_is_ahead(copy, &api) && (api.flags & VOLUME_BOUND);
+
+    exec_say(l->ctx, "volumes", -1, "%s is on %s: any copy on %s is kept as a released volume",
+             apps_name(object), volume_host_of(object), node->host.name);
+    if (is_ahead)
+        volume_post_event(
+            l, &api, "Warning", "VolumeOutdated",
+            TEXTF("the volume had moved to %s after the restored backup: run `sudo kpeer volumes`",
+                  node->host.name));
+    if (copy->claim[0])
+        api = *copy;
+    volume_stamp(&api, api.stamp);
+    api.flags = VOLUME_ELSEWHERE | VOLUME_RELEASED | VOLUME_RETAIN | (is_ahead ? VOLUME_AHEAD : 0);
+    volume_add_to_order(node, &api);
+    node->ordered = true;
+}
+
+/* A host that has missed the end of a move or restore still has a directory with the volume's name. So has
+ * the target of one that a restored API does not know. */
+static void order_other_copies(struct apps_look *l, struct apps_node *node)
 {
     for (size_t i = 0; i < node->volume_report.list.count; i++) {
         const struct volume *copy = &node->volume_report.list.item[i];
@@ -234,20 +257,13 @@ static void release_copies(struct apps_look *l, struct apps_node *node)
         struct volume api;
         if (!volume_read(object, &api) || !host[0] || strcmp(host, node->host.name) == 0)
             continue;
-        exec_say(l->ctx, "volumes", -1, "%s is on %s: any copy on %s is kept as a released volume",
-                 apps_name(object), host, node->host.name);
-        bool is_ahead = volume_is_ahead(copy, &api);
-        if (is_ahead)
-            volume_post_event(
-                l, &api, "Warning", "VolumeOutdated",
-                TEXTF("the volume had moved to %s after the restored backup: run `sudo kpeer volumes`",
-                      node->host.name));
-        if (copy->claim[0])
-            api = *copy;
-        volume_stamp(&api, api.stamp);
-        api.flags = VOLUME_ELSEWHERE | VOLUME_RELEASED | VOLUME_RETAIN | (is_ahead ? VOLUME_AHEAD : 0);
-        volume_add_to_order(node, &api);
-        node->ordered = true;
+        if (strcmp(volume_newer_host_of(object), node->host.name) != 0) {
+            release_copy(l, node, copy, object, api);
+        } else if (is_abandoned) {
+            api.since_s = copy->since_s;
+            api.flags = VOLUME_ELSEWHERE | VOLUME_AHEAD | (api.flags & VOLUME_RETAIN);
+            volume_add_to_order(node, &api);
+        }
     }
 }
 
@@ -319,7 +335,7 @@ int volumes_keep(struct apps_look *l, struct err *err)
         plan_volume(&p, item);
     for (size_t i = 0; i < l->nodes; i++) {
         abandon_move(l, &l->node[i]);
-        release_copies(l, &l->node[i]);
+        order_other_copies(l, &l->node[i]);
         create_reserved(l, &l->node[i]);
     }
     if (l->ctx->cfg->volumes)

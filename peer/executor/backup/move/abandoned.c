@@ -9,8 +9,6 @@
 
 enum { BAD_REQUEST = 400, UNPROCESSABLE = 422 };
 
-#define cleanup_order __attribute__((cleanup(order_fini)))
-
 /* A volume that is not held stays where it is: the order may be from a backup, and long outdated. */
 static int rebind_held(const struct migrate_task *t, size_t index, bool committed, struct err *err)
 {
@@ -138,6 +136,9 @@ static int release_volume(struct apps_look *l, const json_t *object, const char 
     if (jpath_contains(o.ids, id) || !rebind_is_held(current))
         return 0;
     exec_say(l->ctx, "volumes", -1, "%s can be used on %s again", apps_name(object), volume_host_of(current));
+    const json_t *claim = jpath_at(current, "spec.claimRef");
+    if (claim && rebind_delete_stranded(l->ctx, claim, volume_host_of(current), err))
+        return err->code;
     return rebind_volume(l->ctx, apps_name(object), volume_host_of(current), false, err);
 }
 

@@ -196,6 +196,17 @@ int migrate_check_host(struct migrate_task *t, struct err *err)
 
 /* ---- copying ---- */
 
+static int write_mark(const struct migrate_task *t, const char *id, struct err *err)
+{
+    const struct timespec ordered = {.tv_sec = (time_t)t->order.created_s};
+
+    if (file_put_text(MARK(t, id), t->order.token, S_IRUSR, err))
+        return err->code;
+    if (utimensat(AT_FDCWD, MARK(t, id), (const struct timespec[]){ordered, ordered}, 0) != 0)
+        return err_errno(err, errno, "cannot set the time of " VOLUMES_DIR "/%s" VOLUMES_MOVING, id);
+    return 0;
+}
+
 /* The host's record, not the API, decides whose data a directory holds. The target of a move may still have a
  * copy from an earlier one. */
 static int mark_volume(const struct migrate_task *t, struct volume_store *store, size_t index,
@@ -207,17 +218,19 @@ static int mark_volume(const struct migrate_task *t, struct volume_store *store,
     const struct volume *record = volume_find(&store->records, id);
 
     if (copy[0] && (restore_copies_check(t->ctx, store, copy, jpath_text(entry, "claim"), err) ||
-                    file_put_text(MARK(t, copy), t->order.token, S_IRUSR, err)))
+                    write_mark(t, copy, err)))
         return err->code;
     if (record && record->uid[0] && !jpath_is(entry, "uid", record->uid) && strcmp(copy, id) != 0)
         return err_set(err, KPEER_EREFUSED, VOLUMES_DIR "/%s holds the data of another claim, %s", id,
                        record->claim);
+    if (volumes_set_withheld(store, id, false, err))
+        return err->code;
     if (!t->order.restores) {
         bool is_source = migrate_is_this_host(t, t->order.source);
         if (is_source ? need_directory(store, id, err) : retire_volume(t, store, index, err))
             return err->code;
     }
-    return file_put_text(MARK(t, id), t->order.token, S_IRUSR, err);
+    return write_mark(t, id, err);
 }
 
 static bool takes_part(const struct migrate_task *t, size_t index)
@@ -275,6 +288,25 @@ int migrate_install(const struct migrate_task *t, struct err *err)
     return api_patch(t->ctx, API_KUBELET, API_NODE(own), receipt, err);
 }
 
+static int set_all_withheld(const struct migrate_task *t, bool withheld, struct err *err)
+{
+    cleanup_volume_store struct volume_store store = {.fd = -1};
+    int code = host_volumes_open(t->ctx, &store, err);
+
+    for (size_t i = 0; !code && id_at(t, i); i++)
+        code = volumes_set_withheld(&store, id_at(t, i), withheld, err);
+    return code;
+}
+
+/* After the final copy, the target's may become live without this host's knowledge. A restored API that lacks
+ * the move must not start a pod on the old data. */
+static int serve_copy(const struct migrate_task *t, const struct transfer *transfer, struct err *err)
+{
+    if (set_all_withheld(t, false, err) || transfer_serve(transfer, err))
+        return err->code;
+    return set_all_withheld(t, transfer->final, err);
+}
+
 int migrate_copy(struct migrate_task *t, struct err *err)
 {
     const struct order *o = &t->order;
@@ -299,7 +331,7 @@ int migrate_copy(struct migrate_task *t, struct err *err)
             (!is_source && files_exists(t->ctx, TEXTF(VOLUMES_DIR "/%s", id_at(t, i)))))
             return err_set(err, KPEER_ESTATE, "the copy of " VOLUMES_DIR "/%s was interrupted", id_at(t, i));
     if (is_source)
-        return transfer_serve(&transfer, err);
+        return serve_copy(t, &transfer, err);
     int code = file_make_dirs(transfer.directory, S_IRWXU, err);
     if (!code)
         code = transfer_fetch(&transfer, err);
@@ -313,7 +345,8 @@ static int record_owner(const struct migrate_task *t, struct volume_store *store
                         struct err *err)
 {
     const json_t *entry = json_array_get(t->order.volumes, index);
-    struct volume record = {.flags = VOLUME_BOUND | (jpath_flag(entry, "retain") ? VOLUME_RETAIN : 0)};
+    struct volume record = {.flags = VOLUME_BOUND | (jpath_flag(entry, "retain") ? VOLUME_RETAIN : 0),
+                            .since_s = t->order.created_s};
     int code = need_directory(store, id_at(t, index), err);
 
     mem_clip_text(record.id, sizeof record.id, id_at(t, index));
@@ -351,7 +384,7 @@ static int clean_volume(const struct migrate_task *t, size_t index, bool moved, 
     if (code || !is_marked(t, id))
         return code;
     if (migrate_is_this_host(t, moved ? order_target(&t->order, index) : order_source(&t->order, index))) {
-        code = moved ? record_owner(t, &store, index, err) : 0;
+        code = moved ? record_owner(t, &store, index, err) : volumes_set_withheld(&store, id, false, err);
     } else if (t->order.restores) {
         code = moved ? retire_volume(t, &store, index, err) : 0;
     } else if (migrate_is_this_host(t, moved ? t->order.source : t->order.target)) {

@@ -6,6 +6,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "peer/base/backup_name.h"
 #include "peer/executor/kube/api/access.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/manifest.h"
@@ -54,6 +55,7 @@ int order_read_any(struct exec_ctx *ctx, unsigned how, struct order *o, struct e
         const char *volume = jpath_text(item, "id");
         valid = apps_is_volume(volume) && json_array_append_new(o->ids, json_string(volume)) == 0;
     }
+    o->created_s = (uint64_t)backup_name_time(jpath_text(o->object, "metadata.creationTimestamp"));
     o->restores = json_object_get(json_array_get(o->volumes, 0), "snapshot") != NULL;
     return valid ? 0 : err_set(err, KPEER_EINVAL, "the ConfigMap " PROBE_NAMESPACE "/" NAME " is invalid");
 }

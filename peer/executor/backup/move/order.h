@@ -29,12 +29,14 @@ struct order {
     json_t *volumes; /* objects with id, claim ("NAMESPACE/NAME"), uid and retain */
 
     /* Set by order_read. */
-    const char *token; /* unique, unlike the move's id, which an agent could repeat */
-    json_t *ids;       /* of the volumes */
-    bool restores;     /* see restore.h */
+    const char *token;  /* unique, unlike the move's id, which an agent could repeat */
+    json_t *ids;        /* of the volumes */
+    uint64_t created_s; /* by the API's clock, like the time of a PersistentVolume */
+    bool restores;      /* see restore.h */
     json_t *object, *details;
 };
 
+#define cleanup_order __attribute__((cleanup(order_fini)))
 void order_fini(struct order *o);
 
 /* KPEER_ENOTFOUND: the move with this id has no order. */

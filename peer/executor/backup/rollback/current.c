@@ -135,21 +135,6 @@ int rollback_merge(struct exec_ctx *ctx, const json_t *saved, char writers[stati
 
 /* ---- before the controllers start ---- */
 
-/* A pod cannot change its Node. Its controller creates another one where the volume is. */
-static int delete_stranded(struct exec_ctx *ctx, const json_t *claim, const char *host, struct err *err)
-{
-    const char *path = TEXTF("/api/v1/namespaces/%s/pods", jpath_text(claim, "namespace"));
-    json_auto_t *pods = json_array();
-    int rc = api_list(ctx, API_RETRY, path, pods, err);
-
-    json_each_while (pod, pods, rc == 0)
-        if (jpath_at(pod, "spec.nodeName") && !jpath_is(pod, "spec.nodeName", host) &&
-            jpath_find(jpath_at(pod, "spec.volumes"), "persistentVolumeClaim.claimName",
-                       jpath_text(claim, "name")))
-            rc = api_delete(ctx, API_RETRY, TEXTF("%s/%s", path, apps_name(pod)), err);
-    return rc;
-}
-
 static int settle_volume(struct exec_ctx *ctx, const json_t *now, struct err *err)
 {
     static const char policy[] = "spec.persistentVolumeReclaimPolicy", owner[] = "spec.claimRef.uid";
@@ -165,7 +150,8 @@ static int settle_volume(struct exec_ctx *ctx, const json_t *now, struct err *er
     if (volume_read(now, &(struct volume){0}) && *host &&
         (half_rebound || rebind_is_held(then) || strcmp(volume_host_of(then), host) != 0)) {
         exec_say(ctx, "restore", -1, "%s stays on %s, where its data is", apps_name(now), host);
-        if (delete_stranded(ctx, claim, host, err) || rebind_volume(ctx, apps_name(now), host, false, err))
+        if (rebind_delete_stranded(ctx, claim, host, err) ||
+            rebind_volume(ctx, apps_name(now), host, false, err))
             return err->code;
     }
     bool must_retain = jpath_is(now, policy, "Retain") || !jpath_is(now, owner, jpath_text(then, owner));

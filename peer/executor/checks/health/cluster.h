@@ -21,4 +21,7 @@ void mounts_check(struct health *h);
  * pods that hang a condition. */
 void storage_servers_check(struct health *h);
 
+/* Adds the finding "volume-outdated" while this host has a released copy that is ahead of its claim's. */
+void newer_copies_check(struct health *h);
+
 #endif

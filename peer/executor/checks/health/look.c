@@ -83,6 +83,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     if (certified && runs)
         drift_check_objects(ctx, result);
     storage_servers_check(&h);
+    newer_copies_check(&h);
     quota_check(ctx, result);
     health_etcd_disk(&h);
     health_names(&h); /* after it: no pod explains this one */

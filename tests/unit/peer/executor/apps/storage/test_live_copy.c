@@ -229,7 +229,7 @@ static void set_created(struct pv pv, const char *time)
 static void check_which_copy_is_newer(const char *created, bool is_newer)
 {
     struct pv pv = create_volume();
-    set_created(pv, "2027-01-02T00:00:00Z");
+    set_created(pv, "2999-01-02T00:00:00Z"); /* so the pass does not decide: test_outdated.c has that */
     restart_master();
     bind_elsewhere(pv);
     set_created(pv, created);
@@ -249,12 +249,29 @@ static void check_which_copy_is_newer(const char *created, bool is_newer)
 
 static void test_a_backup_from_before_a_move_does_not_outdate_the_moved_copy(void **state)
 {
-    check_which_copy_is_newer("2027-01-01T00:00:00Z", true);
+    check_which_copy_is_newer("2999-01-01T00:00:00Z", true);
 }
 
 static void test_a_later_restore_does(void **state)
 {
-    check_which_copy_is_newer("2027-01-03T00:00:00Z", false);
+    check_which_copy_is_newer("2999-01-03T00:00:00Z", false);
+}
+
+static void test_each_claim_in_use_is_named_once(void **state)
+{
+    char claims[TEXT_BYTES];
+    create_volume();
+    use_volume("d", "uid-2");
+    use_volume("b", "uid-3");
+    use_volume("c", "uid-4");
+    bind_elsewhere(use_volume("b", "uid-5"));
+    restart_master();
+    assert_int_equal(volumes_in_use(in_root(VOLUMES_DIR), claims, sizeof claims), 4);
+    assert_string_equal(claims, "a/data, b/data, c/data, d/data");
+    assert_int_equal(volumes_in_use(in_root(VOLUMES_DIR), claims, 32), 4);
+    assert_string_equal(claims, "a/data, b/data and 2 more");
+    json_auto_t *report = list_volumes();
+    assert_string_equal(jpath_text(report, "bindings.4.claim"), "d/data");
 }
 
 int main(void)
@@ -273,6 +290,7 @@ int main(void)
         TEST(test_a_backup_from_before_a_move_does_not_outdate_the_moved_copy),
         TEST(test_only_an_interrupted_backup_loses_its_copies),
         TEST(test_a_later_restore_does),
+        TEST(test_each_claim_in_use_is_named_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -70,6 +70,13 @@ int fake_transfer_fetch(const struct transfer *t, struct err *e)
     return 0;
 }
 
+WRAP(transfer_serve);
+int fake_transfer_serve(const struct transfer *t, struct err *e)
+{
+    assert_string_equal(get_file(DATA("a")), TEXTF("%u", written));
+    return 0;
+}
+
 /* A volume has a finalizer, so it disappears only with the patch after its deletion. */
 static int write_object(const char *method, const char *path, json_t *body)
 {
@@ -235,6 +242,32 @@ static void test_tasks_out_of_order_lose_nothing(void **state)
     }
 }
 
+/* The source's final copy is repeated, as by another master. */
+static void hand_over(void)
+{
+    create_cluster();
+    run_actions(forward, BEFORE_STOP);
+    assert_int_equal(run_action((struct action){TASK_MOVE_COPY, "a"}), 0);
+    assert_string_equal(use_volume(), "a");
+    run_actions(forward + BEFORE_STOP, BEFORE_COMMIT - BEFORE_STOP);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(run_action((struct action){TASK_MOVE_COPY, "a"}), 0);
+        assert_string_equal(get_file(DATA("a")), "");
+    }
+}
+
+static void test_the_source_withholds_its_copy_until_the_move_is_decided(void **state)
+{
+    hand_over();
+    for (size_t i = BEFORE_COMMIT; i < COUNT_OF(forward); i++)
+        assert_int_equal(run_action(forward[i]), 0);
+    assert_only_on("b", "a");
+    hand_over();
+    for (size_t i = 0; i < COUNT_OF(backward); i++)
+        assert_int_equal(run_action(backward[i]), 0);
+    assert_only_on("a", "b");
+}
+
 static void test_a_mounted_source_is_not_deleted(void **state)
 {
     create_cluster();
@@ -356,6 +389,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_master_fails_at_each_write),
         cmocka_unit_test(test_tasks_out_of_order_lose_nothing),
+        cmocka_unit_test(test_the_source_withholds_its_copy_until_the_move_is_decided),
         cmocka_unit_test(test_a_mounted_source_is_not_deleted),
         cmocka_unit_test(test_an_earlier_copy_on_the_target_is_kept),
         cmocka_unit_test(test_an_abandoned_move_leaves_a_usable_volume),
