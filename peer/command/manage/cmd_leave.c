@@ -4,6 +4,7 @@
 #include "peer/base/kubeconfigs.h"
 #include "peer/base/mounts.h"
 #include "peer/base/volumes.h"
+#include "peer/command/backup/backup_repository.h"
 #include "peer/command/backup/volumes_move.h"
 #include "peer/command/base/awaited.h"
 #include "peer/command/base/command.h"
@@ -257,6 +258,10 @@ int cmd_leave(struct call *call, struct err *err)
         code = confirm_reset(call, status, l.releases, findings, err);
     if (code || command_flag(call, "dry-run"))
         return code ? code : end_dry_run(&l, findings, err);
+    /* A new master may lack the backups that this host is about to delete. */
+    if (!command_flag(call, "force") && !*jpath_text(status, "facts.error") &&
+        backup_repository_rescue(call, err))
+        return err->code;
     l.begun_ms = progress_now_ms();
     l.until_ms = l.begun_ms + timeout_ms;
     l.unit = !rehearsal && daemon_owns(&call->cfg);

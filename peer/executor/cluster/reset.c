@@ -292,7 +292,6 @@ static void remove_files(struct exec_ctx *ctx, bool etcd_is_ours)
     renewal_end(ctx);
     files_private_sweep(ctx);
     host_tidy_volumes(ctx);
-    backup_store_leave(ctx);
     (void)kubeconfigs_forget(ctx->cfg->state_dir, NULL);
 }
 
@@ -381,6 +380,7 @@ int kube_reset(struct exec_ctx *ctx, const struct step *step, struct step_result
         exec_say(ctx, "", -1, "kpeer created no cluster on this host: there is nothing to reset");
         return remove_unused_ca(ctx, err);
     }
+    backup_store_leave(ctx, step->role);
     /* Somebody else's etcd may live in the same folder: ours is what a control plane here kept there. */
     bool etcd_is_ours = files_lexists(ctx, "/etc/kubernetes/manifests/etcd.yaml") || (s && s->init_begun);
     /* With admin.conf, kubeadm removes the etcd member of this name from the live cluster. */

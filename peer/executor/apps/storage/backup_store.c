@@ -115,6 +115,11 @@ static bool is_in_the_way(const struct exec_ctx *ctx, const char *directory)
            measure_copy(ctx, directory, DELETE_MS) >= disk.percent;
 }
 
+static bool is_master_up(struct exec_ctx *ctx)
+{
+    return api_get(ctx, API_QUICK, "/version", NULL, &(struct err){0}) == 0;
+}
+
 /* A worker knows only that the master is up. That one has a copy too, and checks the other hosts. */
 static bool are_originals_up(struct exec_ctx *ctx)
 {
@@ -123,7 +128,7 @@ static bool are_originals_up(struct exec_ctx *ctx)
     struct err ignored = {0};
 
     if (!files_exists(ctx, KUBE_ADMIN))
-        return api_get(ctx, API_QUICK, "/version", NULL, &ignored) == 0;
+        return is_master_up(ctx);
     if (api_list(ctx, API_QUICK, API_NODES, nodes, &ignored) ||
         api_list(ctx, API_QUICK, APPS_VOLUMES_PATH, volumes, &ignored))
         return false;
@@ -172,14 +177,14 @@ void backup_store_give_way(struct exec_ctx *ctx)
     (void)file_remove_tree_until(exec_at(ctx, TRASH), until_ms, NULL);
 }
 
-void backup_store_leave(struct exec_ctx *ctx)
+void backup_store_leave(struct exec_ctx *ctx, enum step_role role)
 {
-    if (mounts_check_path(ctx->cfg->root, BACKUP_STORE_PARENT, NULL) != 0)
+    if (ctx->dry_run || mounts_check_path(ctx->cfg->root, BACKUP_STORE_PARENT, NULL) != 0)
         return;
-    if (files_exists(ctx, BACKUP_STORE "/snapshots") && !backup_store_is_marked(ctx, BACKUP_STORE_COPIED) &&
-        !backup_store_is_marked(ctx, BACKUP_STORE_RETIRED)) {
-        exec_say(ctx, "volumes", -1, "kept the backups in " BACKUP_STORE ": no other host has them all");
-        return;
-    }
-    (void)file_remove_tree(exec_at(ctx, BACKUP_STORE_PARENT), true, NULL);
+    bool is_in_use = backup_store_exists(ctx) && !backup_store_is_marked(ctx, BACKUP_STORE_RETIRED);
+    bool has_copy = role != STEP_ROLE_MASTER && backup_store_is_marked(ctx, BACKUP_STORE_COPIED);
+    if (is_in_use && !(has_copy && is_master_up(ctx)))
+        exec_say(ctx, "volumes", -1, "kept the backups of volumes in " BACKUP_STORE_PARENT);
+    else
+        (void)file_remove_tree(exec_at(ctx, BACKUP_STORE_PARENT), true, NULL);
 }

@@ -4,6 +4,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/kubeconfigs.h"
+#include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/kube_paths.h"
 #include "peer/executor/checks/drift/files.h"
@@ -73,6 +74,7 @@ int adoption_release(struct exec_ctx *ctx, const struct step *step, struct step_
         }
         exec_say(ctx, "kept", -1, "warning: %s", objects.text);
     }
+    backup_store_leave(ctx, step->role);
     int code = release_host(ctx, err);
     return code ? code : exec_end_adoption(ctx, err);
 }
