@@ -11,6 +11,7 @@
 #include "peer/base/file.h"
 #include "peer/base/mounts.h"
 #include "peer/base/text.h"
+#include "peer/base/volumes.h"
 #include "peer/executor/apps/storage/tree_size.h"
 #include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/base/files.h"
@@ -106,12 +107,15 @@ static bool has_expired(const struct exec_ctx *ctx, const char *directory)
            marker.st_mtime + RETIRED_S <= time(NULL);
 }
 
-/* A copy of less than 1% of the disk is not what fills it. */
+/* A copy of less than 1% of the disk is not what fills it. Nor does it give way to a backup's temporary
+ * files. */
 static bool is_in_the_way(const struct exec_ctx *ctx, const char *directory)
 {
     const struct disk disk = measure_disk(ctx);
+    const uint64_t urgent_bytes = disk.percent * URGENT_PERCENT;
 
-    return disk.available < disk.percent * URGENT_PERCENT &&
+    return disk.available < urgent_bytes &&
+           disk.available + measure_copy(ctx, VOLUMES_BACKUP, DELETE_MS) < urgent_bytes &&
            measure_copy(ctx, directory, DELETE_MS) >= disk.percent;
 }
 

@@ -2,8 +2,9 @@
  * The built-in repository is a directory on the acting master, BACKUP_STORE, with copies on other hosts. It
  * is used while backup.repository has no complete backup. docs/dev/backups.md has the design.
  *
- *   builtin.c   its settings, its creation, and the room for a backup, with room.c
- *   copies.h    the steps that update the copies, with mirror.c
+ *   builtin.c          its settings and its directory
+ *   builtin_backup.c   its creation, and the room for a backup, with room.c
+ *   copies.h           the steps that update the copies, with mirror.c
  *
  * Its settings are like those of settings.h, in a Secret of their own, and have these fields too:
  *
@@ -39,21 +40,5 @@ int builtin_make_directory(const struct exec_ctx *ctx, struct err *err);
 /* The time of the newest backup in this host's copy; 0: unknown. */
 json_int_t builtin_read_time(const struct exec_ctx *ctx);
 int builtin_write_time(const struct exec_ctx *ctx, json_int_t made_s, struct err *err);
-
-/* ---- a backup, on the master ---- */
-
-/* As settings_open. With `replaces`, a damaged repository is set aside for a new one. */
-int builtin_open(struct exec_ctx *ctx, json_t *settings, bool replaces, struct err *err);
-
-/* Sorts the claims, marks those that do not fit (room.h), and deletes old backups if the others need that. */
-int builtin_make_room(struct exec_ctx *ctx, json_t *settings, json_t *claims, struct err *err);
-
-/* Ends a task of PASS_CONFIGURED, so that the built-in repository is used. `failure` may be NULL; otherwise
- * the backup will fail with it afterwards. */
-int builtin_take_over(struct exec_ctx *ctx, const struct err *failure, bool is_uploading,
-                      struct step_result *result, struct err *err);
-
-/* backup.repository has a complete backup. */
-int builtin_replace(struct exec_ctx *ctx, struct err *err);
 
 #endif

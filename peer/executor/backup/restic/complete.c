@@ -8,6 +8,7 @@
 #include "peer/base/location.h"
 #include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/backup/restic/builtin.h"
+#include "peer/executor/backup/restic/builtin_backup.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/history.h"
 #include "peer/executor/backup/restic/ledger.h"

@@ -1,10 +1,10 @@
 #include "peer/executor/backup/restic/inventory.h"
 
 #include "peer/base/text.h"
-#include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/apps/storage/deleted_claims.h"
 #include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/backup/restic/builtin.h"
+#include "peer/executor/backup/restic/builtin_backup.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/hooks.h"
 #include "peer/executor/backup/restic/repository.h"
@@ -206,10 +206,6 @@ static int order_backup(struct exec_ctx *ctx, const struct step *step, json_t *s
             json_object_set_new(hosts, jpath_text(claim, "host"),
                                 json_boolean(!is_builtin || jpath_flag(member, "trusted")));
     }
-    if (is_builtin)
-        json_object_set_new(
-            settings, "order",
-            json_pack("{s:I}", "reserve", (json_int_t)backup_store_measure(ctx).reserve_bytes));
     json_auto_t *list = json_pack("[O]", hosts);
     return settings_write_order(ctx, settings, hosts, claims, err) ? err->code
                                                                    : repository_answer(list, result, err);
