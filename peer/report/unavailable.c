@@ -122,10 +122,10 @@ static const char *advise_on_lost(const json_t *lost)
                "--list`; if there is none, start each claim empty: `kubectl -n NAMESPACE delete pvc NAME "
                "--wait=false`, delete its pods, and apply it again";
     if (jpath_find(lost, "state", "gone"))
-        return "if that host still has the data, add it again; if it is lost: `sudo kpeer volumes restore "
-               "--missing`";
-    return "if a host is down, switch it on first, because a claim may have moved there; otherwise: `sudo "
-           "kpeer volumes restore --missing`";
+        return "if that host still has the data, add it again; if it is lost, on the master: `sudo kpeer "
+               "volumes restore --missing`";
+    return "if a host is down, switch it on first, because a claim may have moved there; otherwise, on the "
+           "master: `sudo kpeer volumes restore --missing`";
 }
 
 void unavailable_add_condition(const json_t *entries, struct conditions *list)

@@ -2,7 +2,6 @@
 
 #include "peer/base/text.h"
 #include "peer/command/backup/backup_repository.h"
-#include "peer/command/backup/restore_kept.h"
 #include "peer/command/backup/volumes_list.h"
 #include "peer/command/backup/volumes_restore.h"
 #include "peer/command/base/progress.h"
@@ -10,6 +9,7 @@
 
 #define ANSWER_MS 5000
 #define API_MS    120000
+#define BUSY_MS   300000
 #define POLL_MS   2000
 #define NAMES_MAX 5 /* in the error */
 
@@ -83,24 +83,41 @@ static void want_missing_claims(const struct call *call, json_t *wanted, const j
     }
 }
 
-/* A claim that has moved away from a lost host after the cluster's backup still has its newest data. */
-static int restore_newer_copies(struct restoring *r, const json_t *volumes, struct err *err)
+/* A claim that has moved after the cluster's backup gets that copy again, which is newer than any backup. */
+static void spare_moved_claims(json_t *wanted, const json_t *volumes)
 {
-    json_auto_t *rows = json_array();
-
     json_each (row, json_object_get(volumes, "volumes"))
-        if (jpath_flag(row, "is_newer") && json_object_del(r->wanted, jpath_text(row, "claim")) == 0)
-            json_array_append(rows, row);
-    return restore_kept_run(r, rows, err);
+        if (jpath_flag(row, "is_newer"))
+            json_object_del(wanted, jpath_text(row, "claim"));
+}
+
+static bool is_busy(int code, const struct err *err)
+{
+    return code == KPEER_ESTATE && err->reason.kind != REASON_NO_BACKUPS;
+}
+
+/* The loss of a host may have started other work, such as the promotion of another master. */
+static int restore_when_idle(struct restoring *r, json_t *output, struct err *err)
+{
+    int code = volumes_restore_wanted(r, output, err);
+    long long until_ms = progress_now_ms() + BUSY_MS;
+
+    if (is_busy(code, err))
+        restoring_say(r, TEXTF("waiting: %s", err->text));
+    while (is_busy(code, err) && !command_stopped() && progress_now_ms() < until_ms) {
+        command_pause(POLL_MS);
+        code = volumes_restore_wanted(r, output, err);
+    }
+    return code;
 }
 
 /* `err` has the cause, unless the claims were only left out. */
-static int report_unrestored(const struct restoring *r, json_t *wanted, int code, struct err *err)
+static int report_unrestored(const struct restoring *r, int code, struct err *err)
 {
     char names[ERR_TEXT_BYTES] = "";
     size_t count = 0;
 
-    json_each_key (claim, wanted)
+    json_each_key (claim, r->wanted)
         if (!json_object_get(r->restored, claim) && count++ < NAMES_MAX)
             text_append(names, sizeof names, ", ", "%s", claim);
     if (count == 0)
@@ -110,7 +127,8 @@ static int report_unrestored(const struct restoring *r, json_t *wanted, int code
     if (!code)
         err_set(err, KPEER_ENOTFOUND, "there is no backup");
     err_wrap(err, "cannot restore %s", names);
-    if (err->code == KPEER_ENOTFOUND)
+    json_auto_t *repository = backup_repository_status(r->call);
+    if (err->code == KPEER_ENOTFOUND || !repository)
         return err_hint(err, "to see what you can do with claims that have no backup: `sudo kpeer why`");
     return err->code;
 }
@@ -120,19 +138,17 @@ static int restore_claims(struct call *call, json_t *wanted, const json_t *volum
 {
     json_auto_t *done = json_array();
     json_auto_t *restored = json_object();
-    json_auto_t *from_backup = json_copy(wanted);
     struct restoring r = {.call = call,
                           .request = {.missing = true},
                           .hosts_are_lost = true,
-                          .wanted = from_backup,
+                          .wanted = wanted,
                           .done = done,
                           .restored = restored};
 
     json_object_set(output, "restored", done);
-    int code = restore_newer_copies(&r, volumes, err);
-    if (!code)
-        code = volumes_restore_wanted(&r, output, err);
-    return code == KPEER_ECANCELED ? code : report_unrestored(&r, wanted, code, err);
+    spare_moved_claims(wanted, volumes);
+    int code = restore_when_idle(&r, output, err);
+    return code == KPEER_ECANCELED ? code : report_unrestored(&r, code, err);
 }
 
 int restore_lost_after_eviction(struct call *call, const json_t *hosts, json_t *output, struct err *err)

@@ -14,7 +14,6 @@
 
 #define ANSWER_MS 10000
 #define HOSTS_MS  1800000
-#define BUSY_MS   300000
 #define POLL_MS   2000
 
 /* ---- many claims: one operation for those of each application, or for the missing ones of each host ---- */
@@ -189,27 +188,12 @@ static int take_batch(struct restoring *r, const json_t *answer, json_t *batch, 
     return 0;
 }
 
-/* The loss of a host may have started other work, such as the promotion of another master. */
-static int run_when_idle(struct restoring *r, const struct migration *m, struct err *err)
-{
-    long long until_ms = progress_now_ms() + BUSY_MS;
-    int code = restoring_run(r, *m, err);
-
-    if (code == KPEER_ESTATE)
-        restoring_say(r, TEXTF("waiting: %s", err->text));
-    while (code == KPEER_ESTATE && !command_stopped() && progress_now_ms() < until_ms) {
-        command_pause(POLL_MS);
-        code = restoring_run(r, *m, err);
-    }
-    return code;
-}
-
 /* If one claim's backup is damaged, its application keeps its data, or the other claims of its host return to
  * `claims`. */
 static int run_batch(struct restoring *r, const struct migration *m, json_t *batch, json_t *claims,
                      struct err *err)
 {
-    int code = r->hosts_are_lost ? run_when_idle(r, m, err) : restoring_run(r, *m, err);
+    int code = restoring_run(r, *m, err);
 
     json_each_while (claim, batch, !code)
         json_object_set_new(r->restored, jpath_text(claim, "claim"), json_true());

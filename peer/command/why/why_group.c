@@ -110,14 +110,24 @@ void why_find_clusters(struct why *w)
 
 /* ---- who is not there ---- */
 
+/* A repository in a directory can be read only on the hosts that have it. */
+static bool has_backups_here(const struct why *w)
+{
+    return w->self == w->master || !w->master ||
+           jpath_contains(jpath_at(w->status, "repository.builtin.hosts"), jpath_text(w->self, "name"));
+}
+
 static void add_absent(struct why *w, const char *kind, const json_t *member)
 {
     char text[WHY_TEXT_BYTES];
     char names[ERR_TEXT_BYTES];
     const char *name = jpath_text(member, "name");
     json_auto_t *claims = why_select(json_object_get(w->status, "unavailable_claims"), "host", name, true);
-    const char *evict = TEXTF("; if it is permanently gone: `sudo kpeer evict --keep-key %s%.70s`",
-                              unavailable_may_have_backup(claims) ? "--restore " : "", name);
+    bool restores = unavailable_may_have_backup(claims);
+    const char *place =
+        restores && !has_backups_here(w) ? TEXTF(", on %.64s", jpath_text(w->master, "name")) : "";
+    const char *evict = TEXTF("; if it is permanently gone%s: `sudo kpeer evict --keep-key %s%.70s`", place,
+                              restores ? "--restore " : "", name);
     const char *lost = member == w->master ? "; if it is lost, on a worker: `sudo kpeer restore`" : evict;
 
     why_add(w, kind, member,

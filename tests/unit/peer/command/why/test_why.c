@@ -494,6 +494,8 @@ static void test_the_claims_of_a_dead_host(void **state)
         look(NULL, WITH_CLAIM("'made': 'then', 'age_s': 125") CLUSTER("node1", SELF("ready") GONE2));
     is(&f, "absent", "node2", "shop/db (backed up 2 min 5 s ago)",
        "`sudo kpeer evict --keep-key --restore node2`");
+    f = look(NULL, WITH_CLAIM("'made': 'then'") CLUSTER("node3", SELF("ready") GONE2 NODE3));
+    is(&f, "absent", "node2", "shop/db", "gone, on node3: `sudo kpeer evict");
     f = look(NULL, WITH_CLAIM("'made': null") CLUSTER("node1", SELF("ready") GONE2));
     is(&f, "absent", "node2", "shop/db (no backup)", "`sudo kpeer evict --keep-key node2`");
     f = look(
