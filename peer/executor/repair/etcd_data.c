@@ -27,7 +27,6 @@
 #define LIVE     ETCD_DATA "/member"
 #define STAGED   ETCD_DATA "/kpeer-repaired"
 #define FINAL    ETCD_DATA "/kpeer-snapshot" /* has the last state of an etcd that a repair stopped */
-#define BUMP     1000000000                  /* more revisions than clients can have seen since */
 #define QUORUM_S 120
 
 /* An empty directory is not lost data if the data is elsewhere. */
@@ -79,9 +78,10 @@ static int judge_files(struct repair *r, struct etcd_verdict *verdict, struct er
     json_auto_t *deleted = etcd_list_deleted(r->ctx);
     bool is_staged = !files_lexists(r->ctx, LIVE) && files_lexists(r->ctx, STAGED);
     bool is_whole = !is_staged && !json_object_size(deleted) && !files_lexists(r->ctx, REPAIR_UNSETTLED);
+    enum trial_log log = r->step->task == TASK_REPAIR_REBUILD ? TRIAL_LOGGED : TRIAL_COMMITTED;
 
     *verdict = (struct etcd_verdict){.state = is_whole ? ETCD_SOUND : ETCD_PARTIAL};
-    if (check_place(r, err) || trial_member(r->ctx, is_staged ? STAGED : LIVE, &verdict->revision, err))
+    if (check_place(r, err) || trial_member(r->ctx, is_staged ? STAGED : LIVE, log, &verdict->revision, err))
         return err->code;
     if (verdict->revision)
         return 0;
@@ -212,16 +212,8 @@ static int install_staged(struct repair *r, struct err *err)
                                 : file_sync_folder(LIVE, err);
 }
 
-/* The new cluster ID keeps members with the old data out. */
 static int stage_data(struct repair *r, struct err *err)
 {
-    const char *name = r->step->node_name, *address = r->step->address;
-    const struct etcd_target target = {name,
-                                       address,
-                                       TEXTF("%s=%s", name, ETCD_URL(address, ETCD_PEER_PORT)),
-                                       TEXTF("kpeer-%lld", (long long)time(NULL)),
-                                       BUMP,
-                                       STAGED};
     struct etcd_verdict verdict;
     bool bumped = false;
 
@@ -233,7 +225,7 @@ static int stage_data(struct repair *r, struct err *err)
         err_set(err, KPEER_ESTATE, "etcd's data is worse than at the check, and was not changed");
         return err_hint(err, "`sudo kpeer repair %s`", r->order.host);
     }
-    if (file_remove_tree(STAGED, true, err) || etcd_restore_as(r->ctx, TRIAL_DIR, &target, &bumped, err))
+    if (etcd_rebuild(r->ctx, TRIAL_DIR, r->step, STAGED, &bumped, err))
         return err->code;
     return files_put(r->ctx, STAGED "/" REPAIR_MARK, bumped ? "" : "unbumped", 0600, err);
 }

@@ -85,7 +85,7 @@ def interrupt_promotion(lab: Lab, masters: list[Host], newcomer: Host) -> None:
     wait_until("it has its vote", lambda: count_voters(newcomer) == 3 and cluster_of(newcomer), SECONDS)
     newcomer.signal_agent(signal.SIGSTOP, everything=True)
     write(masters[0], "unlisted")
-    # A member stores that a write is committed only with the next one, and a rebuild drops uncommitted writes.
+    # Members are compared by their committed writes, and store a commit only with the next write.
     write(masters[0], "next")
     assert newcomer.name not in masters_of(masters[0]), "the promotion has finished too early"
     wait_until("it has the write", lambda: cluster_of(newcomer), SECONDS)

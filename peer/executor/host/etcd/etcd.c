@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
@@ -87,6 +88,20 @@ int etcd_restore(struct exec_ctx *ctx, const char *folder, const char *name, con
     const struct etcd_target alone = {name,           address, TEXTF("%s=%s", name, ETCD_URL(address, 2380)),
                                       "etcd-cluster", BUMP,    ETCD_DATA "/member"};
     return etcd_restore_as(ctx, folder, &alone, bumped, err);
+}
+
+int etcd_rebuild(struct exec_ctx *ctx, const char *folder, const struct step *step, const char *path,
+                 bool *bumped, struct err *err)
+{
+    const struct etcd_target target = {
+        step->node_name,
+        step->address,
+        TEXTF("%s=%s", step->node_name, ETCD_URL(step->address, ETCD_PEER_PORT)),
+        TEXTF("kpeer-%lld", (long long)time(NULL)),
+        BUMP,
+        path};
+    int rc = file_remove_tree(exec_at(ctx, path), true, err);
+    return rc ? rc : etcd_restore_as(ctx, folder, &target, bumped, err);
 }
 
 int etcd_restore_as(struct exec_ctx *ctx, const char *folder, const struct etcd_target *target, bool *bumped,

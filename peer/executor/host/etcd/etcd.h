@@ -38,6 +38,11 @@ int etcd_check(const char *path, struct err *err);
 int etcd_restore(struct exec_ctx *ctx, const char *folder, const char *name, const char *address,
                  bool *bumped, struct err *err);
 
+/* The same at `path`, for a master that has had other data. Its new cluster ID keeps out the members that
+ * still have that data. */
+int etcd_rebuild(struct exec_ctx *ctx, const char *folder, const struct step *step, const char *path,
+                 bool *bumped, struct err *err);
+
 /* The same for one of several members, which all need the same `members`, `token` and `bump`. */
 struct etcd_target {
     const char *name, *address;

@@ -17,6 +17,7 @@
 #include "peer/executor/base/system/dial.h"
 #include "peer/executor/base/system/process.h"
 #include "peer/executor/base/waiting.h"
+#include "peer/executor/host/etcd/wal.h"
 #include "peer/executor/host/images/program.h"
 #include "peer/executor/host/kubeadm/config/edits.h"
 #include "protocol/base/mem.h"
@@ -287,11 +288,14 @@ void trial_end(const struct exec_ctx *ctx)
     (void)file_remove_tree(TRIAL_DIR, true, NULL);
 }
 
-int trial_member(struct exec_ctx *ctx, const char *member, int64_t *revision, struct err *err)
+int trial_member(struct exec_ctx *ctx, const char *member, enum trial_log log, int64_t *revision,
+                 struct err *err)
 {
     *revision = 0;
     trial_end(ctx);
     if (file_make_dirs(TRIAL_DIR, 0700, err) || copy_member(ctx, member, err))
+        return err->code;
+    if (log == TRIAL_LOGGED && wal_commit_all(MEMBER "/wal", err))
         return err->code;
     return access(MEMBER "/wal", F_OK) == 0 ? run_trial(ctx, revision, err) : 0;
 }

@@ -18,8 +18,14 @@ int64_t trial_live_read(const struct exec_ctx *ctx);
 /* These set *revision to 0 if the data is damaged or is not a cluster's; an error says nothing about the
  * data. Afterwards TRIAL_DIR/etcd.db is a snapshot of it. trial_end is due. */
 
+/* Members are compared by what is committed: a deposed leader has entries that the others have replaced. The
+ * member whose data is then used keeps all that it has logged, because its last writes may be acknowledged.
+ */
+enum trial_log { TRIAL_COMMITTED, TRIAL_LOGGED };
+
 /* A member's directory. If only its log is damaged, that snapshot may still be sound. */
-int trial_member(struct exec_ctx *ctx, const char *member, int64_t *revision, struct err *err);
+int trial_member(struct exec_ctx *ctx, const char *member, enum trial_log log, int64_t *revision,
+                 struct err *err);
 
 /* `directory`/etcd.db. */
 int trial_snapshot(struct exec_ctx *ctx, const char *directory, int64_t *revision, struct err *err);
