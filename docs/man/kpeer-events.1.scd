@@ -122,7 +122,7 @@ On the master, for others:
 A lost master:
 
 *master-replaced*
-	The cluster was restored: this member is its master now (*kpeer-restore*(1)).
+	The cluster was restored: this member is its master now. Or a forced restore was undone (*kpeer-restore*(1)).
 *backup-opened*
 	This host gave its share of a backup's key to this member.
 

@@ -6,7 +6,7 @@ kpeer-restore - restore a lost master, or roll the cluster back
 
 # SYNOPSIS
 
-*kpeer restore* [*--dry-run*] [*--yes*] [_file_] [_flags_]
+*kpeer restore* [*--dry-run*] [*--force*] [*--yes*] [_file_] [_flags_]
 
 *kpeer restore* *--to* _backup_ [*--dry-run*] [*--force*] [*--yes*]
 
@@ -17,10 +17,13 @@ kpeer-restore - restore a lost master, or roll the cluster back
 Makes this worker the master of the same cluster, after the old master is permanently lost. Without _file_, it uses the
 newest backup on this host (see *kpeer-backup*(1)). Changes that were made to the cluster after that backup are lost.
 
-The command first decrypts and verifies the backup. To decrypt it, more than half of the other members must be
-running, and must have had no contact with the master for two minutes. If too few are running, you can pass a backup
-_file_ and decrypt it with its code. If the backup is corrupt, truncated or from another cluster, the command refuses
-it and changes nothing.
+More than half of the hosts must be running, not counting an only master. They must have had no contact with the master
+for two minutes. With fewer hosts, the command names those that it cannot see, and needs *--force*, or a backup _file_
+and its code.
+
+The command first decrypts and verifies the backup. With _roles.console_, that takes more than half of the other
+members, or a _file_ and its code. If the backup is corrupt, truncated or from another cluster, the command refuses it
+and changes nothing.
 
 The command shows the backup's age and asks for confirmation. Then it takes these steps:
 
@@ -45,6 +48,20 @@ Without *--to*, the command refuses while the master is alive. If the old master
 plane when it learns of the restore. *kpeer status* on that host then prints what to do.
 
 With *--dry-run*, every kind of restore only decrypts and checks the backup.
+
+# THE LAST MASTER
+
+If most of several masters are lost, run the command on one that is left. It becomes the only master, and loses its
+taint. It uses its own etcd data, with every entry of etcd's log. It uses a backup only if you name a _file_, or if that
+data is lost. In a dry run with *-o json*, _made_ is null for its own data. If the restore fails, this host returns to
+its previous data.
+
+# AFTER A FORCED RESTORE
+
+The hosts that were believed lost may have been cut off. If their masters have run with a majority for a minute or more
+without this host, the restore is undone when the hosts meet again: this host sets its etcd data aside, restarts its
+pods, and returns to the original cluster. Otherwise the old masters set their data aside, and become workers. A
+majority is more than half of several masters, or the only master with at least half of the hosts.
 
 # DISASTER RECOVERY
 
@@ -152,6 +169,8 @@ memory.
 	reference, and a later restore does not add it.
 
 *--force*
+	Restore the cluster although most of its hosts are unreachable.
+
 	With *--to*: skip workers that do not respond, and accept a changed EncryptionConfiguration.
 
 *--bundle* _file_
@@ -173,8 +192,8 @@ see *kpeer*(1).
 
 # EXIT STATUS
 
-See *kpeer*(1). *1*: also a corrupt backup. *6*: the master is alive, the backup is from another cluster, or too few
-members are running to decrypt it.
+See *kpeer*(1). *1*: also a corrupt backup. *6*: the master is alive, the backup is from another cluster, most hosts are
+unreachable, or too few members are running to decrypt the backup.
 
 # EXAMPLES
 

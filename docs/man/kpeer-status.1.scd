@@ -64,7 +64,8 @@ With *-o json* it prints one object with these fields:
 - _cluster_ and _fault_, as in *kpeer-members*(1); _members_, the count in each state
 - _certificates_: _end_, _renewal_
 - _backup_: _made_, _bytes_, _copies_, _error_
-- _masters_: _count_, _alive_, _wanted_, _missing_, _hint_
+- _masters_: _count_, _alive_, _wanted_, _missing_, _hint_, and _restore_. That is null while a majority of the masters
+  is up, or else has _master_ (one that is left, or null) and _force_ (whether the hosts that are up are a minority).
 - _floating_: _virtual_ip_, _held_ (the addresses that this host announces), _problem_
 - _repository_ and _claims_without_backup_: null, or as in *kpeer-backup*(1)
 - _unavailable_claims_: null, or for each host whose claims no pod can use: _host_, _state_ (_down_, _gone_ if it is no

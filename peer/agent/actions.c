@@ -44,7 +44,8 @@ static int persist_bytes(struct agent *a, const struct action *act, struct err *
         (uint64_t)((after.tv_sec - before.tv_sec) * 1000000 + (after.tv_nsec - before.tv_nsec) / 1000));
     if (rc == KPEER_ENOSPC)
         err_hint(err, "free up space on the disk of %s, then: `sudo kpeer up`", a->cfg->state_dir);
-    return act->store == STORE_ALERTS ? 0 : rc; /* reporting a full disk must not stop the agent */
+    /* These are no promises to other hosts, so a full disk must not stop the agent. */
+    return act->store == STORE_ALERTS || act->store == STORE_OUTLIVED ? 0 : rc;
 }
 
 static int run_step(struct agent *a, const struct step *step, struct err *err)

@@ -182,6 +182,7 @@ static const char *read_restore(const json_t *args, struct order *o)
         return "the digest is malformed";
     memcpy(o->backup.digest, d.b, sizeof o->backup.digest);
     o->ev.backup = &o->backup;
+    o->ev.force = jpath_flag(args, "force");
     if (key && sodium_hex2bin(o->key, sizeof o->key, key, strlen(key), NULL, &o->ev.n, NULL) == 0)
         o->ev.bytes = o->key;
     return NULL;

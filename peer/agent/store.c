@@ -29,7 +29,7 @@ const char *const store_names[STORE_KEY_COUNT] = {
     [STORE_PROMISES] = "promises", [STORE_CLUSTER] = "cluster",     [STORE_MEMBERS] = "members",
     [STORE_KEYS] = "keys",         [STORE_HOME] = "home",           [STORE_MASTER] = "master",
     [STORE_MASTERS] = "masters",   [STORE_OPERATION] = "operation", [STORE_REPOSITORY] = "repository",
-    [STORE_ALERTS] = "alerts"};
+    [STORE_ALERTS] = "alerts",     [STORE_OUTLIVED] = "outlived"};
 
 /* True, with errno set, when a test wants this step to fail. */
 static bool is_faulty(const char *step)
@@ -280,7 +280,8 @@ static int check_file(const struct store *s, const char *name, const uint8_t *fi
 void store_hint_damaged(const struct store *s, const char *name, struct err *err)
 {
     if (strcmp(name, store_names[STORE_MEMBERS]) == 0 || strcmp(name, store_names[STORE_OPERATION]) == 0 ||
-        strcmp(name, store_names[STORE_REPOSITORY]) == 0 || strcmp(name, store_names[STORE_ALERTS]) == 0)
+        strcmp(name, store_names[STORE_REPOSITORY]) == 0 || strcmp(name, store_names[STORE_ALERTS]) == 0 ||
+        strcmp(name, store_names[STORE_OUTLIVED]) == 0)
         err_hint(err, "move that file away, then: `sudo kpeer up`; it is recreated");
     else if (strcmp(name, store_names[STORE_CLUSTER]) == 0)
         err_hint(err, "restore it from a copy; or move that file away, then: `sudo kpeer up`; the other "

@@ -237,7 +237,7 @@ const struct command command_table[] = {
      .flags = FLAGS({"to", "BACKUP", "roll a running cluster back: a UTC time, latest, or a file"},
                     {"namespace", "NAME", "with --to: only recreate what this namespace has lost"},
                     {"exclude", "OBJECTS", "with --namespace: skip these, as RESOURCE[/NAME],..."},
-                    {"force", NULL, "with --to: despite workers that are off, or changed encryption keys"},
+                    {"force", NULL, "despite hosts that are off; with --to, also changed encryption keys"},
                     {"bundle", "FILE", "install offline, from a file that kpeer bundle wrote"}, FLAG_YES),
      .max_args = 1,
      .about = "On a worker, replaces a master that is permanently lost; pods keep running. FILE defaults to "

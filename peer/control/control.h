@@ -20,7 +20,7 @@
  * when the pod is gone again. settings: {}; {"file": PATH, "settings": config_report_origins} stop: {}; as on
  * SIGTERM, the end of the connection is the answer. backup: {"key": BOOL}; EV_BACKUP; {"backup": {"made":
  * TIME, "bytes": N, "file": PATH}} when it is taken, and "key": HEX if that is asked for. restore: {"check":
- * BOOL, "digest": TEXT|null, "key": HEX|null}; EV_RESTORE; the same (check), or
+ * BOOL, "force": BOOL, "digest": TEXT|null, "key": HEX|null}; EV_RESTORE; the same (check), or
  * {"message": TEXT} when this host is the master. Whether a
  * caller may, is settled before the callback is called. Single-threaded: all calls from the agent's loop.
  */

@@ -370,8 +370,10 @@ static int await_turn(struct exec_ctx *ctx, struct err *err)
     if (ctx->dry_run || !step_has(ctx->kind, STEP_EXCLUSIVE))
         return 0;
     code = turn_take(ctx, &fd, err);
-    if (code == 0)
+    if (code == 0) {
         restore_take_back_unfinished(ctx);
+        rebuild_take_back_unfinished(ctx);
+    }
     if (code == 0 && (ctx->kind == STEP_JOIN || ctx->kind == STEP_UNDO))
         recovery_forget(ctx); /* this host founds no cluster, or is done with it */
     return code ? code : journal_refresh(ctx->journal, err);

@@ -232,6 +232,13 @@ static json_t *report_counts(const struct node *node, uint64_t now_ms)
                      "failed", count[STATE_FAILED], "left", count[STATE_LEFT]);
 }
 
+static json_t *report_restore(const struct restore_advice *advice)
+{
+    if (!advice->hint[0])
+        return json_null();
+    return json_pack("{s:o, s:b}", "master", text_or_null(advice->master), "force", advice->needs_force);
+}
+
 json_t *report_status(const struct node *node, uint64_t now_ms)
 {
     struct node_status s;
@@ -275,6 +282,7 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
                         json_pack("{s:i, s:i, s:i, s:o, s:o}", "count", (int)s.masters, "alive",
                                   (int)s.masters_alive, "wanted", (int)s.masters_wanted, "missing",
                                   text_or_null(s.masters_missing), "hint", text_or_null(s.masters_hint)));
+    json_object_set_new(json_object_get(status, "masters"), "restore", report_restore(&s.restore));
     json_object_set_new(status, "fault", report_fault(&self.fault));
     json_object_set_new(status, "admission_error", report_admission(&s.unadmitted, s.admission_error));
     json_object_set_new(status, "floating",

@@ -97,6 +97,12 @@
     X(ADOPTED_UNNOTICED, "adopted-unnoticed", 19, "a new host creates a cluster beside adopted hosts")       \
     X(OTHER_CA_ACCEPTED, "other-ca-accepted", 19, "an adopted host joins a record with another CA")
 
+#define FAULTS_OF_SURVIVORS(X)                                                                               \
+    X(MAJORITY_YIELDS, "majority-yields", 21, "masters that have kept running follow a minority's restore")  \
+    X(OUTLIVED_NOT_STORED, "outlived-not-stored", 21, "a master forgets that it ran without a host")         \
+    X(RETURNED_OVERRULE, "returned-overrule", 21, "masters that were off overrule a restore")                \
+    X(RESIGNED_STAYS, "resigned-stays", 20, "a master whose restore was overruled stays on the list")
+
 /* Which list of masters holds, and who of them acts. tests/sim/masters.c finds these, since the formations of
  * the simulator have one master. */
 #define FAULTS_OF_MASTERS(X)                                                                                 \
@@ -131,7 +137,8 @@
     FAULTS_OF_MESSAGES(X)                                                                                    \
     FAULTS_OF_PROGRESS(X)                                                                                    \
     FAULTS_OF_OPERATIONS(X)                                                                                  \
-    FAULTS_OF_ADOPTION(X)
+    FAULTS_OF_ADOPTION(X)                                                                                    \
+    FAULTS_OF_SURVIVORS(X)
 
 #ifdef KPEER_TEST_FAULTS
 

@@ -28,7 +28,7 @@ int lead_address(const struct lead *l, const struct committed *c, const struct s
                  char out[static STEP_ADDRESS_BYTES], struct err *err)
 {
     struct master_base base = {.master = succession ? succession->master : c->record.founder,
-                               .succession = succession ? succession->number : 0};
+                               .succession = succession ? succession->row : 0};
     struct master_list list;
     struct statement s;
     struct profile p;

@@ -152,6 +152,7 @@ enum store_key {
     STORE_OPERATION = 7,
     STORE_REPOSITORY = 8,
     STORE_ALERTS = 9,
+    STORE_OUTLIVED = 10, /* protocol/node/masters/sides.c */
     STORE_KEY_COUNT
 };
 
@@ -279,7 +280,7 @@ struct node_event {
     const struct step_result *result;
     const struct node_config *config; /* with the result of a STEP_SETTINGS; may be NULL */
     const struct reach_report *reach; /* EV_REACH */
-    bool force;                       /* EV_LEAVE */
+    bool force;                       /* EV_LEAVE, EV_RESTORE */
     bool removes_node;                /* EV_LEAVE: also on an adopted host */
     bool keep_key;                    /* EV_EVICT: it is gone for good, and the group's key stays */
     uint32_t timeout_ms;              /* EV_VERIFY */
@@ -437,6 +438,13 @@ struct floating_status {
     char problem[200];
 };
 
+/* How the hosts that are left can restore a cluster whose masters are lost. */
+struct restore_advice {
+    char master[STEP_NAME_BYTES]; /* one that is left, and has the newest data; empty: none is */
+    bool needs_force;             /* those hosts are a minority */
+    char hint[128];               /* "on HOST: `COMMAND`" */
+};
+
 struct node_status {
     enum phase phase;
     enum member_role role;
@@ -486,6 +494,7 @@ struct node_status {
     uint8_t masters_wanted;
     char masters_missing[200]; /* why there are fewer than are wanted, or too few are heard; may be empty */
     char masters_hint[ERR_HINT_BYTES]; /* what to do about that; empty: more are on their way */
+    struct restore_advice restore;     /* all zeros while a majority of the masters is heard */
     struct floating_status floating;
     char hand_edits[96]; /* this host's static pod manifests that were edited by hand; may be empty */
     char etcd_kept[STEP_DETAIL_BYTES]; /* data of etcd that this host needs no more, and why; empty: none is

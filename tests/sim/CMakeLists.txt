@@ -12,7 +12,7 @@ add_executable(sim sim.c shrink.c world.c scenario.c queue.c story.c host.c disk
 # The actions of a task share one signature, and few of them need all of its parameters.
 set(task_models data_etcd.c data_repair.c data_rollback.c data_volume.c)
 set_source_files_properties(${task_models} PROPERTIES COMPILE_OPTIONS -Wno-unused-parameter)
-target_sources(sim PRIVATE adoption.c orders.c data.c ${task_models})
+target_sources(sim PRIVATE adoption.c survivors.c survivors_steps.c orders.c data.c ${task_models})
 foreach(function sign_detached sign_verify_detached aead_xchacha20poly1305_ietf_encrypt
     aead_xchacha20poly1305_ietf_decrypt box_seed_keypair box_easy box_open_easy)
   target_link_options(sim PRIVATE -Wl,--wrap=crypto_${function})
@@ -21,6 +21,8 @@ target_link_libraries(sim PRIVATE kpeer_protocol)
 add_simulation(sim.two-thousand-seeds sim 600 sim --runs 2000)
 add_simulation(sim.operations sim 600 sim --operations --runs 60)
 add_simulation(sim.adoption sim 600 sim --adoption --runs 300)
+add_simulation(sim.survivors sim 600 sim --survivors --runs 100)
+add_simulation(sim.survivors-thousands-of-seeds "sim;seldom" 2400 sim --survivors --runs 2000)
 add_simulation(sim.adoption-copied-during-release sim 60 sim --seed 2000012274 --quiet)
 add_simulation(sim.adoption-thousands-of-seeds "sim;seldom" 1200 sim --adoption --runs 3000)
 add_simulation(sim.operations-thousand-seeds "sim;seldom" 1200 sim --operations --runs 1000)

@@ -18,10 +18,11 @@
 #define NO_INVARIANT        (-1)
 #define FIRST_OF_OPERATIONS 13 /* the invariants of docs/dev/operations.md */
 #define FIRST_OF_ADOPTION   18 /* those of docs/dev/adoption.md */
+#define FIRST_OF_SURVIVORS  20 /* those of docs/dev/survivors.md */
 
 /* Each kind of scenario has its own seeds. */
-enum { FORMATIONS, OPERATIONS, ADOPTIONS, KINDS };
-static const uint64_t first_seed[KINDS] = {0, OPERATION_SEEDS, ADOPTION_SEEDS};
+enum { FORMATIONS, OPERATIONS, ADOPTIONS, SURVIVORS, KINDS };
+static const uint64_t first_seed[KINDS] = {0, OPERATION_SEEDS, ADOPTION_SEEDS, SURVIVOR_SEEDS};
 
 /* What the processes of one hunt tell each other. */
 struct board {
@@ -122,6 +123,8 @@ static bool tell(const struct hunt *h, const char *word, uint64_t died, double t
 
 static size_t find_kind(int invariant)
 {
+    if (invariant >= FIRST_OF_SURVIVORS)
+        return SURVIVORS;
     if (invariant >= FIRST_OF_ADOPTION)
         return ADOPTIONS;
     return invariant >= FIRST_OF_OPERATIONS ? OPERATIONS : FORMATIONS;
@@ -162,7 +165,7 @@ static bool hunt_nothing(struct hunt *h, uint64_t base, uint64_t seeds)
 int faults_hunt(const char *only, uint64_t most, uint64_t jobs)
 {
     struct hunt h = {.most = most, .jobs = jobs < JOBS_MAX ? jobs : JOBS_MAX};
-    uint64_t rarest[KINDS] = {1, 1, 1};
+    uint64_t rarest[KINDS] = {1, 1, 1, 1};
     uint64_t most_needed = 0;
     bool sound = true;
     size_t missed = 0, wanted = 0;

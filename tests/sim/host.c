@@ -3,9 +3,10 @@
 
 #include "protocol/base/mem.h"
 #include "protocol/node/base/state.h"
-#include "tests/sim/world.h"
+#include "tests/sim/survivors.h"
 
 #define MASTER_AWAY_MS 60000
+#define BACKUP_MS      3600000
 
 #define WALL_MS 1700000000000LL
 
@@ -169,7 +170,9 @@ void host_start(struct world *w, struct host *h)
     cfg.expect = h->group == 0 ? w->s->expect : 0;
     cfg.ticket_ttl_ms = w->s->ticket_ttl_ms;
     cfg.masters = h->slot == 0 ? (uint8_t)w->s->masters : 0;
-    cfg.upkeep = w->s->masters && h->group == 0;
+    cfg.upkeep = (w->s->masters || w->s->loses_majority) && h->group == 0;
+    if (w->s->loses_majority)
+        cfg.backup_ms = BACKUP_MS;
     cfg.master_away_ms = MASTER_AWAY_MS;
     adopted_configure(h, &cfg);
     if (node_new(&h->node, &cfg, h->identity, keys_file(w, h), stored, draw(&w->host_rng), seed, &err) != 0) {
@@ -248,6 +251,7 @@ static void carry_out(struct world *w, struct host *h, const struct action *a)
         keys_event(w, h, a->event);
         break;
     case ACT_REPLY:
+        survivors_hear_reply(w, a);
         tell(w, h, "answers: %s",
              a->code                                   ? a->text
              : a->survey && a->survey->fault_count > 0 ? a->survey->fault[0].text

@@ -5,7 +5,7 @@
 #include "protocol/node/base/state.h"
 #include "protocol/node/joining/joining_state.h"
 #include "protocol/node/joining/work.h"
-#include "tests/sim/world.h"
+#include "tests/sim/survivors.h"
 
 #define CANCEL_MS    50
 #define ACTION_MS    200
@@ -38,6 +38,12 @@ static uint64_t duration(struct world *w, enum step_kind kind)
         [STEP_REKEY] = 100,
         [STEP_BACKUP] = 500,
         [STEP_PROMOTE] = 8000,
+        [STEP_RESTORE] = 40000,
+        [STEP_REBUILD] = 40000,
+        [STEP_LEAD_TO_SUCCESSOR] = 3000,
+        [STEP_RETURN_TO_MAJORITY] = 3000,
+        [STEP_SUCCESSION_VERIFY] = 200,
+        [STEP_OVERRULE] = 200,
         [STEP_DEMOTE] = 500,
         [STEP_ETCD_TIDY] = 300,
         [STEP_POWER] = 1500,
@@ -113,6 +119,7 @@ void kube_run(struct world *w, struct host *h, const struct step *s)
         mem_copy_text(t->cluster_id, sizeof t->cluster_id, adopted_cluster_of(&r));
     begin(h, t);
     operations_begin_step(w, h, t, s);
+    survivors_begin_step(w, h, s);
     end_later(w, h, s->id, duration(w, s->kind));
 }
 
@@ -207,6 +214,8 @@ static int join(struct world *w, struct host *h, const struct task *t)
 /* Invariant 7: a Node is deleted when its host asked for that, or for a new one; not because it once did. */
 static int delete_node(struct world *w, const struct host *h, const struct task *t)
 {
+    if (survivors_have_evicted(w))
+        return 0;
     for (uint32_t i = 0; i < w->slots; i++) {
         const struct host *v = &w->host[i];
         if (v != h && v->up && v->kube.told && v->node->work->leaving == LEAVE_NONE &&
@@ -233,8 +242,8 @@ static void facts(const struct world *w, const struct host *h, struct step_resul
     id = h->slot + 1;
     memcpy(r->host.facts.product_uuid, &id, sizeof id);
     r->host.facts.cpus = 2;
-    r->host.facts.memory_mb = h->slot % 3 == 2 ? 1000 : 4000; /* every third is too small for a master */
-    if (h->adopted.plan.is_master && w->s->seed % 4 == 0)     /* kubeadm can be told to ignore that. */
+    r->host.facts.memory_mb = h->slot % 3 == 2 && !w->survivors ? 1000 : 4000; /* too small for a master */
+    if (h->adopted.plan.is_master && w->s->seed % 4 == 0) /* kubeadm can be told to ignore that. */
         r->host.facts.cpus = 1;
     mem_copy_text(r->host.facts.kubernetes_version, sizeof r->host.facts.kubernetes_version, "v1.20.2");
 }
@@ -258,6 +267,9 @@ static int effect(struct world *w, struct host *h, const struct task *t)
         return KPEER_EIO;
     if (w->data && etcd_end_step(w, h, t))
         return KPEER_EIO;
+    int code = survivors_end_step(w, h, t->kind);
+    if (code)
+        return code;
     adopted_end_step(h, t->kind);
     switch (t->kind) {
     case STEP_INIT:
@@ -323,6 +335,7 @@ static void answer(struct world *w, const struct host *h, const struct task *t, 
         break;
     default:
         operations_answer(w, h, t, r);
+        survivors_answer(w, h, r);
         break;
     }
 }

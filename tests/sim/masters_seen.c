@@ -9,6 +9,7 @@
 
 struct decided_list {
     char cluster_id[STEP_ID_BYTES];
+    uint32_t row;
     struct master_list list;
 };
 
@@ -17,7 +18,8 @@ static void check_list(struct world *w, const struct host *h)
     const struct node *n = h->node;
     for (size_t i = 0; i < w->list_count; i++) {
         const struct decided_list *d = w->list[i];
-        if (strcmp(d->cluster_id, n->record.cluster_id) != 0 || d->list.number != n->masters.list.number)
+        if (strcmp(d->cluster_id, n->record.cluster_id) != 0 || d->row != n->masters.base.succession ||
+            d->list.number != n->masters.list.number)
             continue;
         if (!masters_equal(&d->list, &n->masters.list))
             broken(w, 10, "%s goes by another list %u of the masters", h->name, d->list.number);
@@ -28,6 +30,7 @@ static void check_list(struct world *w, const struct host *h)
     struct decided_list *d = malloc(sizeof *d);
     if (!d)
         abort();
+    d->row = n->masters.base.succession;
     d->list = n->masters.list;
     memcpy(d->cluster_id, n->record.cluster_id, sizeof d->cluster_id);
     w->list[w->list_count++] = d;
@@ -52,7 +55,8 @@ void masters_after(struct world *w, struct host *h)
     for (uint32_t i = 0; i < w->slots; i++) {
         const struct host *o = &w->host[i];
         if (o != h && acts(w, o) && strcmp(o->node->record.cluster_id, n->record.cluster_id) == 0 &&
-            !h->voter->shared && !o->voter->shared)
+            o->node->masters.base.succession == n->masters.base.succession && !h->voter->shared &&
+            !o->voter->shared)
             broken(w, 11, "%s and %s both act for the cluster", h->name, o->name);
     }
 }

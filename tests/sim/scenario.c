@@ -244,6 +244,19 @@ static void draw_adoption(struct scenario *s, uint64_t *rng)
     s->disturb_gap_ms = 9000;
 }
 
+static void draw_survivors(struct scenario *s, uint64_t *rng)
+{
+    static const uint32_t shapes[][2] = {{3, 0}, {3, 0}, {3, 3}, {3, 3}, {4, 0},
+                                         {4, 3}, {5, 0}, {5, 3}, {5, 5}};
+    const uint32_t *shape = shapes[draw_below(rng, COUNT_OF(shapes))];
+
+    draw_operations(s, rng);
+    s->hosts = s->group_of_second = s->expect = shape[0];
+    s->masters = shape[1];
+    s->operations_ms = 0;
+    s->loses_majority = true;
+}
+
 void scenario_draw(struct scenario *s, uint64_t seed, uint32_t hosts)
 {
     uint64_t rng = seed * 2654435761u + 1;
@@ -252,6 +265,10 @@ void scenario_draw(struct scenario *s, uint64_t seed, uint32_t hosts)
     s->seed = seed;
     s->faults_ms = 45000;
     s->end_ms = 900000;
+    if (seed >= SURVIVOR_SEEDS) {
+        draw_survivors(s, &rng);
+        return;
+    }
     if (seed >= ADOPTION_SEEDS) {
         draw_adoption(s, &rng);
         return;

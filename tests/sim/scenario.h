@@ -25,6 +25,8 @@
 #define OPERATION_SEEDS 1000000000
 /* From this seed on, some hosts are Nodes of a cluster before kpeer starts: see adoption.c. */
 #define ADOPTION_SEEDS 2000000000
+/* From this seed on, a minority restores the cluster, and the other hosts return: see survivors.c. */
+#define SURVIVOR_SEEDS 3000000000U
 
 enum incident_kind {
     INCIDENT_CRASH,     /* loses its power between two actions, and starts again `ms` later */
@@ -82,6 +84,7 @@ struct scenario {
     uint32_t operations_ms;  /* how long operations follow the formation: see operations.c */
     uint32_t disturb_gap_ms; /* the longest time between two of their faults */
     uint32_t adopted;        /* how many hosts are adopted; the first one is the master */
+    bool loses_majority;     /* after the formation: see survivors.c */
     uint32_t incident_count;
     struct incident incident[INCIDENTS_MAX];
     uint64_t faults_ms; /* faults end then */

@@ -52,6 +52,7 @@ static void usage(FILE *to)
           "       sim --operations [--runs N] [--from N]   search the seeds for operations; also exit 1 if a "
           "count is 0\n"
           "       sim --adoption [--runs N] [--from N]     search the seeds for adoptions\n"
+          "       sim --survivors [--runs N] [--from N]    search the seeds for restores by a minority\n"
           "       sim --seed SEED [--hosts N] [--expect N] [--cut CUT] [--rest MS] [--quiet]   tell the "
           "story of one seed\n"
           "       sim --shrink SEED [--hosts N]                         find a shorter run that breaks the "
@@ -340,7 +341,8 @@ int main(int argc, char **argv)
         OPT_EXPECT,
         OPT_REST,
         OPT_OPERATIONS,
-        OPT_ADOPTION
+        OPT_ADOPTION,
+        OPT_SURVIVORS
     };
     static const struct option options[] = {{"runs", required_argument, NULL, 'r'},
                                             {"from", required_argument, NULL, 'f'},
@@ -356,6 +358,7 @@ int main(int argc, char **argv)
                                             {"faults", no_argument, NULL, OPT_FAULTS},
                                             {"operations", no_argument, NULL, OPT_OPERATIONS},
                                             {"adoption", no_argument, NULL, OPT_ADOPTION},
+                                            {"survivors", no_argument, NULL, OPT_SURVIVORS},
                                             {"quiet", no_argument, NULL, OPT_QUIET},
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
@@ -389,6 +392,8 @@ int main(int argc, char **argv)
             base = OPERATION_SEEDS;
         else if (c == OPT_ADOPTION)
             base = ADOPTION_SEEDS;
+        else if (c == OPT_SURVIVORS)
+            base = SURVIVOR_SEEDS;
         else if (c == OPT_QUIET)
             quiet = true;
         else

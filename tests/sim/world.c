@@ -1,6 +1,6 @@
 #include "protocol/base/mem.h"
 #include "protocol/node/base/state.h"
-#include "tests/sim/world.h"
+#include "tests/sim/survivors.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -121,6 +121,7 @@ static void set_up(struct world *w)
     if (!w->host || !w->token)
         abort();
     keys_make(w);
+    survivors_create(w);
     survey_draw(w);
     for (uint32_t i = 0; i < w->slots; i++)
         make_host(w, i);
@@ -144,6 +145,7 @@ static void tear_down(struct world *w)
         free(w->voter[i]);
     keys_free(w);
     data_free(w);
+    survivors_free(w);
     free(w->voter);
     free(w->host);
     free(w->token);
@@ -190,6 +192,24 @@ static void operate(struct world *w)
     w->s = first;
 }
 
+/* Another kind of second act. */
+static void lose_majority(struct world *w)
+{
+    const struct scenario *first = w->s;
+    struct scenario second = *first;
+    struct item it;
+    second.faults_ms = FOREVER_MS;
+    second.incident_count = 1; /* for w->parting[0] */
+    second.incident[0] = (struct incident){.kind = INCIDENT_PARTITION, .trigger = NO_TRIGGER};
+    w->s = &second;
+    while (w->out->ok && survivors_tick(w, &second.faults_ms) && queue_take(&w->queue, &it)) {
+        w->now_ms = it.at_ms;
+        if (happen(w, &it) && it.packet)
+            packet_release(it.packet);
+    }
+    w->s = first;
+}
+
 static bool awaits_masters(const struct world *w)
 {
     return w->s->seed >= OPERATION_SEEDS && !w->s->adopted &&
@@ -226,6 +246,8 @@ void world_run(const struct scenario *s, FILE *story, struct outcome *out)
         rest(&w);
     else if (s->operations_ms && out->ok && !out->excuse && w.record_count == 1 && w.ready == w.slots)
         operate(&w);
+    else if (s->loses_majority && out->ok)
+        lose_majority(&w);
     crypto_generichash_final(&w.hash, hash, sizeof hash);
     memcpy(&out->hash, hash, sizeof out->hash);
     tear_down(&w);

@@ -18,6 +18,7 @@
  *   operations.c  upgrades, reboots and the like, after the formation
  *   data.h      the data that those operations can lose
  *   adoption.c  hosts that are Nodes before kpeer starts, and the invariants of docs/dev/adoption.md
+ *   survivors.h  a minority restores the cluster, and the other hosts return
  *   watch.c     the invariants of docs/dev/formation.md, checked against what was stored, told and run
  *   promises.c  … those of them that are about what a host has promised
  *   tickets.c   … about tickets and their tokens
@@ -300,6 +301,7 @@ struct world {
     uint64_t surveys;    /* asked for */
     uint64_t disturb_ms; /* operations.c */
     struct data *data;   /* NULL until the operations begin */
+    struct survivors *survivors; /* NULL unless the scenario has `loses_majority` */
     struct queue queue;
     struct secret *key[GROUPS_MAX][KEYS_MAX]; /* by epoch */
     uint32_t newest[GROUPS_MAX];

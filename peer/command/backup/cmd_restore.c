@@ -133,9 +133,16 @@ static int ask_words(struct source *s, struct err *err)
     return code;
 }
 
-/* Where no agent runs, this host was no member; KPEER_ESTATE: its agent is in no cluster. *lost: no majority
- * of the masters is heard. */
-static int look_at_agent(struct call *call, bool *runs, bool *lost, struct err *err)
+/* What the agent sees of the masters. */
+struct situation {
+    bool lost; /* no majority of them is heard */
+    bool needs_force;
+    bool is_master;               /* this host is one that is left … */
+    char master[STEP_NAME_BYTES]; /* … or this one is; empty: none */
+};
+
+/* Where no agent runs, this host was no member; KPEER_ESTATE: its agent is in no cluster. */
+static int look_at_agent(struct call *call, bool *runs, struct situation *now, struct err *err)
 {
     json_auto_t *status = NULL;
     int code = command_ask(call, "status", NULL, STATUS_MS, &status, err);
@@ -144,7 +151,10 @@ static int look_at_agent(struct call *call, bool *runs, bool *lost, struct err *
     if (!*runs)
         return 0;
     const json_t *masters = json_object_get(status, "masters");
-    *lost = 2 * jpath_number(masters, "alive") <= jpath_number(masters, "count");
+    now->lost = 2 * jpath_number(masters, "alive") <= jpath_number(masters, "count");
+    now->needs_force = jpath_flag(masters, "restore.force");
+    mem_clip_text(now->master, sizeof now->master, jpath_text(masters, "restore.master"));
+    now->is_master = now->master[0] && jpath_is(status, "name", now->master);
     if (!code && !json_is_object(json_object_get(status, "cluster"))) {
         code = err_set(err, KPEER_ESTATE, "this host is not in a cluster");
         err_hint(
@@ -158,11 +168,12 @@ static int look_at_agent(struct call *call, bool *runs, bool *lost, struct err *
 
 static int report_dry_run(struct call *call, uint64_t made_s, struct err *err)
 {
-    const char *made = BACKUP_NAME(made_s);
+    const char *made = made_s ? BACKUP_NAME(made_s) : NULL;
 
     if (writer_is_data(&call->out))
-        return writer_value_new(&call->out, json_pack("{s:s,s:b}", "made", made, "dry_run", true), err);
-    fprintf(call->out.to, "the backup %s would be restored; nothing was changed\n", made);
+        return writer_value_new(&call->out, json_pack("{s:s?,s:b}", "made", made, "dry_run", true), err);
+    fprintf(call->out.to, "%s would be restored; nothing was changed\n",
+            made ? TEXTF("the backup %s", made) : "this master's data");
     return 0;
 }
 
@@ -247,27 +258,35 @@ static int found_anew(struct call *call, struct source *s, struct err *err)
     return code;
 }
 
-static int ask_agent(struct call *call, bool check, const char *digest, const struct source *s,
-                     json_t **answer, struct err *err)
+/* ---- lost masters ---- */
+
+/* `digest`: of the backup that the check has chosen; NULL: this is the check. */
+static int ask_agent(struct call *call, const struct situation *now, const char *digest,
+                     const struct source *s, json_t **answer, struct err *err)
 {
-    json_t *args = json_pack("{s:b, s:s?, s:s?}", "check", check, "digest", *digest ? digest : NULL, "key",
-                             *s->key ? s->key : NULL);
-    const struct awaited_step step = {.name = check ? "backup-open" : "restore",
+    bool check = digest == NULL;
+    const char *backup = check ? s->digest : digest;
+    json_t *args =
+        json_pack("{s:b, s:b, s:s?, s:s?}", "check", check, "force", command_flag(call, "force") != NULL,
+                  "digest", *backup ? backup : NULL, "key", *s->key ? s->key : NULL);
+    const char *restore = now->is_master ? "rebuild" : "restore";
+    const struct awaited_step step = {.name = check ? "backup-open" : restore,
                                       .timeout_ms = check ? CHECK_MS : RESTORE_MS};
 
     return awaited_ask(call, "restore", args, &step, answer, err);
 }
 
 /* The members who share the key open it, or the user where they are too few. */
-static int open_backup(struct call *call, struct source *s, bool lost, json_t **checked, struct err *err)
+static int open_backup(struct call *call, struct source *s, const struct situation *now, json_t **checked,
+                       struct err *err)
 {
-    int code = ask_agent(call, true, s->digest, s, checked, err);
+    int code = ask_agent(call, now, NULL, s, checked, err);
 
-    if (code != KPEER_EREFUSED || !lost || !backup_lock_of(s->lock))
+    if (code != KPEER_EREFUSED || !now->lost || now->is_master || !backup_lock_of(s->lock))
         return code;
     fprintf(stderr, "%s; the code or passphrase of the file also opens it\n", err->text);
     code = ask_words(s, err);
-    return code ? code : ask_agent(call, true, s->digest, s, checked, err);
+    return code ? code : ask_agent(call, now, NULL, s, checked, err);
 }
 
 /* `before` is from volumes_ask before the restore, and `lost` as in restore_lost.h. */
@@ -291,27 +310,66 @@ static int finish_takeover(struct call *call, const json_t *before, const json_t
     return code;
 }
 
-static int take_over(struct call *call, struct source *s, bool lost, struct err *err)
+static void warn_of_minority(struct call *call)
+{
+    json_auto_t *members = NULL;
+    char names[ERR_TEXT_BYTES] = "";
+
+    (void)command_ask(call, "members", NULL, STATUS_MS, &members, &(struct err){0});
+    json_each (member, json_object_get(members, "members"))
+        if (jpath_is(member, "state", "failed") &&
+            jpath_is(member, "cluster", jpath_text(members, "cluster.id")))
+            text_append(names, sizeof names, ", ", "%s", jpath_text(member, "name"));
+    fprintf(stderr,
+            "This host cannot see %s. If the cluster is still running there, this restore is undone when "
+            "the hosts meet again.\n",
+            names);
+}
+
+/* s->made_s is 0 for a master's own data. */
+static int confirm_take_over(struct call *call, const struct source *s, const struct situation *now,
+                             struct err *err)
+{
+    unmanaged_warn(call, "they cannot follow the new master until they are adopted");
+    if (now->needs_force)
+        warn_of_minority(call);
+    if (now->master[0] && !now->is_master)
+        fprintf(stderr,
+                "The master %s is up, and has newer data than any backup. To keep that data, run this "
+                "command there.\n",
+                now->master);
+    if (s->made_s)
+        return ask_user(call, (int64_t)s->made_s, "Make this host the master of the cluster in this backup?",
+                        err);
+    fputs("This master's etcd data is intact, so no backup is needed.\n", stderr);
+    if (call->cfg.dry_run)
+        return 0;
+    return command_confirm(call, "Make this host the only master of the cluster?", "nothing was changed",
+                           "add --yes", err);
+}
+
+static int take_over(struct call *call, struct source *s, struct err *err)
 {
     json_auto_t *checked = NULL, *answer = NULL, *before = NULL;
     json_auto_t *lost_hosts = restore_lost_list_hosts(call);
-    int code = open_backup(call, s, lost, &checked, err);
+    struct situation now = {0};
+
+    /* The agent itself refuses what it cannot do. */
+    (void)look_at_agent(call, &(bool){0}, &now, &(struct err){0});
+    int code = open_backup(call, s, &now, &checked, err);
     const json_t *b = json_object_get(checked, "backup");
 
     if (!code && !json_is_object(b))
         code = err_set(err, KPEER_EINVAL, "the agent's answer is malformed");
     s->made_s = (uint64_t)timestamp_parse(jpath_text(b, "made"));
     if (!code)
-        unmanaged_warn(call, "they cannot follow the new master until they are adopted");
-    if (!code)
-        code = ask_user(call, (int64_t)s->made_s, "Make this host the master of the cluster in this backup?",
-                        err);
+        code = confirm_take_over(call, s, &now, err);
     if (!code && call->cfg.dry_run)
         return report_dry_run(call, s->made_s, err);
     if (!code)
         (void)volumes_ask(call, false, &before, &(struct err){0});
     if (!code)
-        code = ask_agent(call, false, jpath_text(b, "digest"), s, &answer, err);
+        code = ask_agent(call, &now, jpath_text(b, "digest"), s, &answer, err);
     if (code)
         return code;
     return finish_takeover(call, before, lost_hosts, answer, err);
@@ -414,7 +472,7 @@ int cmd_restore(struct call *call, struct err *err)
     const char *file = call->arg_count ? call->args[0] : to == name ? NULL : to;
     struct source s = {.digest = ""};
     char kept[CONFIG_PATH_BYTES + 100];
-    bool runs = true, lost = false;
+    bool runs = true;
 
     if (to && call->arg_count) {
         err_set(err, KPEER_EINVAL,
@@ -427,14 +485,14 @@ int cmd_restore(struct call *call, struct err *err)
         return err->code;
     int code = file ? copy_in(call, file, &s, err) : 0;
     if (!code && (file ? !to && backup_lock_of(s.lock) : call->cfg.executor.backup_repository[0] != '\0'))
-        code = look_at_agent(call, &runs, &lost, err);
+        code = look_at_agent(call, &runs, &(struct situation){0}, err);
     if (!code && !file && (!runs || (to && backup_repository_resolve(call, name))))
         code = operate_need_root(call, err) ? err->code : fetch_source(call, to ? to : "latest", &s, err);
     if (!code && command_flag(call, "namespace"))
         code = restore_only_namespace(call, to, &s, err);
     else if (!code)
         code = to && runs ? restore_running(call, to, &s, err)
-               : runs     ? take_over(call, &s, lost, err)
+               : runs     ? take_over(call, &s, err)
                           : found_anew(call, &s, err);
     kept_path(call, s.digest, kept);
     /* After ^C, a rollback continues and may still need the copy. */

@@ -5,7 +5,6 @@
 #include "peer/report/unavailable.h"
 
 #define GO_OVER "`sudo kpeer leave --force`, then " UP_AGAIN
-#define RESTORE "on a worker: `sudo kpeer restore`"
 /* A host that comes up while another still has the old cluster gets that cluster from it. */
 #define LEAVE_ALL "on each host: `sudo kpeer leave --force`; when all have left, "
 
@@ -14,19 +13,36 @@ static bool is_restorable(const struct why *w)
 {
     const json_t *checked = json_object_get(w->picture, "restorable");
 
+    if (*jpath_text(w->status, "masters.restore.master"))
+        return true; /* it needs no backup */
     return checked ? json_is_true(checked) : *jpath_text(w->status, "backup.made") != '\0';
 }
 
+static const char *restore_flags(const struct why *w)
+{
+    return jpath_flag(w->status, "masters.restore.force") ? " --force" : "";
+}
+
+static const char *advise_restore(const struct why *w, char out[static WHY_TEXT_BYTES])
+{
+    const char *master = jpath_text(w->status, "masters.restore.master");
+
+    text_format(out, WHY_TEXT_BYTES, "on %.64s: `sudo kpeer restore%s`", *master ? master : "a worker",
+                restore_flags(w));
+    return out;
+}
+#define RESTORE(w) advise_restore(w, (char[WHY_TEXT_BYTES]){0})
+
 /* The next step for a cluster without a master. Another host may have a backup that this one lacks. */
-static const char *advise_recovery(const struct why *w)
+static const char *advise_without_backup(const struct why *w)
 {
     if (is_restorable(w))
-        return RESTORE;
+        return "";
     if (*jpath_text(w->status, "repository.made"))
-        return RESTORE "; if no worker can: " LEAVE_ALL
-                       "on one: `sudo kpeer restore --backup-repository LOCATION`";
-    return RESTORE "; without a backup: " LEAVE_ALL "on each host: " UP_AGAIN;
+        return "; if no worker can: " LEAVE_ALL "on one: `sudo kpeer restore --backup-repository LOCATION`";
+    return "; without a backup: " LEAVE_ALL "on each host: " UP_AGAIN;
 }
+#define RECOVERY(w) TEXTF("%s%s", RESTORE(w), advise_without_backup(w))
 
 static bool is_only_self(const struct why *w, const json_t *hosts)
 {
@@ -61,11 +77,12 @@ static void add_leftover(struct why *w, const json_t *gone, const char *stays, c
               is_only_self(w, hosts) ? "this host is" : who, id, jpath_text(gone, "founder_name"), stays,
               *master ? ", whose master is " : "", master);
     if (jpath_is(w->cluster, "id", id) && is_restorable(w))
-        why_add(
-            w, "cluster", hosts,
-            "to get that cluster back, on this host: `sudo kpeer restore`; then, to choose one of the two: "
-            "`sudo kpeer why`",
-            "%s", text);
+        why_add(w, "cluster", hosts,
+                TEXTF("to get that cluster back, on this host: `sudo kpeer restore%s`; then, to choose one "
+                      "of the two: "
+                      "`sudo kpeer why`",
+                      restore_flags(w)),
+                "%s", text);
     else
         add_go_over(w, "cluster", hosts, text);
 }
@@ -95,7 +112,7 @@ void why_find_clusters(struct why *w)
     else if (theirs_up && !ours_up)
         add_leftover(w, w->cluster, jpath_text(other, "id"), jpath_text(other, "founder_name"));
     else if (!ours_up)
-        why_add(w, "cluster", NULL, advise_recovery(w),
+        why_add(w, "cluster", NULL, RECOVERY(w),
                 "the hosts are in two clusters, and the masters of both are gone");
     else
         why_add(w, "cluster", NULL,
@@ -128,7 +145,7 @@ static void add_absent(struct why *w, const char *kind, const json_t *member)
         restores && !has_backups_here(w) ? TEXTF(", on %.64s", jpath_text(w->master, "name")) : "";
     const char *evict = TEXTF("; if it is permanently gone%s: `sudo kpeer evict --keep-key %s%.70s`", place,
                               restores ? "--restore " : "", name);
-    const char *lost = member == w->master ? "; if it is lost, on a worker: `sudo kpeer restore`" : evict;
+    const char *lost = member == w->master ? TEXTF("; if it is lost, %s", RESTORE(w)) : evict;
 
     why_add(w, kind, member,
             TEXTF("check that it is on and connected; there: `sudo kpeer why`, " UP_AGAIN "%s",
@@ -197,12 +214,12 @@ void why_find_master(struct why *w)
     if (*foreign_cluster(w))
         add_leftover(w, w->cluster, foreign_cluster(w), "");
     else if (heir)
-        why_add(w, "master", heir,
-                TEXTF("if its state directory was moved or replaced: restore it; if it is lost, %s",
-                      advise_recovery(w)),
-                "the master %s has returned as a new host: this cluster no longer has a control plane", name);
+        why_add(
+            w, "master", heir,
+            TEXTF("if its state directory was moved or replaced: restore it; if it is lost, %s", RECOVERY(w)),
+            "the master %s has returned as a new host: this cluster no longer has a control plane", name);
     else if (w->master && why_left(w->master))
-        why_add(w, "master", w->master, advise_recovery(w),
+        why_add(w, "master", w->master, RECOVERY(w),
                 "the master %s has left: this cluster has no control plane", name);
     else if (w->master)
         add_absent(w, "master", w->master);

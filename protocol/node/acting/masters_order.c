@@ -74,6 +74,8 @@ void masters_serve_promote(struct node *n, struct member *m, const struct rpc *r
     struct masters_task *t = n->masters_task;
     if (!rpc->number || !work_has_joined(n) || !peer_id_equal(&m->id, &n->acting.id) || work_leaving(n))
         return;
+    if (node_is_master(n) && !masters_share_row(n, m))
+        return; /* this host's control plane is not of the cluster that asks */
     if (t->order.number != rpc->number) {
         if (t->step || t->demote_step)
             return; /* what another master began ends first */
@@ -149,7 +151,7 @@ static void take_away_stray(struct node *n)
         return;
     }
     if (!t->stray_ms) /* whoever was on the list knows that it was taken off */
-        t->stray_ms = n->now_ms + (masters_ever_had(n, &n->me->id) ? 0 : STRAY_MS);
+        t->stray_ms = n->now_ms + (masters_ever_had(n, &n->me->id) || masters_is_retired(n) ? 0 : STRAY_MS);
     if (n->now_ms >= t->stray_ms && !work_running(n))
         t->demote_step = run_with_planes(n, STEP_DEMOTE, NULL);
 }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "protocol/base/fault.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/check.h"
 #include "protocol/check/probe.h"
@@ -31,6 +32,8 @@
  * kubeconfig. */
 static bool is_fit(const struct node *n, const struct member *m)
 {
+    if (m->kept && !masters_share_row(n, m)) /* rows are reported over kept links only */
+        return false;
     return !m->self && m->state == STATE_ALIVE && m->further && !m->is_too_old && node_in_cluster(n, m) &&
            !masters_has(n, &m->id) && health_node_works(n, m) && check_fit_for_master(&m->profile) &&
            serve_may_be_console(n, m) &&
@@ -78,6 +81,8 @@ static uint64_t silent_ms(const struct node *n, const struct member *m)
 /* Gone for good, as it said itself or as its silence is taken; or it asks to leave. */
 static bool is_gone(const struct node *n, const struct member *m)
 {
+    if (masters_has_resigned(n, m) && !FAULT(RESIGNED_STAYS))
+        return true;
     return m->evicted || m->state == STATE_LEFT || silent_ms(n, m) >= n->cfg.master_away_ms ||
            (m->self ? work_leaving(n) == LEAVE_REMOVAL : m->has_profile && m->profile.leave_nonce);
 }

@@ -74,6 +74,8 @@ void masters_show(const struct node *n, struct node_status *out)
     out->masters_wanted = l->wanted;
     out->masters_alive = (uint8_t)here;
     masters_word_show(n, out);
+    if (!masters_live(n))
+        sides_advise(n, &out->restore);
     if (l->number > 0 && l->count == 1 && !here)
         mem_copy_text(out->masters_missing, sizeof out->masters_missing, "the only one is unreachable");
     else if (l->number > 0 && here < masters_majority(l))

@@ -1,7 +1,7 @@
 /*
  * Backups. The master takes one at an interval, or when a user asks, and tells some other members, who keep
- * copies: so it outlives the master's disk. Its key is split among the members, so that none of them can open
- * it alone.
+ * copies: so it outlives the master's disk. Each of them can open it. With roles.console its key is split
+ * among them, so that it takes a majority.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,9 +41,9 @@ static bool may_hold(const struct node *n, const struct member *m)
     return !m->self && m->state == STATE_ALIVE && node_in_cluster(n, m) && has_own_pod(n, m);
 }
 
-/* A majority of them opens it. One that is alone could do so by itself, which is as good as the admin
- * kubeconfig: it has to be one that may have that. The master itself is lost when a backup is needed, but of
- * several it may be one of those that are left. */
+/* Opening a backup is as good as the admin kubeconfig, which every member may have unless roles.console is
+ * set. With that setting a majority opens it, and a sole holder has to be one that the setting allows. The
+ * master itself is lost when a backup is needed, but of several it may be one of those that are left. */
 static void list_holders(const struct node *n, struct shares_list *list)
 {
     const struct member *last = NULL;
@@ -59,7 +59,7 @@ static void list_holders(const struct node *n, struct shares_list *list)
         list->holder[list->count].id = n->me->id;
         memcpy(list->holder[list->count++].box_pk, n->me->box_pk, BOX_PK_BYTES);
     }
-    list->needed = (uint8_t)(list->count / 2 + 1);
+    list->needed = n->cfg.console_set ? (uint8_t)(list->count / 2 + 1) : 1;
 }
 
 static bool is_holder(const struct backup *b, const struct member *m)
@@ -470,7 +470,7 @@ static void list_conditions(const struct node *n, struct conditions *list)
 static void follow_settings(struct node *n, const char *keys)
 {
     struct backup *b = n->backup;
-    if (!strstr(keys, "backup.") && !strstr(keys, "user."))
+    if (!strstr(keys, "backup.") && !strstr(keys, "user.") && !strstr(keys, "roles."))
         return;
     b->upload.plan = 0; /* the last one lacks these settings, and a new repository's password */
     b->upload_ms = 0;

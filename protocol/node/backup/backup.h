@@ -40,10 +40,9 @@ void backup_copy(struct node *n, const struct step_backup *which); /* from the m
 /* ---- unseal.c. The key of a backup, which other members have. */
 
 extern const struct part part_unseal;
-/* `restores`: and then succeed_begin; else the user is told whether the backup is good, and of when. */
-/* `key`: the user has it; NULL: the members who share it are asked. */
-void unseal_request(struct node *n, uint64_t request, const struct step_backup *which, bool restores,
-                    const uint8_t *key);
+/* EV_RESTORE. The other members have to agree, and send their shares unless the event has the key. Then comes
+ * succeed_begin, or with `check` the user is told whether the backup is good, and of when. */
+void unseal_request(struct node *n, const struct node_event *ev);
 /* On a master: STEP_REPAIR_KEYS with the newest backup. */
 void unseal_recover_keys(struct node *n, uint64_t request);
 void unseal_serve(struct node *n, struct member *m, const struct rpc *rpc);

@@ -38,18 +38,20 @@ struct backup {
 
 /* A backup that a user wants to restore, or to see whether that can be. Its key comes from others. */
 struct unseal {
-    struct rpc_call ask; /* to those who share the key */
-    bool restores, recovers_keys;
+    struct rpc_call ask; /* to the other members */
+    bool restores, recovers_keys, is_forced;
+    bool is_asking;
     uint32_t step; /* that looks at it; 0: none runs */
     struct step_backup backup;
-    struct shares_list *list; /* who has shares of its key; NULL: nobody is asked */
+    uint8_t *key;             /* the user's, in guarded memory; NULL: none */
+    struct shares_list *list; /* who has shares of its key; NULL: none are needed */
     bool gave[SHARES_HOLDERS_MAX];
     uint8_t (*share)[SHARES_SHARE_BYTES]; /* guarded memory */
     size_t have;
-    uint64_t last_ms;  /* ask.until_ms moves up to here, while members wait for the master themselves … */
-    bool waits;        /* … which the user was told */
-    char why[160];     /* why the last one that gave none did not */
-    size_t why_holder; /* its index in the list */
+    uint64_t last_ms; /* ask.until_ms moves up to here, while members wait for the master themselves … */
+    bool waits;       /* … which the user was told */
+    char why[160];    /* why the last one that gave none did not */
+    struct peer_id why_member;
 };
 
 struct repository {

@@ -1,6 +1,7 @@
 /*
- * Opening a backup: its key is split among members, and so many of them have to agree. Each one does so by
- * itself as long as it does not hear the master, which is the only time when a backup is needed.
+ * The consent to a restore, and the key of its backup. A member agrees, and sends its share of the key, as
+ * long as it does not hear the master, which is the only time when a backup is needed. A restore needs a
+ * majority of the hosts, or --force and all that are left.
  */
 #include <sodium.h>
 #include <stdio.h>
@@ -18,12 +19,9 @@ static void forget_request(struct node *n)
 {
     struct unseal *o = n->unseal;
     secret_release(o->share);
+    secret_release(o->key);
     free(o->list);
-    o->share = NULL;
-    o->list = NULL;
-    rpc_end(&o->ask);
-    o->step = 0;
-    o->recovers_keys = false;
+    *o = (struct unseal){0};
 }
 
 static struct action *end_request(struct node *n, int code, const char *text, const char *hint)
@@ -50,28 +48,58 @@ static void run_step(struct node *n, enum step_kind kind, const uint8_t *key)
         end_request(n, KPEER_ELIMIT, "too many operations are in progress; try again", "");
 }
 
-void unseal_request(struct node *n, uint64_t request, const struct step_backup *which, bool restores,
-                    const uint8_t *key)
+static void begin_asking(struct node *n)
+{
+    struct unseal *o = n->unseal;
+    rpc_begin(n, &o->ask, &(struct rpc){.kind = RPC_SHARE}, o->ask.request, LIMIT_MS);
+    o->is_asking = true;
+    o->last_ms = n->now_ms + SILENT_MS + LIMIT_MS;
+    n->self->agreed_to = o->ask.rpc.number;
+}
+
+static void refuse_minority(struct node *n, uint64_t request)
+{
+    char unseen[ERR_TEXT_BYTES / 2];
+    sides_name_unseen(n, unseen, sizeof unseen);
+    out_reply(
+        n, request, KPEER_EREFUSED,
+        TEXTF("this host cannot see %s: the cluster may still be running there, and only this host cut off",
+              unseen),
+        "switch them on, or reconnect this host; if they are permanently lost: `sudo kpeer restore --force`");
+}
+
+void unseal_request(struct node *n, const struct node_event *ev)
 {
     struct unseal *o = n->unseal;
     char hint[ERR_HINT_BYTES];
     const char *why = succeed_why_not(n, hint);
     if (why) {
-        out_reply(n, request, KPEER_EREFUSED, why, hint);
+        out_reply(n, ev->request, KPEER_EREFUSED, why, hint);
         return;
     }
     if (o->ask.request || n->backup->step || succeed_is_busy(n)) {
-        out_reply(n, request, KPEER_ESTATE, "a backup is being read", "run the command again in a moment");
+        out_reply(n, ev->request, KPEER_ESTATE, "a backup is being read",
+                  "run the command again in a moment");
         return;
     }
-    if (key && restores) {
-        succeed_begin(n, request, which, key);
+    const struct sides_votes votes = sides_count_votes(n);
+    bool is_forced = ev->force || ev->n == SHARES_KEY_BYTES; /* a file's code is asked for after a refusal */
+    if (votes.seen < votes.needed && !is_forced) {
+        refuse_minority(n, ev->request);
         return;
     }
-    o->ask.request = request;
-    o->restores = restores;
-    o->backup = *which;
-    run_step(n, key ? STEP_BACKUP_OPEN : STEP_BACKUP_LOOK, key);
+    *o = (struct unseal){
+        .ask.request = ev->request, .restores = !ev->check, .is_forced = is_forced, .backup = *ev->backup};
+    if (ev->n == SHARES_KEY_BYTES) {
+        o->key = secret_alloc(SHARES_KEY_BYTES);
+        n->no_memory |= !o->key;
+    }
+    if (o->key)
+        memcpy(o->key, ev->bytes, SHARES_KEY_BYTES);
+    if (o->key || masters_has_own_data(n)) /* a master opens a backup with the CA's key */
+        begin_asking(n);
+    else
+        run_step(n, STEP_BACKUP_LOOK, NULL);
 }
 
 void unseal_recover_keys(struct node *n, uint64_t request)
@@ -84,56 +112,114 @@ void unseal_recover_keys(struct node *n, uint64_t request)
     run_step(n, STEP_BACKUP_LOOK, NULL);
 }
 
-/* ---- the key ---- */
+/* ---- the consent and the key ---- */
 
-static void go_on(struct node *n)
+static size_t holder_of(const struct shares_list *list, const struct peer_id *id)
+{
+    size_t i = 0;
+    while (i < list->count && !peer_id_equal(&list->holder[i].id, id))
+        i++;
+    return i;
+}
+
+static size_t count_agreed(const struct node *n)
+{
+    size_t agreed = 0;
+    for (const EACH_MEMBER(m, n))
+        agreed += sides_has_vote(n, m) && m->agreed_to == n->unseal->ask.rpc.number;
+    return agreed;
+}
+
+static bool lacks_shares(const struct unseal *o)
+{
+    return o->list && o->have < o->list->needed;
+}
+
+static bool has_consent_of_majority(const struct node *n)
+{
+    return n->unseal->recovers_keys || count_agreed(n) >= sides_count_votes(n).needed;
+}
+
+static bool has_consent_of_survivors(const struct node *n)
+{
+    for (const EACH_MEMBER(m, n))
+        if (sides_has_vote(n, m) && node_lives(m) && m->agreed_to != n->unseal->ask.rpc.number)
+            return false;
+    return true;
+}
+
+static bool may_be_rebooting(const struct node *n)
+{
+    return n->now_ms < succeed_master_seen_ms(n) + SILENT_MS;
+}
+
+static int join_key(struct node *n)
 {
     struct unseal *o = n->unseal;
-    uint8_t *key = secret_alloc(SHARES_KEY_BYTES);
-    n->no_memory |= !key;
-    if (!key)
-        return;
-    if (shares_join(o->list, (const uint8_t(*)[SHARES_SHARE_BYTES])o->share, key) != 0) {
+    o->key = secret_alloc(SHARES_KEY_BYTES);
+    n->no_memory |= !o->key;
+    if (!o->key)
+        return KPEER_ENOMEM;
+    return shares_join(o->list, (const uint8_t(*)[SHARES_SHARE_BYTES])o->share, o->key);
+}
+
+static void go_on(struct node *n, bool by_minority)
+{
+    struct unseal *o = n->unseal;
+    o->is_asking = false;
+    if (o->list && join_key(n) != 0) {
         end_request(n, KPEER_EAUTH, "cannot reconstruct the backup's key: a member sent an invalid share",
                     "");
+    } else if (o->recovers_keys) {
+        run_step(n, STEP_REPAIR_KEYS, o->key);
+    } else if (!o->key && !masters_has_own_data(n)) {
+        end_request(n, KPEER_ESTATE, "this host is no longer a master", "`sudo kpeer why`");
     } else if (o->restores) {
-        uint64_t request = o->ask.request;
+        succeed_begin(n, &(struct succeed_order){o->ask.request, o->backup, o->key, by_minority});
         forget_request(n);
-        succeed_begin(n, request, &o->backup, key);
+    } else if (masters_has_own_data(n)) {
+        run_step(n, STEP_REBUILD_CHECK, NULL);
     } else {
-        free(o->list);
-        o->list = NULL;
-        run_step(n, o->recovers_keys ? STEP_REPAIR_KEYS : STEP_BACKUP_OPEN, key);
+        run_step(n, STEP_BACKUP_OPEN, o->key);
     }
-    secret_release(key);
 }
 
-static void take_share(struct node *n, const uint8_t share[static SHARES_SHARE_BYTES], size_t holder)
+/* False: this member should have a share, and the box does not hold one. */
+static bool take_share(struct node *n, const struct peer_id *from, const uint8_t *box)
 {
     struct unseal *o = n->unseal;
+    if (!lacks_shares(o))
+        return true;
+    size_t holder = holder_of(o->list, from);
+    if (holder == o->list->count || o->gave[holder])
+        return true;
+    if (!box || shares_open(n->me, box, o->share[o->have]) != 0)
+        return false;
     o->gave[holder] = true;
-    if (o->why_holder == holder)
-        o->why[0] = '\0';
-    memcpy(o->share[o->have++], share, SHARES_SHARE_BYTES);
-    if (o->have == o->list->needed)
-        go_on(n);
+    o->have++;
+    return true;
 }
 
-static void ask_holders(struct node *n)
+/* A member without a share gets a box of zeros, and its answer tells only whether it agrees. */
+static void ask_members(struct node *n)
 {
     struct unseal *o = n->unseal;
-    for (size_t i = 0; i < o->list->count; i++) {
-        struct member *m = node_member(n, &o->list->holder[i].id);
-        memcpy(o->ask.rpc.box, o->list->holder[i].box, SHARES_BOX_BYTES);
-        if (!o->gave[i] && m != n->self)
-            rpc_send(n, m, &o->ask.rpc);
+    for (EACH_MEMBER(m, n)) {
+        size_t holder = o->list ? holder_of(o->list, &m->id) : 0;
+        bool is_holder = o->list && holder < o->list->count;
+        bool votes = !o->recovers_keys && sides_has_vote(n, m);
+        if (m->self || m->agreed_to == o->ask.rpc.number || !(is_holder || votes))
+            continue;
+        memset(o->ask.rpc.box, 0, SHARES_BOX_BYTES);
+        if (is_holder)
+            memcpy(o->ask.rpc.box, o->list->holder[holder].box, SHARES_BOX_BYTES);
+        rpc_send(n, m, &o->ask.rpc);
     }
 }
 
 static void take_list(struct node *n, const struct step_result *r)
 {
     struct unseal *o = n->unseal;
-    uint8_t own[SHARES_SHARE_BYTES];
     o->backup = r->backup;
     o->list = calloc(1, sizeof *o->list);
     o->share = secret_alloc(SHARES_HOLDERS_MAX * SHARES_SHARE_BYTES);
@@ -145,17 +231,10 @@ static void take_list(struct node *n, const struct step_result *r)
         end_request(n, KPEER_EINVAL, "the backup is damaged", "");
         return;
     }
-    rpc_begin(n, &o->ask, &(struct rpc){.kind = RPC_SHARE}, o->ask.request, LIMIT_MS);
-    o->have = 0;
-    o->waits = false;
-    o->why[0] = '\0';
-    memset(o->gave, 0, sizeof o->gave);
-    o->last_ms = n->now_ms + SILENT_MS + LIMIT_MS;
-    for (size_t i = 0; o->list && i < o->list->count; i++)
-        if (peer_id_equal(&o->list->holder[i].id, &n->me->id) &&
-            shares_open(n->me, o->list->holder[i].box, own) == 0)
-            take_share(n, own, i);
-    sodium_memzero(own, sizeof own);
+    begin_asking(n);
+    size_t own = holder_of(o->list, &n->me->id);
+    if (own < o->list->count)
+        (void)take_share(n, &n->me->id, o->list->holder[own].box);
 }
 
 /* Another member that has one. */
@@ -203,7 +282,7 @@ static int may_give(const struct node *n, const struct member *m)
         return KPEER_EREFUSED;
     if (rival && rival != m)
         return KPEER_ESTATE;
-    return n->now_ms < succeed_master_seen_ms(n) + SILENT_MS ? KPEER_ETIMEOUT : 0;
+    return may_be_rebooting(n) ? KPEER_ETIMEOUT : 0;
 }
 
 void unseal_serve(struct node *n, struct member *m, const struct rpc *rpc)
@@ -224,29 +303,31 @@ void unseal_serve(struct node *n, struct member *m, const struct rpc *rpc)
     sodium_memzero(seed, sizeof seed);
 }
 
-static size_t holder_of(const struct shares_list *list, const struct peer_id *id)
-{
-    size_t i = 0;
-    while (i < list->count && !peer_id_equal(&list->holder[i].id, id))
-        i++;
-    return i;
-}
-
 static void give_up(struct node *n)
 {
     struct unseal *o = n->unseal;
-    end_request(n, KPEER_EREFUSED,
-                TEXTF("%u of %zu members have to agree to open this backup, and %zu did%s%s", o->list->needed,
-                      o->list->count, o->have, o->why[0] ? ": " : "", o->why),
-                "switch more hosts on; to see which are missing: `sudo kpeer members`");
+    const struct sides_votes votes = sides_count_votes(n);
+    const char *why = TEXTF("%s%s", o->why[0] ? ": " : "", o->why);
+    if (lacks_shares(o))
+        end_request(n, KPEER_EREFUSED,
+                    TEXTF("%u of %zu members have to agree to open this backup, and %zu did%s",
+                          o->list->needed, o->list->count, o->have, why),
+                    "switch more hosts on; to see which are missing: `sudo kpeer members`");
+    else
+        end_request(
+            n, KPEER_EREFUSED,
+            TEXTF("only %zu of %zu members have agreed to a restore%s", count_agreed(n), votes.all, why),
+            "to see which hosts are up: `sudo kpeer members`");
 }
 
-/* The user who waits learns for what, and how long that may take. */
-static void tell_wait(struct node *n)
+/* Extends the request. The user who waits learns for what, and how long that may take. */
+static void await_silence(struct node *n)
 {
     struct unseal *o = n->unseal;
     uint64_t end = succeed_master_seen_ms(n) + SILENT_MS;
     uint32_t left_ms = end > n->now_ms ? (uint32_t)(end - n->now_ms) : SILENT_MS;
+    if (o->ask.until_ms < o->last_ms)
+        o->ask.until_ms = n->now_ms + LIMIT_MS;
     if (o->waits)
         return;
     o->waits = true;
@@ -259,21 +340,19 @@ static void tell_wait(struct node *n)
 void unseal_reply(struct node *n, struct member *m, uint64_t number, const struct rpc_reply *reply)
 {
     struct unseal *o = n->unseal;
-    uint8_t share[SHARES_SHARE_BYTES];
     int code = reply->code;
-    size_t i = o->list ? holder_of(o->list, &m->id) : 0;
-    if (!o->list || !rpc_awaits(&o->ask, number) || i == o->list->count || o->gave[i])
+    if (!o->is_asking || !rpc_awaits(&o->ask, number) || m->agreed_to == number)
         return;
-    if (code == 0 && reply->blob_bytes == SHARES_BOX_BYTES && shares_open(n->me, reply->blob, share) == 0) {
-        take_share(n, share, i);
-        sodium_memzero(share, sizeof share);
-        return;
+    if (code == 0 || code == KPEER_EAUTH) { /* the latter: it agrees, but cannot open the box */
+        m->agreed_to = number;
+        if (peer_id_equal(&o->why_member, &m->id))
+            o->why[0] = '\0';
+        if (take_share(n, &m->id, reply->blob_bytes == SHARES_BOX_BYTES ? reply->blob : NULL))
+            return;
     }
-    if (code == KPEER_ETIMEOUT && o->ask.until_ms < o->last_ms) { /* it will, before long */
-        o->ask.until_ms = n->now_ms + LIMIT_MS;
-        tell_wait(n);
-    }
-    o->why_holder = i;
+    if (code == KPEER_ETIMEOUT) /* it will agree before long */
+        await_silence(n);
+    o->why_member = m->id;
     text_format(o->why, sizeof o->why, "%.64s %s", m->name,
                 code == KPEER_EREFUSED   ? "sees the master"
                 : code == KPEER_ETIMEOUT ? "saw the master a moment ago"
@@ -285,17 +364,28 @@ void unseal_reply(struct node *n, struct member *m, uint64_t number, const struc
 static void unseal_tick(struct node *n)
 {
     struct unseal *o = n->unseal;
-    if (!o->list)
+    if (!o->is_asking)
         return;
+    if (!lacks_shares(o) && has_consent_of_majority(n)) {
+        go_on(n, false);
+        return;
+    }
+    bool is_forced = o->is_forced && !lacks_shares(o) && has_consent_of_survivors(n);
+    if (is_forced && !may_be_rebooting(n)) {
+        go_on(n, true);
+        return;
+    }
+    if (is_forced && !masters_live(n))
+        await_silence(n);
     if (n->now_ms >= o->ask.until_ms)
         give_up(n);
     else if (rpc_is_due(n, &o->ask))
-        ask_holders(n);
+        ask_members(n);
 }
 
 static uint64_t unseal_wake(struct node *n)
 {
-    return n->unseal->list ? rpc_wake(&n->unseal->ask) : UINT64_MAX;
+    return n->unseal->is_asking ? rpc_wake(&n->unseal->ask) : UINT64_MAX;
 }
 
 const struct part part_unseal = {.tick = unseal_tick,

@@ -6,6 +6,9 @@
 #include "protocol/node/node.h"
 #include "protocol/node/operation_plan.h"
 #include "protocol/wire/planes.h"
+
+struct member;
+
 /* ---- masters_list.c. Which members are masters, and which of them acts for the cluster. Only masters.c
  * changes that. */
 
@@ -20,6 +23,8 @@ struct masters {
 struct acting_input masters_input(const struct node *n);
 /* How far the lists go: the succession they follow from, and the number of the newest. */
 uint64_t masters_row(const struct node *n);
+/* By the last row that it has reported. A host that returns after a restore still has the old one. */
+bool masters_share_row(const struct node *n, const struct member *m);
 bool masters_has(const struct node *n, const struct peer_id *id);
 bool masters_ever_had(const struct node *n, const struct peer_id *id);
 bool node_is_master(const struct node *n); /* this host is one of them */
@@ -27,6 +32,9 @@ bool node_is_master(const struct node *n); /* this host is one of them */
 bool masters_act(const struct node *n, uint64_t now_ms);
 /* This host is not the founder, so its grants are further statements. */
 bool masters_speak_apart(const struct node *n);
+bool masters_has_own_data(const struct node *n); /* this host is a master, and has not resigned */
+/* A master without a control plane, after a restore was overruled. It only waits to be taken off the list. */
+bool masters_has_resigned(const struct node *n, const struct member *m);
 size_t masters_alive(const struct node *n); /* so many of them are heard, this host included */
 bool masters_live(const struct node *n);    /* … and that is a majority */
 bool masters_want_more(const struct node *n);

@@ -9,6 +9,11 @@ uint64_t masters_row(const struct node *n)
     return (uint64_t)n->masters.base.succession << 32 | n->masters.list.number;
 }
 
+bool masters_share_row(const struct node *n, const struct member *m)
+{
+    return m->masters_row >> 32 == n->masters.base.succession;
+}
+
 bool masters_has(const struct node *n, const struct peer_id *id)
 {
     return n->committed && masters_index(&n->masters.list, id) >= 0;
@@ -50,7 +55,9 @@ bool masters_act(const struct node *n, uint64_t now_ms)
 {
     struct acting_input in = masters_input(n);
     in.now_ms = now_ms;
-    return n->masters.list.number == 0 || acting_acts(&n->masters.acting, &in);
+    if (n->masters.list.number == 0) /* a host that has resigned may not have the later lists yet */
+        return !n->self->lacks_plane;
+    return acting_acts(&n->masters.acting, &in);
 }
 
 bool node_is_acting(const struct node *n)
@@ -58,12 +65,24 @@ bool node_is_acting(const struct node *n)
     return n->committed && peer_id_equal(&n->acting.id, &n->me->id) && masters_act(n, n->now_ms);
 }
 
+bool masters_has_own_data(const struct node *n)
+{
+    return node_is_master(n) && !n->self->lacks_plane;
+}
+
+bool masters_has_resigned(const struct node *n, const struct member *m)
+{
+    if (!m->lacks_plane || !masters_has(n, &m->id))
+        return false;
+    return m->self || m->wish_boot == m->profile_boot;
+}
+
 size_t masters_alive(const struct node *n)
 {
     size_t here = 0;
     for (size_t i = 0; i < n->masters.list.count; i++) {
         const struct member *m = node_member(n, &n->masters.list.member[i]);
-        here += m && (m->self || node_lives(m));
+        here += m && (m->self || node_lives(m)) && !masters_has_resigned(n, m);
     }
     return here;
 }

@@ -91,6 +91,11 @@ struct member {
     struct master_ballot *master_ballot; /* NULL: not known */
     uint8_t masters_wanted;              /* as it is configured; 0: it is not, or not told */
     bool is_unlisted;                    /* its promotion has begun, and it is not a master yet */
+    bool lacks_plane;                    /* it has given up its control plane: see masters_has_resigned */
+    uint64_t wish_boot;                  /* the start in which it told that */
+    bool is_outlived;                    /* the cluster has kept running without it: see sides.c */
+    uint8_t contrary_looks;              /* checks in a row whose result differed from `is_outlived` */
+    uint64_t agreed_to;                  /* the number of our last request for a restore that it agreed to */
     uint64_t etcd_up_ms;     /* when its etcd was last found healthy while its agent was silent … */
     uint64_t etcd_down_ms;   /* … or not */
     uint8_t master_failures; /* how often it could not be made one */

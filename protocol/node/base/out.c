@@ -139,8 +139,8 @@ struct action *out_reply(struct node *n, uint64_t request, int code, const char 
 void out_no_master(struct node *n, uint64_t request)
 {
     out_reply(n, request, KPEER_EIO, TEXTF("the master %s is unreachable", n->acting.name),
-              "check that it is running: `sudo kpeer members`; if it is permanently lost, on a worker: `sudo "
-              "kpeer restore`");
+              "check that it is running: `sudo kpeer members`; if it is permanently lost: `sudo kpeer "
+              "restore`");
 }
 
 static struct running *free_slot(struct node *n)

@@ -7,6 +7,7 @@
 
 #include "protocol/node/node.h"
 
+struct gossip_item;
 struct member;
 struct node;
 struct running;
@@ -29,9 +30,13 @@ struct part {
     /* Every part that has one of these is called. */
     void (*member_changed)(struct node *n, const struct member *m, enum member_state was); /* its state */
     void (*profile_changed)(struct node *n);                                               /* of any member */
-    void (*statement)(struct node *n, const struct statement *s);      /* a new further statement */
-    void (*prepare)(const struct node *n, struct step *step);          /* any part's, before it runs */
-    void (*settings_changed)(struct node *n, const char *keys);        /* n->cfg is already the new one */
+    void (*statement)(struct node *n, const struct statement *s); /* a new further statement */
+    void (*prepare)(const struct node *n, struct step *step);     /* any part's, before it runs */
+    void (*settings_changed)(struct node *n, const char *keys);   /* n->cfg is already the new one */
+    /* An evicted member has no link, so datagrams go to and from it: key_stray.c. `eviction` is a statement.
+     */
+    void (*stray)(struct node *n, const struct node_event *beacon, const struct gossip_item *eviction);
+    void (*handed)(struct node *n, uint32_t epoch, const uint8_t *bytes, size_t size);
     void (*conditions)(const struct node *n, struct conditions *list); /* adds those that it knows of */
 };
 

@@ -63,6 +63,21 @@ static void keep_unmanaged_nodes(const struct node *n, const struct peer_id *mas
             conditions_add(out, probe_condition(PROBE_UNMANAGED_NODES), c->next, "%s", c->cause);
 }
 
+static void list_absent_master(const struct node *node, const struct member_view *m, struct conditions *out)
+{
+    struct restore_advice advice;
+
+    if (m->state == STATE_LEFT) {
+        conditions_add(out, probe_condition(PROBE_MASTERS_DOWN), "`sudo kpeer why`",
+                       "the master %s has left the group", m->name);
+        return;
+    }
+    sides_advise(node, &advice);
+    conditions_add(out, probe_condition(PROBE_MASTERS_DOWN),
+                   TEXTF("switch it on; if it is permanently lost, %s", advice.hint),
+                   "the master %s is unreachable", m->name);
+}
+
 const struct conditions *node_member_conditions(const struct node *node, const struct member_view *m,
                                                 const struct conditions *own, uint64_t now_s,
                                                 struct conditions *out)
@@ -80,10 +95,7 @@ const struct conditions *node_member_conditions(const struct node *node, const s
                        "wait; if it does not return, check its console", "kpeer reboot is restarting %s",
                        m->name);
     else if (is_master && (is_lost || m->state == STATE_LEFT) && !conditions_have(own, "masters-down"))
-        conditions_add(out, probe_condition(PROBE_MASTERS_DOWN),
-                       is_lost ? "switch it on; if it is permanently lost, on a worker: `sudo kpeer restore`"
-                               : "`sudo kpeer why`",
-                       "the master %s %s", m->name, is_lost ? "is unreachable" : "has left the group");
+        list_absent_master(node, m, out);
     else if (is_lost)
         conditions_add(out, probe_condition(PROBE_UNREACHABLE),
                        "on that host, once it is on and connected: `sudo kpeer why`",

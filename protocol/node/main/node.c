@@ -45,7 +45,9 @@ static const struct part *const parts[] = {
     &part_floating,        /* the virtual IP, and the addresses of Services */
     &part_backup,          /* backups, and copies of them */
     &part_unseal,          /* their keys */
+    &part_sides,           /* whether the cluster keeps running without some hosts */
     &part_succeed,         /* a restored cluster, and its master */
+    &part_succeed_evicted, /* the same for hosts that were evicted since */
     &part_masters_plan,    /* as many masters as are wanted */
     &part_forward,         /* requests for the acting master */
     &part_masters_errand,  /* and its side of them */
@@ -128,6 +130,7 @@ static int node_init(struct node *n, const struct node_config *cfg, const struct
         rc = masters_load(n, &stored[STORE_MASTERS], err);
     if (!rc)
         rc = operation_load(n, &stored[STORE_OPERATION], err);
+    sides_load(n, &stored[STORE_OUTLIVED]);
     repository_load(n, &stored[STORE_REPOSITORY]);
     alerts_load(n, &stored[STORE_ALERTS]);
     return rc ? rc : home_load(n, &stored[STORE_HOME], err);
@@ -359,7 +362,7 @@ static void dispatch_event(struct node *n, const struct node_event *ev)
         backup_request(n, (struct backup_order){ev->request, ev->check, .plan = ev->plan});
         break;
     case EV_RESTORE:
-        unseal_request(n, ev->request, ev->backup, !ev->check, ev->n == SHARES_KEY_BYTES ? ev->bytes : NULL);
+        unseal_request(n, ev);
         break;
     case EV_OPERATE:
         operation_request(n, ev->request, ev->operation);

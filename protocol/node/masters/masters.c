@@ -35,15 +35,35 @@ void masters_persist(struct node *n)
     node_persist(n, STORE_MASTERS, &w);
 }
 
+void masters_set_plane(struct node *n, enum plane_state plane)
+{
+    n->control->plane = plane;
+    n->self->lacks_plane = plane == PLANE_GONE || plane == PLANE_RETIRED;
+}
+
+bool masters_is_retired(const struct node *n)
+{
+    return n->control->plane == PLANE_RETIRED;
+}
+
+void masters_retire_plane(struct node *n)
+{
+    bool has_founded = n->control->plane == PLANE_FOUNDED && work_is_founder(n);
+    if (!has_founded && n->control->plane != PLANE_MADE)
+        return;
+    masters_set_plane(n, PLANE_RETIRED);
+    masters_persist(n);
+}
+
 bool masters_has_plane(const struct node *n)
 {
-    return n->control->plane == PLANE_MADE ||
+    return n->control->plane == PLANE_MADE || masters_is_retired(n) ||
            (n->control->plane == PLANE_FOUNDED && work_is_founder(n) && n->masters.list.number > 0);
 }
 
 void masters_keep_plane(struct node *n, const char *address)
 {
-    n->control->plane = PLANE_MADE;
+    masters_set_plane(n, PLANE_MADE);
     mem_clip_text(n->control->plane_at, sizeof n->control->plane_at, address ? address : "");
     masters_persist(n);
 }
@@ -60,7 +80,7 @@ uint32_t masters_end_demotion(struct node *n, const struct step_result *r)
     c->demote_failures = r->code ? failures + 1 : 0;
     mem_clip_words(c->demote_error, sizeof c->demote_error, r->code ? r->text : "");
     if (r->code == 0) {
-        c->plane = PLANE_GONE;
+        masters_set_plane(n, PLANE_GONE);
         c->plane_at[0] = '\0';
         masters_persist(n);
         work_verify_again(n);
@@ -83,9 +103,9 @@ static bool keep_proof(struct node *n, const uint8_t *bytes, size_t size)
 /* The row of lists begins with the record, and anew with each restored backup. */
 static struct master_base base_of(const struct node *n)
 {
-    struct master_base b = {.succession = n->master->number, .master = n->decided.founder};
-    if (n->master->number)
-        b.master = n->master->id;
+    struct master_base b = {.succession = n->master->held.row, .master = n->decided.founder};
+    if (b.succession)
+        b.master = n->master->held.master;
     memcpy(b.group_id, n->group_id, sizeof b.group_id);
     memcpy(b.cluster_id, n->record.cluster_id, sizeof b.cluster_id);
     return b;
@@ -103,6 +123,16 @@ void masters_begin(struct node *n)
     acting_move(&m->acting, &m->base, &m->list, n->now_ms, n->cfg.lease_ms);
 }
 
+/* A crash may have come between storing a restore and storing the control plane that it has made. */
+static void assume_restored_plane(struct node *n)
+{
+    const struct succession *held = &n->master->held;
+    if (!held->row || held->overrules || !peer_id_equal(&held->master, &n->me->id))
+        return;
+    masters_set_plane(n, PLANE_MADE);
+    memcpy(n->control->plane_at, held->address, sizeof n->control->plane_at);
+}
+
 int masters_load(struct node *n, const struct stored *s, struct err *err)
 {
     struct masters *m = &n->masters;
@@ -111,9 +141,11 @@ int masters_load(struct node *n, const struct stored *s, struct err *err)
     n->way->unsure = work_has_joined(n);
     if (n->committed)
         masters_begin(n);
-    if (!n->committed || !node_open_stored(&r, s, 6, STORE_VERSION))
+    if (!n->committed || !node_open_stored(&r, s, 6, STORE_VERSION)) {
+        assume_restored_plane(n);
         return 0;
-    n->control->plane = (enum plane_state)pack_uint(&r, PLANE_GONE);
+    }
+    masters_set_plane(n, (enum plane_state)pack_uint(&r, PLANE_RETIRED));
     pack_str(&r, n->control->plane_at, sizeof n->control->plane_at);
     bool holds = pack_uint(&r, UINT32_MAX) == m->base.succession;
     struct master_ballot mine = {0};
@@ -126,6 +158,7 @@ int masters_load(struct node *n, const struct stored *s, struct err *err)
         return err_wrap(err, "stored masters");
     if (!holds) { /* a backup was restored since: what was promised in its terms still holds */
         m->acting.mine.term = mine.term;
+        assume_restored_plane(n);
         return 0;
     }
     m->acting.mine = mine;
@@ -187,8 +220,8 @@ static void masters_ballot(struct node *n, const struct statement *s)
 
 void masters_default_address(const struct node *n, char out[static STEP_ADDRESS_BYTES])
 {
-    if (n->master->number)
-        memcpy(out, n->master->address, STEP_ADDRESS_BYTES);
+    if (n->master->held.row)
+        memcpy(out, n->master->held.address, STEP_ADDRESS_BYTES);
     else
         address_of_endpoint(n->record.endpoint, out);
 }
@@ -200,18 +233,20 @@ bool masters_plane_moved(const struct node *n)
     if (n->control->plane_at[0])
         memcpy(at, n->control->plane_at, sizeof at);
     return node_is_master(n) && work_has_joined(n) && n->address[0] && at[0] && strcmp(at, n->address) != 0 &&
-           home_is_same_host(n) && !n->cfg.dry_run && !masters_is_unlisted(n);
+           home_is_same_host(n) && !n->cfg.dry_run && !masters_is_unlisted(n) && !n->self->lacks_plane;
 }
 
 struct wish {
     uint8_t wanted;
     bool moved; /* unused: it keeps its place on the wire */
     bool is_unlisted;
+    bool lacks_plane;
 };
 static const struct schema_field wish_fields[] = {
     SCHEMA_FIELD(wish, wanted, .max = MASTERS_WANTED_MAX),
     SCHEMA_FIELD(wish, moved),
     SCHEMA_FIELD(wish, is_unlisted),
+    SCHEMA_FIELD(wish, lacks_plane),
 };
 static const struct schema wish_schema =
     SCHEMA(wish, wish_fields, .depth = 2, .fields_min = 2, .fields_max = 32);
@@ -224,15 +259,21 @@ static void masters_wish_told(struct node *n, const struct statement *s)
         return;
     owner->masters_wanted = wish.wanted;
     owner->is_unlisted = wish.is_unlisted;
+    owner->wish_boot = s->version >> 32;
+    if (!owner->self)
+        owner->lacks_plane = wish.lacks_plane;
 }
 
 /* Told once there is a cluster: whoever founded it may be configured for one master, as by default. */
 static void tell_wish(struct node *n)
 {
     uint8_t wanted = n->cfg.masters > 1 ? n->cfg.masters : 0;
-    const struct wish wish = {wanted, .is_unlisted = masters_is_unlisted(n)};
-    if (n->control->told_wanted == wanted && n->control->told_unlisted == wish.is_unlisted)
+    const struct wish wish = {wanted, .is_unlisted = masters_is_unlisted(n),
+                              .lacks_plane = masters_has_resigned(n, n->self)};
+    if (n->control->told_wanted == wanted && n->control->told_unlisted == wish.is_unlisted &&
+        n->control->told_lacking == wish.lacks_plane)
         return;
+    n->control->told_lacking = wish.lacks_plane;
     n->control->told_wanted = wanted;
     n->control->told_unlisted = wish.is_unlisted;
     further_publish(n, STATEMENT_MASTERS_WISH, &wish_schema, &wish);
@@ -333,7 +374,7 @@ int masters_propose(struct node *n, const struct master_list *next)
 
 /* ---- who acts ---- */
 
-static void masters_hear_grant(struct node *n)
+void masters_hear_grant(struct node *n)
 {
     const struct peer_id *who = &n->acting.id, *me = &n->me->id;
     const struct gossip_item *item = gossip_find(&n->further.gossip, who, STATEMENT_MASTER_GRANT, me);
@@ -354,7 +395,7 @@ static void follow_leader(struct node *n)
     n->acting.id = *leader;
     mem_copy_text(n->acting.name, sizeof n->acting.name, node_name_of(n, leader));
     out_text(out_event(n, EVENT_MASTERS_CHANGED, leader), "%s is now the acting master", n->acting.name);
-    masters_hear_grant(n); /* what it had told us before we knew that it acts */
+    masters_hear_grant(n);
 }
 
 static void masters_tick(struct node *n)

@@ -37,6 +37,7 @@ uint32_t masters_end_demotion(struct node *n, const struct step_result *r);
 bool masters_plane_moved(const struct node *n);
 /* Where this host looks for the API without a rule of masters_way.c. */
 void masters_default_address(const struct node *n, char out[static STEP_ADDRESS_BYTES]);
+bool masters_is_retired(const struct node *n); /* its control plane waits to be taken away */
 
 /* ---- masters_move.c ---- */
 
@@ -53,6 +54,7 @@ void masters_show_errors(const struct node *n, struct node_status *out);
 bool masters_way_is_there(const struct node *n); /* the endpoint leads to a living master, as far as known */
 /* Another step has written the rule with the default address. Writes it again if the master is elsewhere. */
 void masters_way_refresh(struct node *n);
+void masters_way_doubt(struct node *n); /* writes the rule again, wherever the master is */
 /* Takes another API server, if the current one is at `address` or that is NULL. */
 void masters_way_avoid(struct node *n, const char *address);
 void masters_way_reset(struct node *n); /* a reset has removed the rules */
@@ -69,15 +71,20 @@ void forming_repeat(struct node *n);
 /* ---- succeed.c. A master that was lost, and the member that took its place. */
 
 extern const struct part part_succeed;
+extern const struct part part_succeed_evicted;
 int succeed_load(struct node *n, const struct stored *s, struct err *err);
 /* Why this host cannot take over; NULL: it can. */
 const char *succeed_why_not(const struct node *n, char hint[static ERR_HINT_BYTES]);
 /* Another member that restores the cluster just now; NULL: none. */
 const struct member *succeed_rival(const struct node *n);
 
-/* Restores the backup, which opens with `key`. */
-void succeed_begin(struct node *n, uint64_t request, const struct step_backup *which,
-                   const uint8_t key[static SHARES_KEY_BYTES]);
+struct succeed_order {
+    uint64_t request;
+    struct step_backup backup; /* all zeros: a master's own data */
+    const uint8_t *key;        /* of the backup; a master needs none */
+    bool by_minority;
+};
+void succeed_begin(struct node *n, const struct succeed_order *order);
 void succeed_message(struct node *n, struct member *m, enum message type, struct pack_reader *r);
 /* This host still has the control plane that it founded, and the cluster was restored on another one. */
 bool succeed_is_replaced(const struct node *n);
@@ -89,5 +96,22 @@ bool succeed_is_awaited(const struct node *n); /* this worker is not led to the 
 bool succeed_is_busy(const struct node *n);    /* it restores, or is being led there */
 bool succeed_is_restoring(const struct node *n);
 uint64_t succeed_master_seen_ms(const struct node *n);
+
+/* ---- sides.c. The hosts that restore a cluster, and those that they cannot see. */
+
+extern const struct part part_sides;
+void sides_load(struct node *n, const struct stored *s);
+
+/* The hosts of the cluster have a vote on a restore, except for its only master. */
+bool sides_has_vote(const struct node *n, const struct member *m);
+struct sides_votes {
+    size_t all, needed;
+    size_t seen; /* this host included */
+};
+struct sides_votes sides_count_votes(const struct node *n);
+
+/* The names of the cluster's hosts that this host cannot see, with commas. */
+void sides_name_unseen(const struct node *n, char *out, size_t room);
+void sides_advise(const struct node *n, struct restore_advice *out);
 
 #endif

@@ -140,7 +140,7 @@ static void show_moved(const struct node *n, struct node_status *out)
     const char *at = master->self ? n->address : master->profile.address;
     bool led = master->self ? strcmp(n->control->plane_at, at) == 0 || masters_plane_moved(n)
                             : n->way->led[0] != '\0';
-    if (n->master->number || !peer_id_equal(&master->id, &n->decided.founder) || led)
+    if (n->master->held.row || !peer_id_equal(&master->id, &n->decided.founder) || led)
         return; /* each host's own rule leads to it, or will in a moment */
     if ((master->self || (node_lives(master) && master->has_profile && at[0])) && strcmp(built_at, at) != 0)
         status_error(out, MATTER_MOVED, advise_moved_master(n),
@@ -161,14 +161,15 @@ static void show_masters(const struct node *n, struct node_status *out)
     if (!n->committed || !work_has_joined(n) || l->number == 0 ||
         here + operation_reboots(n, NULL) >= masters_majority(l))
         return;
+    struct restore_advice advice;
+    sides_advise(n, &advice);
     if (l->count == 1) {
-        status_error(out, MATTER_MASTER,
-                     "switch it on; if it is permanently lost, on a worker: `sudo kpeer restore`",
+        status_error(out, MATTER_MASTER, TEXTF("switch it on; if it is permanently lost, %s", advice.hint),
                      "the master is unreachable"); /* short: `members` has it in each row */
         return;
     }
     status_error(out, MATTER_MASTER,
-                 "switch the others on; if they are permanently lost, on a worker: `sudo kpeer restore`",
+                 TEXTF("switch the others on; if they are permanently lost, %s", advice.hint),
                  "%zu of the %u masters %s reachable, which is not a majority: the API does not answer", here,
                  l->count, here == 1 ? "is" : "are");
 }

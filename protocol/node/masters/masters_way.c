@@ -43,7 +43,7 @@ bool masters_way_is_there(const struct node *n)
 static bool is_there(const struct node *n, const struct peer_id *id)
 {
     const struct member *m = node_member(n, id);
-    if (!m || !masters_has(n, id) || !m->has_profile || !m->profile.address[0])
+    if (!m || !masters_has(n, id) || masters_has_resigned(n, m) || !m->has_profile || !m->profile.address[0])
         return false;
     if (m->self)
         return n->address[0] != '\0';
@@ -106,7 +106,7 @@ static const struct peer_id *choose_other_master(const struct node *n)
 static const struct peer_id *choose_master(const struct node *n)
 {
     bool own = is_there(n, &n->me->id);
-    if (!own && node_is_master(n))
+    if (!own && node_is_master(n) && !n->self->lacks_plane)
         return NULL; /* its address is verified in a moment, and each change resets the connections */
     const struct peer_id *other = own && !is_upgraded(n) ? NULL : choose_other_master(n);
     return other || !own ? other : &n->me->id;
@@ -120,7 +120,7 @@ static void lead_to_master(struct node *n, const struct peer_id *to)
     size_t bytes = 0;
     if (!profile)
         return;
-    const struct lead l = {.succession = n->master->number ? n->master->blob : NULL,
+    const struct lead l = {.succession = n->master->held.row ? n->master->blob : NULL,
                            .succession_bytes = n->master->blob_bytes,
                            .proof = n->masters.proof,
                            .proof_bytes = n->masters.proof_bytes,
@@ -176,6 +176,12 @@ void masters_way_refresh(struct node *n)
 {
     if (!is_default(n))
         n->way->led[0] = n->way->address[0] = '\0'; /* a running step may have written it earlier, too */
+}
+
+void masters_way_doubt(struct node *n)
+{
+    n->way->unsure = true;
+    n->way->led[0] = n->way->address[0] = '\0';
 }
 
 void masters_way_reset(struct node *n)

@@ -2,7 +2,8 @@
  * A master that was lost for good. A user restores a backup on another member, which becomes the master of
  * the same cluster: it holds the cluster's own authority by then, and signs that it is the master with it.
  * The others have their root side check that, and lead this host's way to the API there; from then on they go
- * by the new master in all that they asked the old one for.
+ * by the new master in all that they asked the old one for. The last of several masters does the same with
+ * its own data. sides.c decides what happens if masters that were believed lost meet such a cluster.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,11 +25,24 @@ void succeed_apply(struct node *n)
         succession_decode(n->master->blob, n->master->blob_bytes, &s, NULL) != 0 ||
         strcmp(s.cluster_id, n->record.cluster_id) != 0)
         return;
-    n->master->number = s.number;
-    n->acting.id = n->master->id = s.master;
+    n->master->held = s;
+    if (s.overrules && s.row == n->masters.base.succession)
+        return;
+    n->acting.id = s.master;
     memcpy(n->acting.name, s.name, sizeof n->acting.name);
-    memcpy(n->master->address, s.address, sizeof n->master->address);
     masters_begin(n);
+}
+
+static void report_succession(struct node *n, bool changes_row)
+{
+    const struct succession *s = &n->master->held;
+    struct action *event = out_event(n, EVENT_MASTER, &n->acting.id);
+    if (!s->overrules)
+        out_text(event, "%s is the master now, at %s", s->name, s->address);
+    else if (changes_row)
+        out_text(event, "the forced restore is undone, because the original cluster has kept running");
+    else
+        out_text(event, "a forced restore on another host is undone, because this cluster has kept running");
 }
 
 /* Takes it in for good; `blob` was proven by the executor of this host. */
@@ -36,6 +50,7 @@ static void adopt_succession(struct node *n, const uint8_t *blob, size_t bytes)
 {
     struct master *m = n->master;
     struct pack_writer w;
+    uint32_t row = m->held.row;
     uint8_t *copy = node_copy(n, blob, bytes);
     if (!copy)
         return;
@@ -46,8 +61,13 @@ static void adopt_succession(struct node *n, const uint8_t *blob, size_t bytes)
     pack_writer_init(&w, SUCCESSION_MAX);
     pack_put_raw(&w, blob, bytes);
     node_persist(n, STORE_MASTER, &w);
-    out_text(out_event(n, EVENT_MASTER, &n->acting.id), "%s is the master now, at %s", n->acting.name,
-             m->address);
+    report_succession(n, m->held.row != row);
+    if (m->held.row != row) {
+        sides_forget(n);
+        masters_hear_grant(n);
+        further_push(n); /* its workers wait for its new row, and the new masters send their lists */
+    }
+    m->tell_ms = n->now_ms;
     n->formation_stale = true;
     net_stir(n);
 }
@@ -125,12 +145,13 @@ static void take_rival(struct node *n, const struct member *m)
     out_cancel(n, o->step);
 }
 
-void succeed_begin(struct node *n, uint64_t request, const struct step_backup *which,
-                   const uint8_t key[static SHARES_KEY_BYTES])
+void succeed_begin(struct node *n, const struct succeed_order *order)
 {
-    struct succession next = {.number = n->master->number + 1, .master = n->me->id};
-    struct step s = work_step(n, STEP_RESTORE);
+    struct succession next = {.master = n->me->id};
+    struct step s = work_step(n, masters_has_own_data(n) ? STEP_REBUILD : STEP_RESTORE);
+    uint64_t request = order->request;
     uint8_t *blob = NULL;
+    succession_number_restore(&next, &n->master->held, order->by_minority);
     memcpy(next.cluster_id, n->record.cluster_id, sizeof next.cluster_id);
     memcpy(next.name, n->cfg.name, sizeof next.name);
     memcpy(next.address, n->address, sizeof next.address);
@@ -138,9 +159,10 @@ void succeed_begin(struct node *n, uint64_t request, const struct step_backup *w
         n->no_memory = true;
         return;
     }
-    s.backup = *which;
+    s.backup = order->backup;
     s.blob = blob;
-    memcpy(s.backup_key, key, sizeof s.backup_key);
+    if (s.kind == STEP_RESTORE)
+        memcpy(s.backup_key, order->key, sizeof s.backup_key);
     work_cancel(n); /* what goes by the lost master would not end */
     n->master->step = out_run(n, &part_succeed, &s, &n->me->id, request);
     n->master->request = request;
@@ -166,7 +188,7 @@ static void end_restore(struct node *n, const struct step_result *r)
     if (r->code)
         return;
     /* A control plane that is taken away again if another one turns out to be the master. */
-    n->control->plane = PLANE_MADE;
+    masters_set_plane(n, PLANE_MADE);
     memcpy(n->control->plane_at, n->address, sizeof n->control->plane_at);
     if (r->blob_bytes)
         adopt_succession(n, r->blob, r->blob_bytes);
@@ -185,11 +207,10 @@ static void say_restoring(struct node *n)
             net_send(n, m, MSG_RESTORING, SEND_NOTHING);
 }
 
-/* Of two that were restored at once, out of each other's sight, the one with the lower id stays. */
-static bool is_later(const struct node *n, const struct succession *s)
+/* The masters of an overruling side may have lost their majority since, and then none of them acts. */
+static bool has_to_tell(const struct node *n)
 {
-    return s->number > n->master->number ||
-           (s->number == n->master->number && peer_id_compare(&s->master, &n->master->id) < 0);
+    return n->master->blob && (node_is_acting(n) || (n->master->held.overrules && masters_has_own_data(n)));
 }
 
 static void tell_others(struct node *n)
@@ -200,52 +221,133 @@ static void tell_others(struct node *n)
     }
 }
 
-static void take_succession(struct node *n, struct pack_reader *r)
+void succeed_take(struct node *n, const uint8_t *blob, size_t bytes)
 {
-    size_t bytes = 0;
-    const uint8_t *blob = pack_bin(r, 1, SUCCESSION_MAX, &bytes);
     struct succession s;
-    if (pack_bad(r) || n->master->step || succession_decode(blob, bytes, &s, NULL) != 0 ||
-        strcmp(s.cluster_id, n->record.cluster_id) != 0 || !is_later(n, &s) || n->cfg.dry_run)
+    if (n->master->step || succession_decode(blob, bytes, &s, NULL) != 0 ||
+        strcmp(s.cluster_id, n->record.cluster_id) != 0 || !succession_is_later(&s, &n->master->held) ||
+        n->cfg.dry_run)
         return;
-    uint8_t *copy = node_copy(n, blob, bytes);
+    enum sides_verdict verdict = sides_judge(n, &s);
+    uint8_t *copy = verdict == SIDES_WAIT ? NULL : node_copy(n, blob, bytes);
     if (!copy)
         return;
     free(n->master->next);
     n->master->next = copy;
     n->master->next_bytes = bytes;
+    n->master->overrules_next = verdict == SIDES_OVERRULE;
 }
 
 void succeed_message(struct node *n, struct member *m, enum message type, struct pack_reader *r)
 {
-    if (type == MSG_RESTORING)
+    size_t bytes = 0;
+    if (type == MSG_RESTORING) {
         take_rival(n, m);
-    else
-        take_succession(n, r);
+        return;
+    }
+    const uint8_t *blob = pack_bin(r, 1, SUCCESSION_MAX, &bytes);
+    if (!pack_bad(r))
+        succeed_take(n, blob, bytes);
 }
 
-static void begin_steering(struct node *n, const uint8_t *blob, size_t bytes)
+static void run_with_succession(struct node *n, enum step_kind kind, const uint8_t *blob, size_t bytes)
 {
-    struct step s = work_step(n, STEP_LEAD_TO_SUCCESSOR);
+    struct step s = work_step(n, kind);
     s.blob = blob;
     s.blob_bytes = bytes;
     n->master->step = out_run(n, &part_succeed, &s, &n->me->id, 0);
 }
 
+/* All zeros if there is none. */
+static struct succession read_next(const struct node *n)
+{
+    struct succession s = {0};
+    if (n->master->next)
+        (void)succession_decode(n->master->next, n->master->next_bytes, &s, NULL);
+    return s;
+}
+
+static void drop_next(struct node *n)
+{
+    free(n->master->next);
+    n->master->next = NULL;
+}
+
+static void begin_steering(struct node *n)
+{
+    const struct master *m = n->master;
+    const struct succession next = read_next(n);
+    if (!m->next)
+        run_with_succession(n, STEP_LEAD_TO_SUCCESSOR, m->blob, m->blob_bytes);
+    else if (m->overrules_next || (next.overrules && next.row == m->held.row))
+        run_with_succession(n, STEP_SUCCESSION_VERIFY, m->next, m->next_bytes);
+    else if (next.overrules)
+        run_with_succession(n, STEP_RETURN_TO_MAJORITY, m->next, m->next_bytes);
+    else
+        run_with_succession(n, STEP_LEAD_TO_SUCCESSOR, m->next, m->next_bytes);
+}
+
 static void end_steering(struct node *n, const struct step_result *r)
 {
     struct master *m = n->master;
-    uint8_t *next = m->next;
     bool is_verified = r->code == 0 || r->blob_bytes > 0;
-    m->next = NULL;
-    if (is_verified && next)
-        adopt_succession(n, next, m->next_bytes);
-    free(next);
+    if (is_verified && read_next(n).round)
+        masters_retire_plane(n); /* it may be on the list of the side that wins in the end */
+    if (is_verified && m->next)
+        adopt_succession(n, m->next, m->next_bytes);
+    drop_next(n);
     masters_way_refresh(n);
+    if (m->held.overrules)
+        masters_way_doubt(n); /* the rule may still lead to the overruled master */
     m->steered = r->code == 0;
     m->retry_ms = n->now_ms + RETRY_MS;
     if (r->code == 0 && work_has_joined(n))
         work_end_backoff(n); /* its proof may have waited for the lost master */
+}
+
+/* ---- overruling a restore ---- */
+
+static void begin_overruling(struct node *n, const struct succession *restore)
+{
+    const struct succession *held = &n->master->held;
+    struct succession answer = {.number = held->number,
+                                .round = restore->round + 1,
+                                .overrules = true,
+                                .row = held->row,
+                                .master = n->masters.base.master};
+    cleanup_free uint8_t *blob = NULL;
+    size_t bytes = 0;
+    memcpy(answer.cluster_id, n->record.cluster_id, sizeof answer.cluster_id);
+    memcpy(answer.name, held->row ? held->name : n->record.founder_name, sizeof answer.name);
+    masters_default_address(n, answer.address);
+    if (succession_encode(&answer, &blob, &bytes, NULL) != 0) {
+        n->no_memory = true;
+        return;
+    }
+    run_with_succession(n, STEP_OVERRULE, blob, bytes);
+}
+
+static void end_verifying(struct node *n, const struct step_result *r)
+{
+    struct master *m = n->master;
+    const struct succession next = read_next(n);
+    if (r->code)
+        m->retry_ms = n->now_ms + RETRY_MS;
+    else if (m->overrules_next)
+        begin_overruling(n, &next);
+    else
+        adopt_succession(n, m->next, m->next_bytes);
+    drop_next(n);
+}
+
+static void end_overruling(struct node *n, const struct step_result *r)
+{
+    if (r->code == 0 && r->blob_bytes)
+        adopt_succession(n, r->blob, r->blob_bytes);
+    else if (r->code == KPEER_ENOTFOUND) /* it had set its data aside, and crashed before it stored that */
+        masters_retire_plane(n);
+    else
+        n->master->retry_ms = n->now_ms + RETRY_MS;
 }
 
 static void succeed_result(struct node *n, const struct running *run, const struct step_result *r)
@@ -253,11 +355,17 @@ static void succeed_result(struct node *n, const struct running *run, const stru
     if (run->id != n->master->step)
         return;
     n->master->step = 0;
-    if (run->kind == STEP_RESTORE)
+    if (run->kind == STEP_RESTORE || run->kind == STEP_REBUILD)
         end_restore(n, r);
+    else if (run->kind == STEP_SUCCESSION_VERIFY)
+        end_verifying(n, r);
+    else if (run->kind == STEP_OVERRULE)
+        end_overruling(n, r);
     else
         end_steering(n, r);
 }
+
+/* ---- the tick ---- */
 
 /* A rule that a restart, or a firewall's, took away is put back at each start of the agent. */
 static bool has_to_steer(const struct node *n)
@@ -265,7 +373,7 @@ static bool has_to_steer(const struct node *n)
     const struct master *m = n->master;
     if (n->masters.list.number > 0 && !m->next)
         return false; /* masters_way.c does, to any of several */
-    return !m->step && (m->next || (m->number && !m->steered && !node_is_acting(n))) &&
+    return !m->step && (m->next || (m->held.row && !m->steered && !node_is_acting(n))) &&
            work_leaving(n) == LEAVE_NONE;
 }
 
@@ -281,8 +389,8 @@ static void succeed_tick(struct node *n)
         say_restoring(n);
     }
     if (has_to_steer(n) && n->now_ms >= m->retry_ms)
-        begin_steering(n, m->next ? m->next : m->blob, m->next ? m->next_bytes : m->blob_bytes);
-    if (m->number && node_is_acting(n) && n->now_ms >= m->tell_ms) {
+        begin_steering(n);
+    if (has_to_tell(n) && n->now_ms >= m->tell_ms) {
         m->tell_ms = n->now_ms + TELL_MS;
         tell_others(n);
     }
@@ -297,13 +405,13 @@ static uint64_t succeed_wake(struct node *n)
         return m->tell_ms;
     if (has_to_steer(n))
         return m->retry_ms;
-    return m->number && node_is_acting(n) ? m->tell_ms : UINT64_MAX;
+    return has_to_tell(n) ? m->tell_ms : UINT64_MAX;
 }
 
 /* The founder comes back: what it has is the cluster as it was when it was lost. */
 bool succeed_is_replaced(const struct node *n)
 {
-    return n->master->number && work_is_founder(n) && n->control->plane == PLANE_FOUNDED &&
+    return n->master->held.row && work_is_founder(n) && n->control->plane == PLANE_FOUNDED &&
            !node_is_master(n);
 }
 
@@ -317,7 +425,7 @@ void succeed_show_error(const struct node *n, struct node_status *out)
 
 bool succeed_is_awaited(const struct node *n)
 {
-    return n->master->number && !n->master->steered && !node_is_master(n) && n->masters.list.number == 0;
+    return n->master->held.row && !n->master->steered && !node_is_master(n) && n->masters.list.number == 0;
 }
 
 bool succeed_is_busy(const struct node *n)

@@ -377,24 +377,30 @@ void key_evict(struct node *n, uint64_t request, const char *who, bool keep_key)
 /* ---- members that come back: what key_stray.c hands them ---- */
 
 /* Whoever stole an older key can send this, too: only what the master signed for us counts. */
+void key_take_handed(struct node *n, const uint8_t *statement, size_t bytes)
+{
+    struct statement s;
+    if (statement_decode(statement, bytes, n->group_id, false, &s, NULL) != 0)
+        n->dropped[DROP_MALFORMED]++;
+    else if (s.kind != STATEMENT_KEY || !peer_id_equal(&s.subject, &n->me->id) ||
+             peer_id_equal(&s.owner, &n->me->id))
+        n->dropped[DROP_UNKNOWN]++;
+    else
+        net_take(n, statement, bytes, false);
+}
+
 void key_handed(struct node *n, const struct node_event *ev)
 {
     uint8_t plain[STATEMENT_WIRE_MAX];
-    struct statement s;
     size_t bytes = 0;
     uint32_t epoch;
     if (ev->n < SEAL_OVERHEAD_BYTES || ev->n > sizeof plain ||
-        open_kind(n, SEAL_KEY, ev->bytes, ev->n, plain, &bytes, &epoch) != 0 ||
-        statement_decode(plain, bytes, n->group_id, false, &s, NULL) != 0) {
+        open_kind(n, SEAL_KEY, ev->bytes, ev->n, plain, &bytes, &epoch) != 0) {
         n->dropped[DROP_MALFORMED]++;
         return;
     }
-    if (s.kind != STATEMENT_KEY || !peer_id_equal(&s.subject, &n->me->id) ||
-        peer_id_equal(&s.owner, &n->me->id)) {
-        n->dropped[DROP_UNKNOWN]++;
-        return;
-    }
-    net_take(n, plain, bytes, false);
+    key_take_handed(n, plain, bytes);
+    PARTS_CALL(n, handed, n, epoch, plain, bytes);
 }
 
 /* ---- the end of a rotation ---- */

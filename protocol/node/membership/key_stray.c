@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "protocol/base/mem.h"
 #include "protocol/node/membership/membership_state.h"
 
 #define HAND_AGAIN_MS 500
@@ -25,6 +26,21 @@ static const struct gossip_item *find_key(const struct node *n, const struct pee
     return best;
 }
 
+void key_hand(struct node *n, const char *address, uint32_t epoch, const uint8_t *bytes, size_t size)
+{
+    const struct ring_key *k = keyring_epoch(&n->ring, epoch);
+    uint8_t *sealed = k ? out_alloc(n, size + SEAL_OVERHEAD_BYTES) : NULL;
+    uint8_t nonce[SEAL_NONCE_BYTES];
+    if (!sealed)
+        return;
+    node_random_bytes(n, nonce, sizeof nonce);
+    size_t sealed_bytes = seal_close(k->seal, SEAL_KEY, nonce, bytes, size, sealed);
+    struct action *a = out_action(n, ACT_HAND);
+    mem_clip_text(a->address, sizeof a->address, address);
+    a->bytes = sealed;
+    a->n = sealed_bytes;
+}
+
 /* Of all who hear it one answers, as a rule: it speaks every second until it is heard. What it gets only it
  * can open. */
 void key_stray(struct node *n, const struct node_event *ev, struct member *m)
@@ -32,7 +48,6 @@ void key_stray(struct node *n, const struct node_event *ev, struct member *m)
     const struct hello *h = ev->hello;
     const struct ring_key *k = keyring_epoch(&n->ring, h->epoch);
     uint64_t alive = n->alive_count;
-    uint8_t nonce[SEAL_NONCE_BYTES];
     n->dropped[DROP_UNKNOWN]++;
     const struct gossip_item *it = k && m && n->committed ? find_key(n, &h->id) : NULL;
     /* Who is heard under the newest has it: this is its old beacon, sent again by somebody. */
@@ -41,13 +56,9 @@ void key_stray(struct node *n, const struct node_event *ev, struct member *m)
         (alive > 1 && node_random(n) % alive != 0))
         return;
     m->handed_ms = n->now_ms;
-    uint8_t *sealed = out_alloc(n, it->wire_bytes + SEAL_OVERHEAD_BYTES);
-    if (!sealed)
-        return;
-    node_random_bytes(n, nonce, sizeof nonce);
-    size_t bytes = seal_close(k->seal, SEAL_KEY, nonce, it->wire, it->wire_bytes, sealed);
-    struct action *a = out_action(n, ACT_HAND);
-    memcpy(a->address, ev->address, sizeof a->address);
-    a->bytes = sealed;
-    a->n = bytes;
+    if (m->evicted)
+        PARTS_CALL(n, stray, n, ev, it);
+    /* A minority must not evict the hosts of a cluster that has kept running, nor after it has given way. */
+    if (!m->evicted || (masters_live(n) && !succession_row_is_by_minority(n->masters.base.succession)))
+        key_hand(n, ev->address, h->epoch, it->wire, it->wire_bytes);
 }

@@ -61,6 +61,9 @@ bool key_accepts(const struct node *n, uint32_t epoch, const struct member *m);
 /* Somebody spoke under a key that is not accepted from it: a known member is handed the newest. */
 void key_stray(struct node *n, const struct node_event *ev, struct member *m);
 void key_handed(struct node *n, const struct node_event *ev);
+void key_take_handed(struct node *n, const uint8_t *statement, size_t bytes);
+/* Sends a datagram under the key of that epoch, to a host without a link. */
+void key_hand(struct node *n, const char *address, uint32_t epoch, const uint8_t *bytes, size_t size);
 void key_heard(struct member *m, uint32_t epoch);
 /* The key for the next beacon. */
 uint32_t key_beacon(const struct node *n);

@@ -24,6 +24,13 @@ def form(lab: Lab) -> list[Host]:
     return [master, *(host for host in lab.hosts if host is not master)]
 
 
+def form_with_split_key(lab: Lab, settings: str = "") -> list[Host]:
+    """With roles.console, it takes a majority of the workers to open a backup."""
+    for host in lab.hosts:
+        host.configure("roles: {console: none}\n" + settings)
+    return form(lab)
+
+
 def back_up(master: Host, workers: list[Host]) -> None:
     master.kpeer("backup", seconds=90).expect(0)
     wait_until("each worker has a copy", lambda: master.status()["backup"]["copies"] == len(workers), 60)
@@ -83,7 +90,7 @@ def test_a_master_without_an_agent_asks_too(trial: Trial) -> None:
 @seldom
 def test_workers_can_restore_a_master_that_has_left(trial: Trial) -> None:
     """Two of the three workers' shares open the backup."""
-    master, spare, first, second = form(trial.lab(4))
+    master, spare, first, second = form_with_split_key(trial.lab(4))
     back_up(master, [spare, first, second])
     told = converse(master, LEAVE + " --yes", []).expect(0, "only master", "all changes since the backup").text
     assert "last backups" not in told
@@ -100,8 +107,19 @@ def test_workers_can_restore_a_master_that_has_left(trial: Trial) -> None:
 
 
 @seldom
+def test_the_last_worker_can_open_the_backup(trial: Trial) -> None:
+    master, first, last = form(trial.lab(3))
+    back_up(master, [first, last])
+    switch_off(master, last)
+    switch_off(first, last)
+    assert cause(last, "master", master.name)["next"].endswith("on a worker: sudo kpeer restore --force")
+    last.kpeer("restore", "--dry-run").expect(6, master.name, first.name, "sudo kpeer restore --force")
+    last.kpeer("restore", "--force", "--dry-run", seconds=300).expect(0, "cannot see", "would be restored")
+
+
+@seldom
 def test_a_reset_is_advised_once_the_key_is_lost(trial: Trial) -> None:
-    master, first, second = form(trial.lab(3))
+    master, first, second = form_with_split_key(trial.lab(3))
     back_up(master, [first, second])
     master.kpeer("leave", "--force", seconds=90).expect(0)
     switch_off(first, second)
@@ -119,7 +137,7 @@ def test_a_reset_is_advised_once_the_key_is_lost(trial: Trial) -> None:
 
 @seldom
 def test_evict_names_claims_and_shares(trial: Trial) -> None:
-    master, empty, full, other = form(trial.lab(4))
+    master, empty, full, other = form_with_split_key(trial.lab(4), "backup: {builtin: false}\n")
     bind_claim(master, full, "db")
     bind_claim(master, other, "logs")
     back_up(master, [empty, full, other])

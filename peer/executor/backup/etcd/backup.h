@@ -48,8 +48,24 @@ void restore_take_back_unfinished(struct exec_ctx *ctx);
 /* Restarts the workloads of kube-system, after a restore by an etcd that cannot bump its revision. */
 void restore_restart_watchers(struct exec_ctx *ctx);
 
+/* ---- rebuild.c: the last of several masters. steps.def describes the steps. ---- */
+
+step_function rebuild_check;
+step_function rebuild_master;
+void rebuild_take_back_unfinished(struct exec_ctx *ctx); /* as restore_take_back_unfinished */
+
+/* ---- successor.c: the other hosts ---- */
+
 /* Leads this host to the control plane that a succession tells of. KPEER_EAUTH: it is not proven. If it is
  * proven and only the route cannot be set, as on a new host without iptables, the result's blob has it. */
-step_function backup_step_lead_to_successor;
+step_function successor_follow;
+
+/* The same for a succession that overrules a restore. All pods of this host restart. */
+step_function successor_return;
+
+step_function successor_verify;
+
+/* KPEER_ENOTFOUND: this host has set its etcd data aside, so it has nothing to defend. */
+step_function successor_overrule;
 
 #endif

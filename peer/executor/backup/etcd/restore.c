@@ -4,7 +4,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/executor/backup/etcd/backup.h"
+#include "peer/executor/backup/etcd/restore.h"
 #include "peer/executor/host/etcd/etcd.h"
 #include "peer/executor/cluster/controlplane/mastership.h"
 #include "peer/executor/cluster/archive/parts.h"
@@ -26,22 +26,12 @@
 
 #define KUBELET_MS 2000
 
-struct restore {
-    struct exec_ctx *ctx;
-    const struct step *step;
-    struct record record;
-    struct succession next;
-    struct parts_folder parts;
-    char *document;
-    bool bumped; /* nobody's view of the data is newer than what is restored */
-};
-
 /* How far a restore has come, for one that a power cut ended: what is half done is taken back, and what was
  * done is answered once more. It says which one: a later restore is another matter. */
-static const char begun[] = "begun", done[] = "done";
+static const char done[] = "done";
 
 #define MARK_BYTES             64
-#define MARK_TEXT(word, which) TEXTF("%s %.32s %u\n", word, (which)->cluster_id, (which)->number)
+#define MARK_TEXT(word, which) TEXTF("%s %.32s %u\n", word, (which)->cluster_id, (which)->row)
 
 static int set_mark(const struct restore *r, const char *word, struct err *err)
 {
@@ -59,31 +49,13 @@ static bool is_done(const struct restore *r)
 
 static void take_back(struct exec_ctx *ctx)
 {
-    spawn_uncancel(); /* a user's ^C, or the end of its time, ends here */
     (void)plane_take_away(ctx, NULL);
     way_clear(ctx);
-    plane_forget_restore(ctx);
     exec_say(ctx, "restore", -1, "removing the incomplete control plane from this host");
-}
-
-void restore_take_back_unfinished(struct exec_ctx *ctx)
-{
-    cleanup_free char *mark = file_text(FILES_STATE(ctx, PLANE_RESTORE_MARK), MARK_BYTES);
-    struct parts_folder open = {0};
-    /* What an older kpeer left names no restore: since then this host may have become a master. */
-    if (ctx->dry_run || !mark || !text_after(mark, "begun "))
-        return;
-    take_back(ctx);
-    if (parts_make(ctx, &open, NULL) == 0)
-        parts_close(&open);
 }
 
 static int open_backup(struct restore *r, struct err *err)
 {
-    restore_take_back_unfinished(r->ctx);
-    if (strcmp(r->next.cluster_id, r->record.cluster_id) != 0 ||
-        strcmp(r->next.address, r->step->address) != 0)
-        return err_set(err, KPEER_EINVAL, "this restore was prepared for another cluster or host address");
     return plane_open_backup(r->ctx, r->step, &r->record, &r->parts, &r->document, err);
 }
 
@@ -131,7 +103,7 @@ static int renew_rights(struct restore *r, struct err *err)
 
 /* A host that was a master at the backup may be a running worker by now. If its Node were deleted, the new
  * Node would get another pod range, and a later host the one that its pods still use. */
-static void remove_former_master(struct restore *r, const json_t *node)
+static void remove_former_master(const struct restore *r, const json_t *node)
 {
     const char *name = jpath_text(node, "metadata.name");
     const json_t *internal = jpath_find(jpath_at(node, "status.addresses"), "type", "InternalIP");
@@ -144,19 +116,24 @@ static void remove_former_master(struct restore *r, const json_t *node)
         (void)api_delete(r->ctx, API_RETRY, API_NODE(name), NULL);
 }
 
+void restore_remove_masters(const struct restore *r)
+{
+    json_auto_t *masters = json_array();
+    (void)role_list_masters(r->ctx, masters, NULL);
+    json_each (node, masters)
+        if (!jpath_is(node, "metadata.name", r->step->node_name))
+            remove_former_master(r, node);
+}
+
 /* What only the cluster itself can be told once it answers. The Node of the lost master goes before this one
  * is marked, as the only one with the label. It has the label already if it was a master at the backup. */
 static int settle_in(struct restore *r, struct err *err)
 {
     static const struct plane_phase last = {"mark-control-plane", NULL, NULL};
-    json_auto_t *masters = json_array();
     int rc = renew_rights(r, err);
     if (rc)
         return rc;
-    (void)role_list_masters(r->ctx, masters, NULL);
-    json_each (node, masters)
-        if (!jpath_is(node, "metadata.name", r->step->node_name))
-            remove_former_master(r, node);
+    restore_remove_masters(r);
     return run_phases(r, &last, 1, err);
 }
 
@@ -176,9 +153,7 @@ void restore_restart_watchers(struct exec_ctx *ctx)
 
 static int restore_plane(struct restore *r, struct err *err)
 {
-    int rc = set_mark(r, begun, err);
-    if (rc == 0)
-        rc = plane_customize(r->ctx, &r->parts, r->document, err);
+    int rc = plane_customize(r->ctx, &r->parts, r->document, err);
     if (rc == 0)
         rc = etcd_restore(r->ctx, r->parts.path, r->step->node_name, r->step->address, &r->bumped, err);
     if (rc == 0)
@@ -198,7 +173,35 @@ static int restore_plane(struct restore *r, struct err *err)
     if (rc == 0)
         rc = run_phases(r, &scheduler_phase, 1, err);
     custom_end(r->ctx, rc == 0);
-    return rc ? rc : exec_sync(r->ctx, err);
+    return rc;
+}
+
+static const struct restore_method worker_method = {"begun", open_backup, restore_plane, take_back};
+
+/* ---- both methods ---- */
+
+static void undo_restore(const struct restore_method *method, struct exec_ctx *ctx)
+{
+    spawn_uncancel(); /* a user's ^C, or the end of its time, ends here */
+    method->take_back(ctx);
+    plane_forget_restore(ctx);
+}
+
+void restore_undo_unfinished(const struct restore_method *method, struct exec_ctx *ctx)
+{
+    cleanup_free char *mark = file_text(FILES_STATE(ctx, PLANE_RESTORE_MARK), MARK_BYTES);
+    struct parts_folder open = {0};
+    /* What an older kpeer left names no restore: since then this host may have become a master. */
+    if (ctx->dry_run || !mark || !text_after(mark, TEXTF("%s ", method->mark)))
+        return;
+    undo_restore(method, ctx);
+    if (parts_make(ctx, &open, NULL) == 0)
+        parts_close(&open);
+}
+
+void restore_take_back_unfinished(struct exec_ctx *ctx)
+{
+    restore_undo_unfinished(&worker_method, ctx);
 }
 
 static int sign_succession(struct restore *r, struct step_result *result, struct err *err)
@@ -208,57 +211,45 @@ static int sign_succession(struct restore *r, struct step_result *result, struct
     return rc ? rc : mastership_sign(&r->next, &ca, &result->blob, &result->blob_bytes, err);
 }
 
-int backup_step_restore(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                        struct err *err)
+static int change_host(const struct restore_method *method, struct restore *r, struct step_result *result,
+                       struct err *err)
+{
+    if (set_mark(r, method->mark, err) || method->start_plane(r, err) || exec_sync(r->ctx, err))
+        return err->code;
+    if (!r->bumped)
+        restore_restart_watchers(r->ctx);
+    cni_restart_everywhere(r->ctx);
+    /* Last, because from here on nothing is taken back until the agent has stored the succession. */
+    return sign_succession(r, result, err) ? err->code : set_mark(r, done, err);
+}
+
+int restore_run(const struct restore_method *method, struct exec_ctx *ctx, const struct step *step,
+                struct step_result *result, struct err *err)
 {
     struct restore r = {.ctx = ctx, .step = step};
     if (ctx->dry_run)
         return err_set(err, KPEER_ESTATE, "a dry run has no cluster to restore");
-    int rc = record_verify(step->record, step->record_bytes, &r.record, err);
-    if (rc == 0)
-        rc = succession_decode(step->blob, step->blob_bytes, &r.next, err);
-    if (rc == 0 && is_done(&r))
+    if (record_verify(step->record, step->record_bytes, &r.record, err) ||
+        succession_decode(step->blob, step->blob_bytes, &r.next, err))
+        return err->code;
+    if (is_done(&r))
         return sign_succession(&r, result, err);
-    if (rc == 0)
-        rc = open_backup(&r, err);
+    restore_undo_unfinished(method, ctx);
+    if (strcmp(r.next.cluster_id, r.record.cluster_id) != 0 || strcmp(r.next.address, step->address) != 0)
+        return err_set(err, KPEER_EINVAL, "this restore was prepared for another cluster or host address");
+    int rc = method->prepare(&r, err);
     if (rc == 0) {
-        rc = restore_plane(&r, err);
-        if (rc == 0)
-            rc = sign_succession(&r, result, err);
-        if (rc == 0)
-            rc = set_mark(&r, done, err);
-        if (rc) {
-            take_back(ctx);
-        } else {
-            if (!r.bumped)
-                restore_restart_watchers(ctx);
-            cni_restart_everywhere(ctx);
-        }
+        rc = change_host(method, &r, result, err);
+        if (rc)
+            undo_restore(method, ctx);
     }
     files_wipe(&r.document);
     parts_close(&r.parts);
     return rc;
 }
 
-/* A former master that comes back learns of it, and is led nowhere: its own control plane is still there. */
-int backup_step_lead_to_successor(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
-                                  struct err *err)
+int backup_step_restore(struct exec_ctx *ctx, const struct step *step, struct step_result *result,
+                        struct err *err)
 {
-    struct record record;
-    struct succession s;
-    int rc = record_verify(step->record, step->record_bytes, &record, err);
-    if (rc == 0)
-        rc = succession_decode(step->blob, step->blob_bytes, &s, err);
-    if (rc == 0 && strcmp(s.cluster_id, record.cluster_id) != 0)
-        rc = err_set(err, KPEER_EINVAL, "it is from another cluster");
-    if (rc == 0)
-        rc = mastership_verify(&s, record.ca_hash, err);
-    if (rc || ctx->dry_run)
-        return rc;
-    if (plane_exists(ctx)) /* it would serve the cluster as it was before the restore */
-        return plane_retire(ctx, err);
-    rc = way_lead(ctx, record.endpoint, s.address, true, err);
-    if (rc != 0)
-        (void)succession_encode(&s, &result->blob, &result->blob_bytes, NULL);
-    return rc;
+    return restore_run(&worker_method, ctx, step, result, err);
 }

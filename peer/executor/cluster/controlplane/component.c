@@ -86,7 +86,7 @@ bool component_runs(const struct exec_ctx *ctx, const char *name)
     return read_manifest(ctx, name, &c, NULL) == 0 && is_running(ctx, &c, false);
 }
 
-int component_stop(struct exec_ctx *ctx, const char *name, struct err *err)
+static int end_component(struct exec_ctx *ctx, const char *name, bool parks, struct err *err)
 {
     struct command_line c;
     int rc = exec_systemctl(ctx, "stop", "kubelet", err); /* it would start again what ends here */
@@ -94,10 +94,21 @@ int component_stop(struct exec_ctx *ctx, const char *name, struct err *err)
         return rc;
     rc = read_manifest(ctx, name, &c, err);
     if (rc == 0)
-        rc = file_remove(exec_at(ctx, COMPONENT_MANIFEST(name)), err);
+        rc =
+            parks ? component_park(ctx, name, err) : file_remove(exec_at(ctx, COMPONENT_MANIFEST(name)), err);
     while (rc == 0 && is_running(ctx, &c, true))
         rc = exec_pause(ctx, LOOK_MS, err);
     return rc;
+}
+
+int component_stop(struct exec_ctx *ctx, const char *name, struct err *err)
+{
+    return end_component(ctx, name, false, err);
+}
+
+int component_suspend(struct exec_ctx *ctx, const char *name, struct err *err)
+{
+    return end_component(ctx, name, true, err);
 }
 
 /* A kubelet that has started without an API server runs no changed manifest before there is one, since it

@@ -29,6 +29,9 @@ int component_await_stable(struct exec_ctx *ctx, const char *name, const char *a
  * by the caller where it comes to none. */
 int component_stop(struct exec_ctx *ctx, const char *name, struct err *err);
 
+/* The same, but its manifest is parked. */
+int component_suspend(struct exec_ctx *ctx, const char *name, struct err *err);
+
 /* Hides its manifest from the kubelet, and shows it again unless there is a newer one. Neither needs one. */
 int component_park(const struct exec_ctx *ctx, const char *name, struct err *err);
 int component_unpark(const struct exec_ctx *ctx, const char *name, struct err *err);

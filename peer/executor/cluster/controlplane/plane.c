@@ -240,9 +240,20 @@ int plane_take_away(struct exec_ctx *ctx, struct err *err)
     return file_remove_tree(exec_at(ctx, KUBE_PKI "/etcd"), true, err);
 }
 
-int plane_retire(struct exec_ctx *ctx, struct err *err)
+int plane_give_up_data(struct exec_ctx *ctx, const char *member, const char *reason, struct err *err)
 {
     const char *path = TEXTF("%s" ETCD_DATA "/given-up-%lld", ctx->cfg->root, (long long)time(NULL));
+    if (!files_lexists(ctx, member))
+        return 0;
+    if (rename(exec_at(ctx, member), path) != 0)
+        return err_errno(err, errno, "cannot set etcd's data aside");
+    set_aside_record(ctx, path);
+    exec_say(ctx, "etcd", -1, "%s is in %s", reason, path);
+    return exec_sync(ctx, err);
+}
+
+int plane_retire(struct exec_ctx *ctx, struct err *err)
+{
     int rc = 0;
     if (!files_lexists(ctx, ETCD_DATA "/member"))
         return 0;
@@ -251,13 +262,9 @@ int plane_retire(struct exec_ctx *ctx, struct err *err)
     for (size_t i = PLANE_PODS; rc == 0 && i-- > 0;)
         if (component_stop(ctx, plane_pods[i].name, &(struct err){0})) /* its manifest may be damaged */
             rc = component_park(ctx, plane_pods[i].name, err);
-    if (rc == 0 && rename(exec_at(ctx, ETCD_DATA "/member"), path) != 0)
-        rc = err_errno(err, errno, "cannot set etcd's data aside");
-    if (rc == 0) {
-        set_aside_record(ctx, path);
-        exec_say(ctx, "etcd", -1, "the cluster has given this master up; its data is in %s", path);
-        rc = exec_sync(ctx, err);
-    }
+    if (rc == 0)
+        rc = plane_give_up_data(ctx, ETCD_DATA "/member", "the cluster has given this master up; its data",
+                                err);
     (void)maintenance_restart_kubelet(ctx, &(struct err){0}); /* the health check reports a failure */
     maintenance_own_stop(ctx, false);
     return rc;

@@ -136,6 +136,9 @@ int plane_take_away(struct exec_ctx *ctx, struct err *err);
  * without an expiry. Does nothing without such data. */
 int plane_retire(struct exec_ctx *ctx, struct err *err);
 
+/* Sets a directory of etcd aside like that, if it exists, and reports "REASON is in PATH". */
+int plane_give_up_data(struct exec_ctx *ctx, const char *member, const char *reason, struct err *err);
+
 /* This key in etcd means that `kpeer repair --force` has given that master up. */
 #define PLANE_GIVEN_UP(name) TEXTF("/kpeer/given-up/%s", name)
 

@@ -112,7 +112,7 @@ int maintenance_admit(struct exec_ctx *ctx, enum step_kind kind, struct err *err
     int rc = without_api ? refuse_unit(ctx, "kubelet", err) : refuse_kubelet(ctx, err);
     if (rc == 0)
         rc = refuse_unit(ctx, services_runtime(ctx), err);
-    if (rc == 0 && kind == STEP_RESTORE)
+    if (rc == 0 && (kind == STEP_RESTORE || kind == STEP_REBUILD))
         maintenance_forget(ctx);
     return rc;
 }

@@ -360,6 +360,9 @@ static void test_no_reset_is_advised_where_a_restore_is_possible(void **state)
     struct found f = look(NULL, HAS_COPY MASTER_LEFT);
     assert_string_equal(f.next, "on a worker: `sudo kpeer restore`");
     json_decref(f.answer);
+    f = look(NULL, STATUS("'masters': {'restore': {'master': 'node1', 'force': true}}") MASTER_LEFT);
+    assert_string_equal(f.next, "on node1: `sudo kpeer restore --force`"); /* a master needs no backup */
+    json_decref(f.answer);
     f = look(NULL, HAS_COPY "'restorable': false," MASTER_LEFT);
     is(&f, "master", "node2", "has left", "without a backup: on each host: `sudo kpeer leave --force`");
     f = look(NULL, STATUS("'repository': {'made': '2027-01-08T10:00:00Z'}") MASTER_LEFT);

@@ -168,18 +168,22 @@ static struct shares_list holders(const struct seen *s)
     return list;
 }
 
-static void test_a_majority_holds_the_key(void **state)
+static void check_holders(bool restricts_console)
 {
     static const struct step_backup made = {.made_s = 1700001000, .bytes = 5000, .digest = {1}};
     struct seen s;
     for (size_t count = 1; count < 6; count++) {
         struct world *w = formed(&s, count);
         size_t master = master_of(w), others = count - 1;
+        struct node_config *cfg = &w->peer[master].node->cfg;
+        cfg->console_set = restricts_console;
+        cfg->console_count = 1;
+        peer_id_text(&w->peer[(master + 1) % count].me->id, cfg->console[0]);
         w->slow = STEP_BACKUP;
         world_run(w, 310000);
         struct shares_list list = holders(&s);
         assert_int_equal(list.count, others ? others : 1);
-        assert_int_equal(list.needed, others / 2 + 1);
+        assert_int_equal(list.needed, restricts_console ? others / 2 + 1 : 1);
         for (size_t i = 0; i < list.count && others; i++)
             assert_false(peer_id_equal(&list.holder[i].id, &w->peer[master].me->id));
         end(w, master, 0, &made);
@@ -187,6 +191,16 @@ static void test_a_majority_holds_the_key(void **state)
         assert_int_equal(total(&s, STEP_BACKUP_COPY), others);
         world_free(w);
     }
+}
+
+static void test_each_holder_has_the_key(void **state)
+{
+    check_holders(false);
+}
+
+static void test_with_roles_console_a_majority_holds_the_key(void **state)
+{
+    check_holders(true);
 }
 
 /* One that is alone could open it, which is as good as the admin kubeconfig. */
@@ -466,6 +480,7 @@ static void test_opened_by_a_majority_alone(void **state)
     world_stop(w, third);
     world_run(w, SILENT_MS);
     look.request = 6;
+    look.force = true; /* it cannot replace a share */
     world_feed(w, heir, &look);
     world_run(w, 10000);
     look.request = 7;
@@ -482,6 +497,80 @@ static void test_opened_by_a_majority_alone(void **state)
     world_run(w, 1000);
     assert_int_equal(s.code[heir], 0);
     assert_int_equal(s.runs[STEP_BACKUP_OPEN][heir], 2);
+    free(w->holders);
+    world_free(w);
+}
+
+static void test_the_last_worker_needs_force(void **state)
+{
+    static const struct step_backup newest;
+    struct node_event restore = {.kind = EV_RESTORE, .request = 5, .backup = &newest};
+    struct seen s;
+    struct world *w = formed(&s, 3);
+    size_t lost = master_of(w), heir = (lost + 1) % 3, other = (lost + 2) % 3;
+    struct node_status status;
+    struct succession told;
+    split(w, (const size_t[]){heir, other}, 2, 1);
+    world_stop(w, lost);
+    world_run(w, 10000);
+    node_status_view(w->peer[heir].node, w->now_ms, &status);
+    assert_string_equal(status.restore.hint, "on a worker: `sudo kpeer restore`");
+    world_stop(w, other);
+    world_run(w, 10000);
+    node_status_view(w->peer[heir].node, w->now_ms, &status);
+    assert_string_equal(status.restore.hint, "on a worker: `sudo kpeer restore --force`");
+    world_feed(w, heir, &restore);
+    assert_int_equal(s.code[heir], KPEER_EREFUSED);
+    assert_non_null(strstr(s.text[heir], w->peer[lost].cfg.name));
+    assert_non_null(strstr(s.text[heir], w->peer[other].cfg.name));
+
+    restore.force = true;
+    world_feed(w, heir, &restore);
+    world_run(w, 90000);
+    assert_int_equal(s.runs[STEP_RESTORE][heir], 0); /* they may only be rebooting */
+    world_run(w, 20000);
+    assert_int_equal(s.runs[STEP_RESTORE][heir], 1);
+    assert_memory_equal(s.step[heir].backup_key, backup_key, sizeof backup_key);
+    assert_int_equal(succession_decode(s.next[heir], s.next_bytes[heir], &told, NULL), 0);
+    assert_true(succession_is_by_minority(&told));
+    free(w->holders);
+    world_free(w);
+}
+
+static void test_force_overrides_no_member_that_sees_the_master(void **state)
+{
+    static const struct step_backup newest;
+    struct seen s;
+    struct world *w = formed(&s, 3);
+    size_t master = master_of(w), heir = (master + 1) % 3, other = (master + 2) % 3;
+    split(w, (const size_t[]){heir, other}, 2, 1);
+    world_stop(w, master);
+    world_run(w, SILENT_MS);
+    world_feed(w, heir,
+               &(struct node_event){.kind = EV_RESTORE, .request = 5, .backup = &newest, .force = true});
+    for (int i = 0; i < 200; i++) {
+        alive_heard(w->peer[other].node, node_member(w->peer[other].node, &w->peer[master].me->id));
+        world_run(w, 100);
+    }
+    assert_int_equal(s.code[heir], KPEER_EREFUSED);
+    assert_non_null(strstr(s.text[heir], "sees the master"));
+    assert_int_equal(s.runs[STEP_RESTORE][heir], 0);
+    free(w->holders);
+    world_free(w);
+}
+
+static void test_the_worker_of_two_hosts_needs_no_force(void **state)
+{
+    static const struct step_backup newest;
+    struct seen s;
+    struct world *w = formed(&s, 2);
+    size_t lost = master_of(w), heir = !lost;
+    split(w, &heir, 1, 1);
+    world_stop(w, lost);
+    world_run(w, 10000);
+    world_feed(w, heir, &(struct node_event){.kind = EV_RESTORE, .request = 5, .backup = &newest});
+    world_run(w, 1000);
+    assert_int_equal(s.runs[STEP_RESTORE][heir], 1);
     free(w->holders);
     world_free(w);
 }
@@ -564,6 +653,7 @@ static void test_no_share_while_the_master_is_heard(void **state)
     struct unseal *o = w->peer[thief].node->unseal;
     split(w, (const size_t[]){master, other}, 2, 1);
     *o = (struct unseal){.list = calloc(1, sizeof *o->list)};
+    o->is_asking = true;
     rpc_begin(w->peer[thief].node, &o->ask, &(struct rpc){.kind = RPC_SHARE}, 5, 15000);
     o->share = secret_alloc(SHARES_HOLDERS_MAX * SHARES_SHARE_BYTES);
     assert_int_equal(shares_decode(w->holders, w->holders_bytes, o->list, NULL), 0);
@@ -806,7 +896,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_taken_each_hour_and_copied),
-        cmocka_unit_test(test_a_majority_holds_the_key),
+        cmocka_unit_test(test_each_holder_has_the_key),
+        cmocka_unit_test(test_with_roles_console_a_majority_holds_the_key),
+        cmocka_unit_test(test_the_last_worker_needs_force),
+        cmocka_unit_test(test_force_overrides_no_member_that_sees_the_master),
+        cmocka_unit_test(test_the_worker_of_two_hosts_needs_no_force),
         cmocka_unit_test(test_not_copied_to_one_who_may_have_none),
         cmocka_unit_test(test_taken_soon_for_a_new_member),
         cmocka_unit_test(test_whoever_comes_back_gets_a_share),

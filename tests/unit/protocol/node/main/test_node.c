@@ -1243,7 +1243,7 @@ static void test_torn_and_newer_stores_are_errors(void **state)
     memcpy(w->peer[1].disk[STORE_MASTER], p.bytes + 2, p.used - 2);
     pack_writer_fini(&p);
     for (int key = 0; key < STORE_KEY_COUNT; key++) {
-        if (key == STORE_REPOSITORY ||
+        if (key == STORE_OUTLIVED || key == STORE_REPOSITORY ||
             key == STORE_ALERTS) /* reports must not keep the agent from starting */
             continue;
         size_t n = w->peer[1].disk_bytes[key];

@@ -176,7 +176,7 @@ static void test_each_allocation_fails_once(void **state)
     for (int i = 0; i < STORE_KEY_COUNT; i++) {
         stored[i] = (struct stored){w->peer[0].disk[i], w->peer[0].disk_bytes[i]};
         assert_true(stored[i].bytes || i == STORE_MASTER || i == STORE_MASTERS || i == STORE_REPOSITORY ||
-                    i == STORE_ALERTS);
+                    i == STORE_ALERTS || i == STORE_OUTLIVED);
     }
     for (size_t i = 0; i < tape.count; i++)
         free((uint8_t *)(uintptr_t)tape.play[i].ev.bytes);

@@ -18,6 +18,7 @@
 #include "peer/executor/base/system/dial.h"
 #include "peer/base/file.h"
 #include "peer/executor/backup/etcd/backup.h"
+#include "peer/executor/base/kube_paths.h"
 #include "peer/executor/host/etcd/etcd.h"
 #include "peer/executor/cluster/archive/keep.h"
 #include "peer/executor/cluster/controlplane/mastership.h"
@@ -504,12 +505,12 @@ static void test_an_old_master_stops_when_it_learns_of_a_restore(void **state)
     assert_int_equal(backup_step_restore(&ctx, &step, &result, &err), 0);
     put("/etc/kubernetes/admin.conf", "x", 1, 0600);
     put("/etc/kubernetes/manifests/etcd.yaml", "x", 1, 0600);
-    assert_int_not_equal(backup_step_lead_to_successor(&ctx, &step, &result, &err), 0); /* it is not signed */
+    assert_int_not_equal(successor_follow(&ctx, &step, &result, &err), 0); /* it is not signed */
     assert_int_equal(access(in_root("/var/lib/etcd/member"), F_OK), 0);
     step.blob = result.blob;
     step.blob_bytes = result.blob_bytes;
     for (int i = 0; i < 2; i++) /* each start of the agent repeats it */
-        assert_int_equal(backup_step_lead_to_successor(&ctx, &step, &(struct step_result){0}, &err), 0);
+        assert_int_equal(successor_follow(&ctx, &step, &(struct step_result){0}, &err), 0);
     cleanup_list struct file_list kept = file_list(in_root("/var/lib/etcd"), "given-up-*");
     assert_int_equal(kept.count, 1);
     assert_int_equal(access(in_root("/var/lib/etcd/member"), F_OK), -1);
@@ -529,11 +530,11 @@ static void test_a_host_without_iptables_returns_only_a_verified_succession(void
     assert_int_equal(file_remove_tree(in_root("/etc/kubernetes"), true, NULL), 0);
     assert_int_equal(file_remove_tree(in_root("/etc/kpeer"), true, NULL), 0);
     snprintf(cfg.tools[TOOL_IPTABLES_RESTORE], sizeof cfg.tools[0], "/absent/iptables-restore");
-    assert_int_not_equal(backup_step_lead_to_successor(&ctx, &step, &forged, &err), 0);
+    assert_int_not_equal(successor_follow(&ctx, &step, &forged, &err), 0);
     assert_int_equal(forged.blob_bytes, 0);
     step.blob = result.blob;
     step.blob_bytes = result.blob_bytes;
-    assert_int_equal(backup_step_lead_to_successor(&ctx, &step, &verified, &err), KPEER_ENOTFOUND);
+    assert_int_equal(successor_follow(&ctx, &step, &verified, &err), KPEER_ENOTFOUND);
     assert_int_equal(verified.blob_bytes, result.blob_bytes);
     step_result_fini(&verified);
     free(blob);
@@ -626,6 +627,25 @@ static void test_an_unfinished_restore_is_taken_back(void **state)
     assert_int_equal(access(in_root("/state/executor/restore"), F_OK), -1);
 }
 
+/* It is a member of the old etcd again, with its own data. */
+static void test_an_unfinished_rebuild_is_taken_back(void **state)
+{
+    char text[16];
+    make_plane();
+    assert_int_equal(file_make_dirs(in_root("/var/lib/etcd/member"), 0700, NULL), 0);
+    assert_int_equal(file_make_dirs(in_root("/var/lib/etcd/kpeer-former"), 0700, NULL), 0);
+    put_file("/var/lib/etcd/member/db", "new", 0600);
+    put_file("/var/lib/etcd/kpeer-former/db", "own", 0600);
+    put_file(COMPONENT_PARKED("etcd"), "parked", 0600);
+    put_mark("rebuilding " CLUSTER " 1\n");
+    rebuild_take_back_unfinished(&ctx);
+    get("/var/lib/etcd/member/db", text, sizeof text);
+    assert_string_equal(text, "own");
+    assert_int_equal(access(in_root("/etc/kubernetes/manifests/etcd.yaml"), F_OK), 0);
+    assert_int_equal(access(in_root("/etc/kubernetes/pki/ca.key"), F_OK), 0);
+    assert_int_equal(access(in_root("/state/executor/restore"), F_OK), -1);
+}
+
 static void test_a_restore_that_fails_leaves_a_worker(void **state)
 {
     uint8_t *blob = NULL;
@@ -679,6 +699,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_restored_again_after_a_power_cut, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_cluster_is_founded_from_a_backup, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_unfinished_restore_is_taken_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_unfinished_rebuild_is_taken_back, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_restore_that_fails_leaves_a_worker, setup, teardown),
     };
     return cmocka_run_group_tests(tests, setup_all, teardown_all);
