@@ -54,6 +54,7 @@ static const struct carried {
     {STEP_F_FORCE, .field = SCHEMA_FIELD(step, force)},
     {STEP_F_FORMING, .field = SCHEMA_FIELD(step, is_forming)},
     {STEP_F_PASS, .field = SCHEMA_FIELD(step, pass, .max = PASS_BUILTIN)},
+    {STEP_F_PASS, .field = SCHEMA_FIELD(step, has_backups)},
     {STEP_F_TTL, .field = SCHEMA_FIELD(step, ttl_s)},
     {STEP_F_MINOR, .field = SCHEMA_FIELD(step, minor)},
     {STEP_F_GROUP_KEY, .field = SCHEMA_FIELD(step, group_key)},

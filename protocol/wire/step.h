@@ -96,7 +96,7 @@ enum step_field {
     STEP_F_FORCE = 1 << 20,
     STEP_F_TASK = 1 << 21, /* with `boot` */
     STEP_F_FORMING = 1 << 22,
-    STEP_F_PASS = 1 << 23,
+    STEP_F_PASS = 1 << 23, /* with `has_backups` */
 };
 
 /* What a backup is working on. protocol/node/operations/operation_backup.c has the sequence. */
@@ -144,6 +144,7 @@ struct step {
     enum task_kind task;
     char boot[TASK_BOOT_DIGITS + 1];
     enum backup_pass pass;
+    bool has_backups; /* the agent knows of one with volumes, even if a restored API does not */
     uint32_t ttl_s;
     uint32_t minor; /* of Kubernetes, that the group takes where nobody asks for another; 0: none yet */
     char pod_address[STEP_ADDRESS_BYTES];

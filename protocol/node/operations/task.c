@@ -131,6 +131,7 @@ static void run_step(struct node *n, const struct task_order *order, const struc
     s.blob = order->data;
     s.blob_bytes = order->data_bytes;
     s.pass = backup_pass_of(n->operation->plan->options);
+    s.has_backups = node_repository(n).report != NULL;
     if (order->kind == TASK_SAVE_BEGIN || order->kind == TASK_COPIES_BEGIN)
         list_members(n, &s);
     if (order->kind == TASK_RESTORE_CHECK || order->kind == TASK_RESTORE_BEGIN)

@@ -3,11 +3,9 @@
 import json
 import time
 
-from harness import debian
 from harness.lab import SLACK, Host
 from harness.run import Trial
 from harness.workload import Workload
-from lifecycle_tests.repository import PACKAGES
 
 SECONDS = 900
 BACKUPS = 10
@@ -21,14 +19,12 @@ def lease_holders(master: Host) -> list[str]:
 
 
 def test_ten_backups_fail_no_request(trial: Trial) -> None:
-    lab = trial.full(3, own_kernel=True)
-    master, servers, clients = lab.hosts
-    master.configure("role: master\n")
-    for host in lab.hosts:
-        debian.offer(host, *PACKAGES)
-    for job in [host.up("--expect", "3", "--timeout", f"{SECONDS * SLACK}s") for host in lab.hosts]:
+    lab = trial.full(2, own_kernel=True)
+    master, worker = lab.hosts
+    master.configure("role: master\npods_on_masters: true\n")
+    for job in [host.up("--expect", "2", "--timeout", f"{SECONDS * SLACK}s") for host in lab.hosts]:
         job.wait(SECONDS).expect(0)
-    with Workload(master, servers, clients) as workload:
+    with Workload(master, worker, master) as workload:
         holders, began = lease_holders(master), time.time()
         for _ in range(BACKUPS):
             done = master.kpeer("backup", "-o", "json", seconds=SECONDS).expect(0)

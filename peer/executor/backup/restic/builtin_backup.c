@@ -17,7 +17,7 @@
 /* ---- opening it ---- */
 
 /* A new repository has another key, so it could never be merged with a copy of the old one. */
-static int refuse_beside_copy(const json_t *settings, struct err *err)
+static int refuse_beside_copy(const json_t *settings, bool has_backups, struct err *err)
 {
     json_t *survey = json_object_get(settings, "survey");
 
@@ -29,11 +29,14 @@ static int refuse_beside_copy(const json_t *settings, struct err *err)
         return err_hint(err, "fix that, or to give those backups up, on %s: `sudo rm -r " BACKUP_STORE "`",
                         name);
     }
-    json_each (keeper, json_object_get(settings, "keepers")) {
-        const char *name = json_string_value(keeper);
-        if (!json_object_get(json_object_get(settings, "members"), name) || json_object_get(survey, name))
+    /* The Secret names no keepers if the master was restored from before the first backup. */
+    const json_t *keepers = json_object_get(settings, "keepers");
+    json_each_member (name, member, json_object_get(settings, "members")) {
+        bool may_have_copy =
+            keepers ? jpath_contains(keepers, name) : has_backups && jpath_flag(member, "trusted");
+        if (!may_have_copy || json_object_get(survey, name))
             continue;
-        err_set(err, KPEER_ESTATE, "%s has the earlier backups, and does not respond", name);
+        err_set(err, KPEER_ESTATE, "%s may have the earlier backups, and does not respond", name);
         return err_hint(err, "switch it on, or remove it: `sudo kpeer evict %s`", name);
     }
     return 0;
@@ -54,11 +57,11 @@ static int replace_if_damaged(struct exec_ctx *ctx, struct err *err)
     return backup_store_set_aside(ctx, err) ? err->code : builtin_make_directory(ctx, err);
 }
 
-int builtin_open(struct exec_ctx *ctx, json_t *settings, bool replaces, struct err *err)
+int builtin_open(struct exec_ctx *ctx, json_t *settings, const struct step *step, struct err *err)
 {
-    if (!backup_store_exists(ctx) && refuse_beside_copy(settings, err))
+    if (!backup_store_exists(ctx) && refuse_beside_copy(settings, step->has_backups, err))
         return err->code;
-    if (replaces && replace_if_damaged(ctx, err))
+    if (step->force && replace_if_damaged(ctx, err))
         return err->code;
     if (!backup_store_exists(ctx)) {
         json_object_del(settings, "opened");

@@ -4,8 +4,8 @@
 
 #include "peer/executor/backup/restic/restic.h"
 
-/* As settings_open. With `replaces`, a damaged repository is set aside for a new one. */
-int builtin_open(struct exec_ctx *ctx, json_t *settings, bool replaces, struct err *err);
+/* As settings_open. With the step's `force`, a damaged repository is set aside for a new one. */
+int builtin_open(struct exec_ctx *ctx, json_t *settings, const struct step *step, struct err *err);
 
 /* Sorts the claims, marks those that do not fit (room.h), and deletes old backups if the others need that.
  * Sets `order` in the settings. */

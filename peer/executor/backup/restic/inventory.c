@@ -240,8 +240,8 @@ int repository_begin(struct exec_ctx *ctx, const struct step *step, struct step_
         return begin_unconfigured(ctx, step, settings, result, err);
     exec_say(ctx, NULL, -1, "opening the repository");
     if (step->pass == PASS_BUILTIN)
-        return builtin_open(ctx, settings, step->force, err) ? err->code
-                                                             : order_backup(ctx, step, settings, result, err);
+        return builtin_open(ctx, settings, step, err) ? err->code
+                                                      : order_backup(ctx, step, settings, result, err);
     if (settings_open(ctx, settings, step->force, err) == 0)
         return order_backup(ctx, step, settings, result, err);
     const struct err failure = *err;
