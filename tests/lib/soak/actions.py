@@ -10,6 +10,7 @@ from harness import api, by_hand, volumes
 from harness.agree import nodes_of
 from harness.full import CTR
 from harness.lab import KEY, Host, Lab, wait_until
+from harness.lost_host import follow_why
 from harness.operations import install
 from harness.probe import Probe
 from harness.released import LATEST, released
@@ -20,7 +21,7 @@ from lifecycle_tests.masters import shift
 from lifecycle_tests.moves import VOLUMES
 
 from . import damage
-from .checks import bound_volumes, check_all, markers_in, problems
+from .checks import acknowledged_writes, bound_volumes, check_all, markers_in, problems
 from .life import ALL, CREDENTIALS, KUBELET, REPOSITORY, SECONDS, Backup, Claim, Life, application_of
 
 SHOP = "shop/data-shop-0"
@@ -34,6 +35,11 @@ def start(life: Life, is_released: bool = False, is_bare: bool = False) -> None:
 def start_adopted(life: Life) -> None:
     life.is_adopted = True
     start(life, is_bare=True)
+
+
+def start_with_defaults(life: Life, is_released: bool = False, is_bare: bool = False) -> None:
+    life.has_repository = False
+    start(life, is_released, is_bare)
 
 
 def wait(life: Life) -> None:
@@ -123,19 +129,21 @@ def replace_user(life: Life) -> None:
 
 def back_up(life: Life) -> None:
     """A backup may expire, but not the last one of a claim."""
-    if not life.password:
+    is_first = life.has_repository and not life.password
+    if is_first:
         life.fault = None  # the password is shown only once
     saved = {name for backup in life.backups.values() for name in backup.claims}
-    report = life.run(life.pick(), "kpeer", "backup", "-o", "json",
-                      *(() if life.password else ("--init",))).json()["repository"]
-    assert report["password_shown"] or not life.is_current, report
+    claims = {name: dataclasses.replace(claim, writes=frozenset(acknowledged_writes(life, name)))
+              for name, claim in life.claims.items()}
+    flags = ["--init"] if is_first else []
+    report = life.run(life.pick(), "kpeer", "backup", "-o", "json", *flags).json()["repository"]
+    assert not (life.has_repository and life.is_current) or report["password_shown"], report
     life.password = report.get("password", life.password)
     if not life.restored:  # else a host was wiped, before or after its part
-        life.backups[report["made"]] = Backup(dict(life.claims), life.masters()[0], list(life.hosts), life.version,
-                                              life.shared)
+        life.backups[report["made"]] = Backup(claims, life.masters()[0], list(life.hosts), life.version, life.shared)
     life.await_idle()
-    listed = {each["made"]: each["claims"] for each in life.pick().ask("backup", "--list").expect(0).json()["backups"]
-              if each["repository"]}
+    rows = life.pick_reader().ask("backup", "--list").expect(0).json()["backups"]
+    listed = {each["made"]: each["claims"] for each in rows if each["repository"]}
     assert report["made"] in listed and max(listed.values()) >= len(saved), f"a claim has no backup left: {listed}"
     life.backups = {made: backup for made, backup in life.backups.items() if made in listed}
 
@@ -187,31 +195,35 @@ def restore_claim(life: Life) -> None:
     made = life.pick_backup()
     name = life.chance.choice(sorted(set(life.backups[made].claims) & set(life.claims)))
     life.concerned.add(application_of(name))
-    restore(life, life.pick(), "volumes", "restore", name, "--from", made)
+    restore(life, life.pick_reader(), "volumes", "restore", name, "--from", made)
     life.expect_restored(made, [name])
 
 
 def restore_all(life: Life) -> None:
     made = life.pick_backup()
     life.concerned |= set(map(application_of, life.backups[made].claims))
-    restore(life, life.pick(), "volumes", "restore", "--all", "--from", made)
+    restore(life, life.pick_reader(), "volumes", "restore", "--all", "--from", made)
     life.expect_restored(made, life.backups[made].claims)
 
 
-def has_shop(backup: Backup) -> bool:
-    return SHOP in backup.claims
+def backups_of_shop(life: Life) -> dict[str, Backup]:
+    return {made: backup for made, backup in life.cluster_backups().items() if SHOP in backup.claims}
+
+
+def backups_of_this_version(life: Life) -> list[str]:
+    return [made for made, backup in life.cluster_backups().items() if backup.version == life.version]
 
 
 def undelete(life: Life) -> None:
     """The claim or its namespace is deleted, and comes back with every write, although its backups are older."""
     claim = life.claims[SHOP]
-    made = [made for made, backup in life.backups.items() if has_shop(backup)
-            and backup.claims[SHOP].volume == claim.volume and backup.claims[SHOP].writes <= claim.writes]
+    made = [made for made, backup in backups_of_shop(life).items()
+            if backup.claims[SHOP].volume == claim.volume and backup.claims[SHOP].writes <= claim.writes]
     way = life.chance.choice(["suggested", "claim", "missing", *(["namespace"] * 3 if made else [])])
     only_claim = way != "namespace" and life.chance.random() < 0.5
     delete(life, ("statefulsets,pvc", "--all", "-n", "shop") if only_claim else ("namespace", "shop"))
     if way == "namespace":
-        backup = life.pick_backup(lambda backup: backup in [life.backups[each] for each in made])
+        backup = life.pick_backup(made)
         host, words = life.chance.choice(life.masters()), ["restore", "--to", backup, "--namespace", "shop"]
     elif way == "suggested":
         row = next(row for row in kept_copies(life) if has_writes(life, row, claim))
@@ -227,7 +239,7 @@ def undelete(life: Life) -> None:
 
 def restore_namespace(life: Life) -> None:
     """From the repository: the user has removed the data that was kept."""
-    made = life.pick_backup(has_shop)
+    made = life.pick_backup(backups_of_shop(life))
     if SHOP in life.claims:
         delete(life)
     remove_kept_copies(life)
@@ -242,7 +254,7 @@ def restore_namespace(life: Life) -> None:
 
 
 def roll_back(life: Life) -> None:
-    made = life.pick_backup(lambda backup: backup.version == life.version)
+    made = life.pick_backup(backups_of_this_version(life))
     saved = dict(life.backups[made].claims)
     deleted = life.deleted.get(saved[SHOP].volume) if SHOP in saved else None
     if deleted and any(has_writes(life, row, deleted) for row in kept_copies(life)):
@@ -258,16 +270,33 @@ def roll_back(life: Life) -> None:
                    else claim for name, claim in saved.items()}
 
 
+def wipe_and_follow_why(life: Life, host: Host) -> None:
+    """The one command that `why` names brings back every write from before the last backup. The host then rejoins."""
+    names = sorted(name for name, claim in life.claims.items() if claim.host == host.name)
+    asked = life.pick_reader(host)
+    life.wipe(host)
+    done = follow_why(asked, host, names).expect(0)
+    life.remarks.append(f"{host.name} had {names}; on {asked.name}: {done.words[-1]}")
+    life.expect_restored(max(life.backups), names)
+    life.concerned |= {"stateless", "pair"}  # the failover may replace these
+    elsewhere = {name for name, copy in volumes.live_copies(life.masters()[0]).items() if copy.host != host.name}
+    assert set(names) <= elsewhere, f"{set(names) - elsewhere} are not restored"
+    life.join(host)
+
+
+def lose_worker(life: Life) -> None:
+    """Preferably one with volumes."""
+    used = {claim.host for claim in life.claims.values()}
+    worker = life.chance.choice([host for host in life.workers() if host.name in used] or life.workers())
+    back_up(life)
+    wipe_and_follow_why(life, worker)
+
+
 def lose_master(life: Life) -> None:
     master, = life.masters()
     back_up(life)
     wait_until("the workers have the backup", lambda: master.status()["backup"]["copies"] >= 2, SECONDS)
-    life.wipe(master)
-    for host in set(life.hosts) - {master}:
-        wait_until("the master is missed",
-                   lambda: "failed" in {each["state"] for each in host.members()["members"]}, 60)
-    life.run(life.pick(master), "kpeer", "restore", "--yes")
-    life.replace(master)
+    wipe_and_follow_why(life, master)
     life.masters()[0].kpeer("backup", "--list", seconds=SECONDS).expect(0)  # it still has the password
 
 
@@ -478,25 +507,28 @@ ACTIONS = {
     "start-released": Action(lambda life: start(life, is_released=True), 0),
     "start-bare": Action(lambda life: start(life, is_bare=True), 0),
     "start-adopted": Action(start_adopted, 0),
+    "start-defaults": Action(start_with_defaults, 0),
+    "start-released-defaults": Action(lambda life: start_with_defaults(life, is_released=True), 0),
+    "start-bare-defaults": Action(lambda life: start_with_defaults(life, is_bare=True), 0),
     "wait": Action(wait, 2, (*ANY[1:], "returning-host")),
     "deploy": Action(deploy, 10, (), lambda life: SHOP not in life.claims),
     "delete": Action(delete, 2, (), lambda life: SHOP in life.claims),
     "recreate": Action(recreate, 2, (), lambda life: SHOP in life.claims),
     "undelete": Action(undelete, 4, BRIEF + ON_VOLUMES, lambda life: SHOP in life.claims and life.keeps_volumes),
     "move": Action(move, 6, BRIEF + ON_VOLUMES),
-    "backup": Action(back_up, 8, ANY + ON_VOLUMES),
+    "backup": Action(back_up, 8, ANY + ON_VOLUMES, lambda life: life.backs_up_claims),
     "edit-settings": Action(edit_settings, 2),
     "config-set": Action(set_config, 3, ANY, lambda life: life.is_current),
     "users": Action(replace_user, 3, BRIEF, lambda life: life.is_current),
-    "mistype-password": Action(mistype_password, 2, (), lambda life: life.backups),
+    "mistype-password": Action(mistype_password, 2, (), lambda life: life.has_repository and life.backups),
     "check-backups": Action(check_backups, 2, ANY, lambda life: life.backups and life.is_current),
     "restore-claim": Action(restore_claim, 4, BRIEF + ON_VOLUMES, lambda life: life.backups),
     "restore-all": Action(restore_all, 2, BRIEF + ON_VOLUMES, lambda life: life.backups),
     "restore-namespace": Action(restore_namespace, 3, BRIEF + ON_VOLUMES,
-                                lambda life: life.is_current and any(map(has_shop, life.backups.values()))),
-    "roll-back": Action(roll_back, 2, BRIEF,
-                        lambda life: any(each.version == life.version for each in life.backups.values())),
+                                lambda life: life.is_current and backups_of_shop(life)),
+    "roll-back": Action(roll_back, 2, BRIEF, backups_of_this_version),
     "lose-master": Action(lose_master, 1, (), lambda life: len(life.masters()) == 1),
+    "lose-worker": Action(lose_worker, 3, (), lambda life: life.workers() and life.keeps_volumes),
     "reboot": Action(reboot, 2, BRIEF),
     "poweroff": Action(power_off, 1),
     "upgrade": Action(upgrade_kubernetes, 6, BRIEF, lambda life: life.is_bare and life.version == upgrade.OWN),
@@ -514,5 +546,5 @@ ACTIONS = {
     "lose-state": Action(lose_state, 0, (), lambda life: life.is_current and len(life.masters()) == 1),
     "damage": Action(damage_host, 4, (), lambda life: life.is_current),
     "damage-etcd": Action(damage_etcd, 0, (), lambda life: life.is_current),
-    "recover": Action(recover, 0),
+    "recover": Action(recover, 0, (), lambda life: life.has_repository),
 }

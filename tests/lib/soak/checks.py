@@ -117,18 +117,24 @@ def add_marker(directory: pathlib.Path) -> int:
     return now
 
 
+def acknowledged_writes(life: Life, name: str) -> set[int]:
+    """Those of the last check, and a database's commits since then."""
+    known = set(life.claims[name].writes if name in life.claims else ())
+    if application_of(name) not in DATABASES or name in life.restored:
+        return known
+    since = max(known, default=0)
+    return known | {each.id for each in life.workload.requests(application_of(name))
+                    if each.result == "ok" and each.id > since - 2_000_000}
+
+
 def check_claim(life: Life, name: str, volume: Object) -> Claim:
     """Returns what it must hold from now on."""
     host, application = life.host(volume["metadata"]["labels"]["kpeer/host"]), application_of(name)
     directory = host.path(f"{VOLUMES}/{volume['metadata']['name'].removeprefix('local-')}")
     found = markers_in(directory)
-    wanted = set(life.claims[name].writes if name in life.claims else ())
+    wanted = acknowledged_writes(life, name)
     assert name not in life.restored or found <= wanted, f"{name} has data that its backup has not"
     if application in DATABASES:
-        if name not in life.restored:
-            since = max(wanted, default=0)
-            wanted |= {each.id for each in life.workload.requests(application)
-                       if each.result == "ok" and each.id > since - 2_000_000}
         found |= rows(life.workload, application)
     assert wanted <= found, f"{name} has lost {len(wanted - found)} of {len(wanted)} acknowledged writes"
     return Claim(volume["metadata"]["name"], host.name, frozenset({*found, add_marker(directory)}))

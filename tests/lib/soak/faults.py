@@ -113,7 +113,7 @@ def restore_elsewhere(life: Life, away: Host) -> None:
     for name, copy in sorted(volumes.live_copies(life.masters()[0]).items()):
         is_eligible = copy.host == away.name and name in saved and application_of(name) not in life.concerned
         if is_eligible and life.chance.random() < 0.7:
-            life.restore_last_backup(life.pick(away), name)
+            life.restore_last_backup(life.pick_reader(away), name)
             life.remarks.append(f"{name} is restored elsewhere")
 
 

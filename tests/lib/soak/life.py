@@ -101,6 +101,7 @@ class Life:
         self.hosts: list[Host] = []
         self.version, self.settings, self.kubelet, self.password = upgrade.OWN, "", KUBELET, ""
         self.is_adopted = False  # else kpeer has created the cluster
+        self.has_repository = True  # of the user's; else the claims have only kpeer's built-in one
         self.has_files = True  # else the hosts have no settings of their own
         self.shared: dict[str, str] = {}  # by `kpeer config set`
         self.kubeconfig = ""  # from `kpeer users add`
@@ -142,7 +143,7 @@ class Life:
         self.prepare_runtime(*self.hosts)
         self.workload = QuickWorkload(*self.hosts, self.share)
         self.workload.deploy()
-        if not self.has_files:
+        if self.has_repository and not self.has_files:
             self.share_settings({"backup.repository": REPOSITORY})
         self.sync(*self.hosts)
 
@@ -178,6 +179,11 @@ class Life:
         """Whether kpeer keeps a deleted claim's data, and lets the PersistentVolume decide which copy is live."""
         return b"keep_deleted_volumes" in self.program
 
+    @property
+    def backs_up_claims(self) -> bool:
+        """The release has no built-in repository."""
+        return self.has_repository or self.keeps_volumes
+
     def masters(self) -> list[Host]:
         return [host for host in self.hosts if host.has("/etc/kubernetes/manifests/kube-apiserver.yaml")]
 
@@ -186,6 +192,13 @@ class Life:
 
     def pick(self, *excluded: Host) -> Host:
         return self.chance.choice([host for host in self.hosts if host not in excluded])
+
+    def pick_reader(self, *excluded: Host) -> Host:
+        """A host that can read the claims' backups. Only those with a copy can read the built-in repository."""
+        if self.has_repository:
+            return self.pick(*excluded)
+        keepers = self.masters()[0].status()["repository"]["builtin"]["hosts"]
+        return self.pick(*excluded, *(host for host in self.hosts if host.name not in keepers))
 
     def host(self, name: str) -> Host:
         return next(host for host in self.lab.hosts if host.name == name)
@@ -196,8 +209,10 @@ class Life:
         subprocess.run(["sync", "--file-system", *(host.disk for host in hosts)], check=True)
 
     def configure(self, host: Host) -> None:
-        backup = f"backup:\n  repository: {REPOSITORY}\n  credentials_file: {CREDENTIALS}\n{self.settings}"
-        host.configure((self.is_bare and config_for(self.version) or "") + (backup if self.has_files else ""))
+        repository = f"  repository: {REPOSITORY}\n  credentials_file: {CREDENTIALS}\n" if self.has_repository else ""
+        keys = repository + self.settings
+        backup = f"backup:\n{keys}" if self.has_files and keys else ""
+        host.configure((self.is_bare and config_for(self.version) or "") + backup)
         host.put(KUBEADM_FILE, self.kubelet)
         host.put(CREDENTIALS, "", 0o600)
         self.sync(host)
@@ -236,12 +251,21 @@ class Life:
 
     # --- data ---
 
-    def pick_backup(self, fits: Callable[[Backup], bool] = lambda backup: True) -> str:
+    def cluster_backups(self) -> dict[str, Backup]:
+        """Those that also have the cluster's objects, which the built-in repository lacks."""
+        if self.has_repository or not self.backups:
+            return self.backups
+        kept = [{each["made"] for each in master.ask("backup", "--list").json()["backups"] if each["local"]}
+                for master in self.masters()]
+        return {made: backup for made, backup in self.backups.items() if all(made in each for each in kept)}
+
+    def pick_backup(self, among: Iterable[str] = ()) -> str:
         """An automatic backup may have expired some, and the next one may expire the oldest."""
-        fitting = [made for made, backup in self.backups.items() if fits(backup)]
+        fitting = list(among or self.backups)
         if not self.masters():  # all hosts have left
             return max(fitting)
-        listed = sorted(each["made"] for each in self.masters()[0].ask("backup", "--list").expect(0).json()["backups"]
+        reader = self.masters()[0] if self.has_repository else self.pick_reader()
+        listed = sorted(each["made"] for each in reader.ask("backup", "--list").expect(0).json()["backups"]
                         if each["repository"])
         return self.chance.choice([made for made in fitting if made in listed[1:]] or [max(fitting)])
 
@@ -256,7 +280,7 @@ class Life:
         self.join(host)
         self.await_idle()
         for name in [name for name, claim in self.claims.items() if claim.host == host.name]:
-            self.restore_last_backup(self.pick(), name)
+            self.restore_last_backup(self.pick_reader(host), name)
 
     def restore_last_backup(self, host: Host, name: str) -> None:
         made = max(made for made, backup in self.backups.items() if name in backup.claims)

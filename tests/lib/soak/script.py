@@ -13,6 +13,9 @@ from .faults import FAULTS
 from .life import Life
 
 FAULT_SHARE = 0.3
+# By weight. Those that end in "-defaults" set up no backup repository.
+STARTS = {"start-defaults": 4, "start-released-defaults": 1, "start-bare-defaults": 1,
+          "start": 1, "start-released": 1, "start-bare": 1, "start-adopted": 1}
 ON_THE_RELEASE = ("deploy", "backup", "move", "upgrade-kpeer")  # not random: its known faults would end the life
 
 Source = Callable[[Life], Iterator[str]]
@@ -21,8 +24,8 @@ Source = Callable[[Life], Iterator[str]]
 def draw(seed: int, count: int) -> Source:
     def lines(life: Life) -> Iterator[str]:
         chance = random.Random(seed)
-        start = chance.choice(("start", "start", "start-adopted", "start-released", "start-bare"))
-        opening = [start, *(ON_THE_RELEASE if start == "start-released" else ())]
+        start, = chance.choices(list(STARTS), list(STARTS.values()))
+        opening = [start, *(ON_THE_RELEASE if start.startswith("start-released") else ())]
         yield from (f"{name} {chance.randrange(1000)}" for name in opening)
         for _ in range(count + 1 - len(opening)):
             names = [name for name, action in ACTIONS.items() if action.applies(life)]
@@ -30,7 +33,12 @@ def draw(seed: int, count: int) -> Source:
             faults = ACTIONS[name].faults
             fault = chance.choice(faults) if faults and (name == "wait" or chance.random() < FAULT_SHARE) else ""
             yield f"{name} {chance.randrange(1000)} {fault}".strip()
-        yield f"recover {chance.randrange(1000)}"
+        if life.has_repository:
+            yield f"recover {chance.randrange(1000)}"
+            return
+        if not life.workers():
+            yield f"one-master {chance.randrange(1000)}"
+        yield f"lose-worker {chance.randrange(1000)}"
 
     return lines
 
