@@ -362,8 +362,6 @@ static void member_result(struct node *n, struct member *m, const struct running
             j->left_nonce = j->grant.leave_nonce = m->profile.leave_nonce;
             m->reached[0] = j->grant.reached[0] = '\0';
             j->changed = true;
-            if (m->evicted)
-                apps_recheck(n, m); /* its claims count as lost from now on */
         }
     }
 }
@@ -383,10 +381,9 @@ static void give_kubeconfig(struct node *n, struct member *to, uint64_t number, 
 
 static void console_result(struct node *n, const struct running *run, const struct step_result *r)
 {
-    bool local = peer_id_equal(&run->subject, &n->me->id);
     struct member *m = node_member(n, &run->subject);
-    if (!local) {
-        if (m && r->code == 0)
+    if (!peer_id_is_zero(&run->subject)) {
+        if (m && !m->self && r->code == 0)
             out_event(n, EVENT_CONSOLE_SERVED, &m->id);
         if (m)
             give_kubeconfig(n, m, run->request, r->code, r->blob, r->blob_bytes);
@@ -418,10 +415,11 @@ static bool is_asked(const struct node *n, const struct peer_id *asker, uint64_t
     return false;
 }
 
-static bool read_kubeconfig(struct node *n, const struct member *asker, uint64_t request)
+/* `asker` NULL: `request` is one of this host's, and not the number of a call. */
+static bool read_kubeconfig(struct node *n, const struct peer_id *asker, uint64_t request)
 {
     struct step s = {.kind = STEP_KUBECONFIG};
-    return side_steps(n) < SIDE_MAX && out_run(n, &part_serve, &s, &asker->id, request);
+    return side_steps(n) < SIDE_MAX && out_run(n, &part_serve, &s, asker, request);
 }
 
 void serve_kubeconfig(struct node *n, uint64_t request)
@@ -432,17 +430,18 @@ void serve_kubeconfig(struct node *n, uint64_t request)
                   "to see what it is waiting for: `sudo kpeer status`");
     else if (!node_is_acting(n))
         forward_kubeconfig(n, request);
-    else if (!read_kubeconfig(n, n->self, request))
+    else if (!read_kubeconfig(n, NULL, request))
         out_reply(n, request, KPEER_ELIMIT, "too many operations are in progress; try again", "");
 }
 
-/* Only members of the cluster get it, in a box that only they can open. */
+/* Only members of the cluster get it, in a box that only they can open. This host calls itself if it has
+ * begun to act since the request. */
 void serve_kubeconfig_call(struct node *n, struct member *m, const struct rpc *rpc)
 {
-    if (m->self || !node_is_acting(n) || !node_has_joined(n, m) || is_asked(n, &m->id, rpc->number))
+    if (!node_is_acting(n) || !node_has_joined(n, m) || is_asked(n, &m->id, rpc->number))
         return;
-    if (serve_may_be_console(n, m)) {
-        (void)read_kubeconfig(n, m, rpc->number);
+    if (m->self || serve_may_be_console(n, m)) {
+        (void)read_kubeconfig(n, &m->id, rpc->number);
     } else {
         out_event(n, EVENT_CONSOLE_REFUSED, &m->id);
         give_kubeconfig(n, m, rpc->number, KPEER_EREFUSED, NULL, 0);

@@ -309,6 +309,26 @@ static void test_another_acts_when_one_is_gone(void **state)
     world_free(w);
 }
 
+static void test_a_kubeconfig_is_served_by_the_master_that_has_asked_for_it(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 3);
+    world_run(w, 30000);
+    assert_agreed(w, 3);
+    size_t lost = acting(w);
+    world_stop(w, lost);
+    for (size_t i = 0; i < HOSTS; i++) {
+        w->peer[i].replies = 0;
+        if (i != lost)
+            world_feed(w, i, &(struct node_event){.kind = EV_KUBECONFIG, .request = 1});
+    }
+    world_run(w, 60000);
+    assert_int_equal(w->peer[acting(w)].replies, 1);
+    assert_int_equal(w->peer[acting(w)].reply_code, 0);
+    free(w->holders);
+    world_free(w);
+}
+
 /* Also without the first master, which gets the key when it returns: it knows the list, and so who may change
  * it. */
 static void test_any_master_rotates_the_key(void **state)
@@ -1206,6 +1226,7 @@ int main(void)
         cmocka_unit_test(test_three_are_made_one_at_a_time),
         cmocka_unit_test(test_a_user_of_any_member_wants_more_and_fewer),
         cmocka_unit_test(test_another_acts_when_one_is_gone),
+        cmocka_unit_test(test_a_kubeconfig_is_served_by_the_master_that_has_asked_for_it),
         cmocka_unit_test(test_any_master_rotates_the_key),
         cmocka_unit_test(test_a_newcomer_joins_by_any_master),
         cmocka_unit_test(test_who_made_a_token_revokes_it),
