@@ -59,7 +59,8 @@ For global flags, see *kpeer*(1).
 
 See *kpeer*(1). *1*: also if you do not confirm, no member has had that name, another rotation is in progress, or
 *--restore* has found no backup of a claim. *2*: also if several members have that name. *6*: also if _host_ is the
-acting master or this host, or if a claim's newest backup is doubtful.
+acting master or this host. With *--restore* also if this host has no copy of the built-in repository, or if a claim's
+newest backup is doubtful.
 
 # EXAMPLES
 

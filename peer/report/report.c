@@ -12,6 +12,7 @@
 #include "peer/report/unavailable.h"
 #include "peer/report/writer.h"
 #include "protocol/base/mem.h"
+#include "protocol/node/membership/membership.h"
 
 void report_time(int64_t wall_us, char out[static 32])
 {
@@ -146,6 +147,9 @@ json_t *report_unavailable_claims(const struct node *node, uint64_t now_ms)
 
     if (json_array_size(listed) == 0)
         return json_array();
+    json_each (entry, listed) /* an evicted host's Node is about to be deleted */
+        if (node_member_evicted(node, jpath_text(entry, "host")))
+            json_object_del(entry, "has_node");
     const struct repository_status status = node_repository(node);
     json_auto_t *repository = report_backups(&status);
     json_auto_t *group = report_members(node, now_ms);

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "peer/base/text.h"
+#include "peer/command/backup/backup_repository.h"
 #include "peer/command/backup/restore_lost.h"
 #include "peer/command/base/command.h"
 #include "peer/command/manage/losses.h"
@@ -59,6 +60,24 @@ static json_t *describe_eviction(const struct call *call)
                      command_flag(call, "keep-key") != NULL);
 }
 
+/* Before the eviction: only the hosts that have the built-in repository can read it. */
+static int check_backups_are_here(const struct call *call, const json_t *members, struct err *err)
+{
+    json_auto_t *repository = backup_repository_status(call);
+    const json_t *hosts = jpath_at(repository, "builtin.hosts");
+    const char *master = jpath_text(members, "cluster.founder_name");
+
+    json_each (member, json_object_get(members, "members")) {
+        const char *name = jpath_text(member, "name");
+
+        if (!jpath_flag(member, "self") || !hosts || strcmp(name, master) == 0 || jpath_contains(hosts, name))
+            continue;
+        err_set(err, KPEER_EREFUSED, "this host has no copy of the backups of volumes; nothing was changed");
+        return err_hint(err, "run this command on %.64s", master);
+    }
+    return 0;
+}
+
 /* When the command is repeated, the host is evicted already. With --keep-key it is then no longer listed. */
 static int evict_and_restore(struct call *call, const json_t *members, bool keeps_key, struct err *err)
 {
@@ -68,6 +87,8 @@ static int evict_and_restore(struct call *call, const json_t *members, bool keep
     json_auto_t *answer = NULL;
     bool is_data = writer_is_data(&call->out);
 
+    if (check_backups_are_here(call, members, err))
+        return err->code;
     if (is_evicted(member))
         answer = json_pack("{s:s+}", "message", name, " is evicted already");
     else if (confirm_eviction(call, members, keeps_key, err) ||

@@ -85,7 +85,7 @@ bool view_shows(const struct node *n, const struct member *m);
  * that could be. With `gone`, who is here is not meant if another one has the name. */
 struct member *node_member_named(struct node *n, const char *who, bool gone, size_t *found);
 /* The last evicted member of that name, or NULL. */
-struct member *node_member_evicted(struct node *n, const char *name);
+struct member *node_member_evicted(const struct node *n, const char *name);
 /* Whether `newer` has taken the name and the place of `older`, which is gone. */
 bool node_member_replaces(const struct node *n, const struct member *newer, const struct member *older);
 

@@ -79,7 +79,7 @@ struct member *node_member_named(struct node *n, const char *who, bool gone, siz
     return m ? m : find_by(n, who, gone, found, is_shortened);
 }
 
-struct member *node_member_evicted(struct node *n, const char *name)
+struct member *node_member_evicted(const struct node *n, const char *name)
 {
     struct member *last = NULL;
     for (EACH_MEMBER(m, n))

@@ -68,6 +68,7 @@ def test_a_dead_worker_returns(trial: Trial) -> None:
         command = wait_until("why names the claim", lambda: advised_command(bed.master, dead, [shop.claim]), SECONDS)
         assert shop.host() is dead, "the claim was restored unasked"
         interrupt_eviction(bed, command)
+        assert lost_claims(bed.master), "no fault is reported while the dead host's Node still exists"
         bed.master.sh(command, seconds=3 * SECONDS).expect(1, f"cannot restore {cache.claim}:")
         shop.await_write()
         assert shop.host() is other and set(saved) <= writes_in(shop.directory())
