@@ -34,6 +34,7 @@ static const struct schema_field round_fields[] = {
     SCHEMA_FIELD(succession, number),
     SCHEMA_FIELD(succession, round, .min = 1),
     SCHEMA_FIELD(succession, overrules),
+    SCHEMA_FIELD(succession, overruled.b),
     SCHEMA_FIELD(succession, row),
     MASTER_FIELDS,
 };

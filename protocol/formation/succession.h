@@ -29,7 +29,8 @@ struct succession {
     uint32_t number;
     uint32_t round; /* starts at 0 with each number */
     bool overrules;
-    uint32_t row; /* identifies the row of masters that begins with `master`; 0: the founder's */
+    struct peer_id overruled; /* the host whose restore that is; else zeros */
+    uint32_t row;             /* identifies the row of masters that begins with `master`; 0: the founder's */
     char cluster_id[STEP_ID_BYTES];
     struct peer_id master;
     char name[STEP_NAME_BYTES];

@@ -262,6 +262,8 @@ bool survivors_tick(struct world *w, uint64_t *faults_ms)
     struct survivors *s = w->survivors;
     uint64_t passed_ms = w->now_ms - s->looked_ms;
 
+    if (w->slots < 3 || w->slots < w->s->masters) /* a cut has left too few hosts */
+        return false;
     if (passed_ms < LOOK_MS)
         return true;
     s->looked_ms = w->now_ms;

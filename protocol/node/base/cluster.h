@@ -18,6 +18,7 @@ struct masters {
     uint8_t *proof;          /* of it; NULL: it is the first */
     size_t proof_bytes;
     struct acting acting;
+    struct peer_id overruled; /* the host whose forced restore was undone last; zeros: none */
 };
 
 struct acting_input masters_input(const struct node *n);

@@ -26,6 +26,7 @@ void succeed_apply(struct node *n)
         strcmp(s.cluster_id, n->record.cluster_id) != 0)
         return;
     n->master->held = s;
+    n->masters.overruled = s.overruled;
     if (s.overrules && s.row == n->masters.base.succession)
         return;
     n->acting.id = s.master;
@@ -313,6 +314,7 @@ static void begin_overruling(struct node *n, const struct succession *restore)
     struct succession answer = {.number = held->number,
                                 .round = restore->round + 1,
                                 .overrules = true,
+                                .overruled = restore->master,
                                 .row = held->row,
                                 .master = n->masters.base.master};
     cleanup_free uint8_t *blob = NULL;

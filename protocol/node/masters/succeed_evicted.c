@@ -37,8 +37,7 @@ static void send_parcel(struct node *n, const char *address, uint32_t epoch,
 
 static void answer_beacon(struct node *n, const struct node_event *beacon, const struct gossip_item *eviction)
 {
-    if (masters_live(n)) /* a side that has given way has evicted the masters that it follows now */
-        send_parcel(n, beacon->address, beacon->hello->epoch, eviction);
+    send_parcel(n, beacon->address, beacon->hello->epoch, eviction);
 }
 
 static void take_parcel(struct node *n, uint32_t epoch, const uint8_t *bytes, size_t size)

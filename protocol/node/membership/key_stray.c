@@ -56,9 +56,12 @@ void key_stray(struct node *n, const struct node_event *ev, struct member *m)
         (alive > 1 && node_random(n) % alive != 0))
         return;
     m->handed_ms = n->now_ms;
+    /* A minority must not evict the hosts of a cluster that has kept running, before or after it gives way.
+     */
+    if (m->evicted && peer_id_equal(&it->owner, &n->masters.overruled))
+        return;
     if (m->evicted)
         PARTS_CALL(n, stray, n, ev, it);
-    /* A minority must not evict the hosts of a cluster that has kept running, nor after it has given way. */
-    if (!m->evicted || (masters_live(n) && !succession_row_is_by_minority(n->masters.base.succession)))
+    if (!m->evicted || !succession_row_is_by_minority(n->masters.base.succession))
         key_hand(n, ev->address, h->epoch, it->wire, it->wire_bytes);
 }

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from harness import api
 from harness.agree import all_ready, master_of, nodes_of
 from harness.lab import Done, Host, Lab, wait_until, write_program
+from harness.lost_host import lost_commits
 from harness.run import Trial
 from harness.workload import BUILT, DATABASES, PROGRAM, RECORDS, Workload, load_images
 from soak.life import QuickWorkload
@@ -69,10 +70,9 @@ def follow_why(trial: Trial, survivor: Host, lost: list[Host]) -> Done:
 def assert_workload_is_back(workload: Workload, survivor: Host, saved_at: float) -> None:
     workload.master = survivor
     for name in DATABASES:
-        missing = wait_until(f"{name} responds", lambda name=name: (
-            (found := workload.missing_commits(name)) is not None and [found]), SECONDS)[0]
-        saved = {(name, each.id) for each in workload.requests(name) if each.result == "ok" and each.ended < saved_at}
-        assert saved and not saved & missing, f"{len(saved & missing)} of {len(saved)} saved commits are lost"
+        lost = [each for each in lost_commits(workload, name) if each.ended < saved_at]
+        assert not lost, f"{name} has lost {len(lost)} commits from before the backup"
+        assert any(each.result == "ok" and each.ended < saved_at for each in workload.requests(name))
 
 
 def assert_one_cluster(lab: Lab, masters: list[Host]) -> None:
