@@ -134,6 +134,13 @@ static bool has_backups_here(const struct why *w)
            jpath_contains(jpath_at(w->status, "repository.builtin.hosts"), jpath_text(w->self, "name"));
 }
 
+static bool has_majority_of_masters(const struct why *w)
+{
+    json_int_t count = jpath_number(w->status, "masters.count");
+
+    return count > 2 && 2 * jpath_number(w->status, "masters.alive") > count;
+}
+
 static void add_absent(struct why *w, const char *kind, const json_t *member)
 {
     char text[WHY_TEXT_BYTES];
@@ -147,6 +154,8 @@ static void add_absent(struct why *w, const char *kind, const json_t *member)
                               restores ? "--restore " : "", name);
     const char *lost = member == w->master ? TEXTF("; if it is lost, %s", RESTORE(w)) : evict;
 
+    if (member == w->master && has_majority_of_masters(w))
+        lost = "; another master takes over within a minute, then here: `sudo kpeer why`";
     why_add(w, kind, member,
             TEXTF("check that it is on and connected; there: `sudo kpeer why`, " UP_AGAIN "%s",
                   w->cluster ? lost : ""),

@@ -13,11 +13,13 @@ IF_LOST = re.compile(r"\bif it is (?:permanently )?(?:gone|lost)\b")
 
 
 def advised_command(asked: Host, lost: Host, claims: Collection[str]) -> str:
-    """Empty while `why` does not name the host, or one of these claims with the age of its backup."""
+    """Empty while `why` does not name the host, a command for its loss, and these claims with their backups."""
     cause = asked.ask("why", seconds=SECONDS).json()["cause"]
     if not cause or lost.name not in cause["text"]:
         return ""
     if not all(re.search(rf"{re.escape(claim)} \(backed up [\w. ]+ ago\)", cause["text"]) for claim in claims):
+        return ""
+    if cause["kind"] != "claims" and not IF_LOST.search(cause["next"]):
         return ""
     return next(iter(COMMAND.findall(IF_LOST.split(cause["next"])[-1])), "").strip()
 

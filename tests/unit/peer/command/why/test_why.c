@@ -510,6 +510,14 @@ static void test_the_claims_of_a_dead_host(void **state)
     is(&f, "claims", "", "no data", "do it");
 }
 
+static void test_no_restore_is_advised_beside_a_majority_of_masters(void **state)
+{
+    struct found f =
+        look(NULL, STATUS("'masters': {'count': 3, 'alive': 2}") CLUSTER("node2", SELF("ready") GONE2 NODE3));
+    assert_null(strstr(f.next, "restore"));
+    is(&f, "master", "node2", "was last seen", "another master takes over");
+}
+
 /* Whoever is no member any more: what it said last is no matter. */
 static void test_who_has_left(void **state)
 {
@@ -906,6 +914,7 @@ int main(void)
         TEST(test_what_is_mended_anyway),
         TEST(test_silent_agent),
         TEST(test_evicted),
+        TEST(test_no_restore_is_advised_beside_a_majority_of_masters),
         TEST(test_the_claims_of_a_dead_host),
         TEST(test_who_has_left),
         TEST(test_others_are_missing),
