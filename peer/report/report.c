@@ -136,6 +136,13 @@ json_t *report_members(const struct node *node, uint64_t now_ms)
                      members);
 }
 
+static void drop_evicted_hosts(const struct node *node, json_t *names)
+{
+    for (size_t i = json_array_size(names); i-- > 0;)
+        if (node_member_evicted(node, jpath_item_text(names, i)))
+            json_array_remove(names, i);
+}
+
 json_t *report_unavailable_claims(const struct node *node, uint64_t now_ms)
 {
     struct claim_summary summary;
@@ -267,6 +274,7 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
     add_facts(status, &s);
     const struct repository_status repository = node_repository(node);
     json_object_set_new(status, "repository", report_backups(&repository));
+    drop_evicted_hosts(node, jpath_at(status, "repository.builtin.hosts"));
     struct claim_summary claims;
     json_object_set_new(status, "claims_without_backup",
                         node_claims(node, &claims)
