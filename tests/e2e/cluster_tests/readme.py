@@ -5,13 +5,16 @@ import re
 import subprocess
 import time
 
-from harness import internet
+from harness import debian, internet
 from harness.agree import all_ready, master_of
+from harness.cluster import operation_of
 from harness.document import CODE, furnish, lines
 from harness.lab import SLACK, Done, Host, Lab, kubernetes, root, wait_until
+from harness.lost_host import follow_why, lost_commits
 from harness.package import make
 from harness.run import Trial, seldom
-from harness.workload import Workload
+from harness.volumes import live_copies
+from harness.workload import DATABASES, Workload
 from install_tests.formation import UP_SECONDS
 from lifecycle_tests.upgrade import OWN, offer
 from live import apt, steps
@@ -114,29 +117,46 @@ def follow_readme(trial, lab):
     steps.delete_app(remote(host))
 
 
-def survive_a_cut(trial: Trial, lab: Lab) -> None:
-    """The test workload runs, and the cable of the worker with its servers is pulled."""
-    master = master_of(lab.hosts)
-    servers, clients = (host for host in lab.hosts if host is not master)
-    with Workload(master, servers, clients) as workload:
-        began = time.time()
-        lab.cut(servers)
-        time.sleep(CUT_SECONDS)
-        lab.heal()
-        try:
-            workload.wait_until_recovered()
-        finally:
-            report = workload.check(began)
-            trial.note(f"after a cut of {CUT_SECONDS} s: {report}")
-        assert report.services["solo"].share < 1, "the cut had no effect"
-        assert not report.harm(), report
+def survive_a_cut(trial: Trial, lab: Lab, workload: Workload) -> None:
+    """The cable of the worker with the workload's servers is pulled."""
+    began = time.time()
+    lab.cut(workload.servers)
+    time.sleep(CUT_SECONDS)
+    lab.heal()
+    try:
+        workload.wait_until_recovered()
+    finally:
+        report = workload.check(began)
+        trial.note(f"after a cut of {CUT_SECONDS} s: {report}")
+    assert report.services["solo"].share < 1, "the cut had no effect"
+    assert not report.harm(), report
     all_ready(lab.hosts)
 
 
-def test_an_app_and_then_a_cut(trial):
+def survive_a_dead_disk(trial: Trial, lab: Lab, workload: Workload) -> None:
+    """That worker is wiped. No backup was set up."""
+    master, dead = workload.master, workload.servers
+    claims = [claim for claim, copy in live_copies(master).items() if copy.host == dead.name]
+    wait_until("no backup runs", lambda: not operation_of(master), 120)
+    began = time.time()
+    master.kpeer("backup", seconds=120).expect(0)
+    lab.tool("wipe", dead.name)
+    follow_why(workload.clients, dead, claims).expect(0, "restored")
+    for database in DATABASES:
+        lost = [each for each in lost_commits(workload, database) if each.ended < began]
+        assert not lost, f"{database} has lost {len(lost)} commits from before its backup"
+    trial.note(f"the backup, the wipe and the restore of {len(claims)} claims took {time.time() - began:.0f} s")
+
+
+def test_an_app_a_cut_and_a_dead_disk(trial):
     lab = install(trial)
+    for host in lab.hosts:
+        debian.add(host, "restic")
     follow_readme(trial, lab)
-    survive_a_cut(trial, lab)
+    master = master_of(lab.hosts)
+    with Workload(master, *(host for host in lab.hosts if host is not master)) as workload:
+        survive_a_cut(trial, lab, workload)
+        survive_a_dead_disk(trial, lab, workload)
 
 
 @seldom
