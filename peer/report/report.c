@@ -136,10 +136,20 @@ json_t *report_members(const struct node *node, uint64_t now_ms)
                      members);
 }
 
-static void drop_evicted_hosts(const struct node *node, json_t *names)
+static bool has_member_named(const struct node *node, const char *name, uint64_t now_ms)
+{
+    json_auto_t *group = report_members(node, now_ms);
+
+    json_each (member, json_object_get(group, "members"))
+        if (jpath_is(member, "name", name) && !jpath_is(member, "state", "left"))
+            return true;
+    return false;
+}
+
+static void drop_former_members(const struct node *node, json_t *names, uint64_t now_ms)
 {
     for (size_t i = json_array_size(names); i-- > 0;)
-        if (node_member_evicted(node, jpath_item_text(names, i)))
+        if (!has_member_named(node, jpath_item_text(names, i), now_ms))
             json_array_remove(names, i);
 }
 
@@ -274,7 +284,7 @@ json_t *report_status(const struct node *node, uint64_t now_ms)
     add_facts(status, &s);
     const struct repository_status repository = node_repository(node);
     json_object_set_new(status, "repository", report_backups(&repository));
-    drop_evicted_hosts(node, jpath_at(status, "repository.builtin.hosts"));
+    drop_former_members(node, jpath_at(status, "repository.builtin.hosts"), now_ms);
     struct claim_summary claims;
     json_object_set_new(status, "claims_without_backup",
                         node_claims(node, &claims)

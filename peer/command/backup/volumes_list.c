@@ -185,7 +185,8 @@ static void advise_on_unused(FILE *to, const json_t *report, const json_t *volum
     } else if (live && remove[0]) {
         fprintf(to,
                 "\n%s on %s has other data of %s, whose live copy is on %s. It may have writes that the live "
-                "copy lacks.\nIf you do not need them, run on %s:\n  %s\n",
+                "copy lacks.\nTo use that data, see --from in kpeer-volumes(1). If you do not need it, run "
+                "on %s:\n  %s\n",
                 name, host, claim, jpath_text(live, "host"), host, remove);
     } else if (remove[0]) {
         fprintf(to,

@@ -154,11 +154,13 @@ static void add_volume_loss(json_t *losses)
     size_t count = volumes_in_use(VOLUMES_DIR, claims, sizeof claims);
     if (count == 0)
         return;
-    json_array_append_new(losses,
-                          json_sprintf("access to the data of %zu claim%s (%s) while this host is out of "
-                                       "the cluster. The files stay in " VOLUMES_DIR
-                                       ", and are used again if it rejoins under the same name",
-                                       count, count > 1 ? "s" : "", claims));
+    json_array_append_new(
+        losses,
+        json_sprintf(
+            "access to the data of %zu claim%s (%s) while this host is out of "
+            "the cluster. The files stay in " VOLUMES_DIR
+            ", and are used again if it rejoins under the same name before you restore them elsewhere",
+            count, count > 1 ? "s" : "", claims));
 }
 
 /* A dry run only prints the losses, and appends them to `findings`. */
