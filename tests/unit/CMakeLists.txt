@@ -148,7 +148,8 @@ target_link_options(test_migrate PRIVATE -Wl,--wrap=node_name_read,--wrap=exec_h
 
 target_sources(test_backup_history PRIVATE objects.c)
 target_link_libraries(test_backup_history PRIVATE fake_api)
-target_link_options(test_backup_history PRIVATE -Wl,--wrap=time,--wrap=settings_load,--wrap=settings_read_order,--wrap=settings_open)
+target_link_options(test_backup_history PRIVATE -Wl,--wrap=time,--wrap=settings_load,--wrap=settings_load_for
+                    -Wl,--wrap=settings_read_order,--wrap=settings_open)
 
 # A made-up host to be mended, and power cuts at each call that changes it.
 target_sources(test_fix PRIVATE host_world.c host_programs.c)

@@ -261,7 +261,8 @@ int cmd_leave(struct call *call, struct err *err)
     if (code || command_flag(call, "dry-run"))
         return code ? code : end_dry_run(&l, findings, err);
     /* A new master may lack the backups that this host is about to delete. */
-    if (!command_flag(call, "force") && !*jpath_text(status, "facts.error") &&
+    bool has_new_master = json_is_false(jpath_at(status, "repository.builtin.is_on_master"));
+    if (has_new_master && !command_flag(call, "force") && !*jpath_text(status, "facts.error") &&
         backup_repository_rescue(call, err))
         return err->code;
     l.begun_ms = progress_now_ms();

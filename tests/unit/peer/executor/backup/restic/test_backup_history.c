@@ -41,6 +41,7 @@ static bool can_mount;
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 time_t __wrap_time(const time_t *out);
 int __wrap_settings_load(struct exec_ctx *c, json_t **out, struct err *e);
+int __wrap_settings_load_for(struct exec_ctx *c, enum backup_pass pass, json_t **out, struct err *e);
 int __wrap_settings_read_order(struct exec_ctx *c, json_t **out, struct err *e);
 int __wrap_settings_open(struct exec_ctx *c, json_t *s, bool create, struct err *e);
 
@@ -53,6 +54,11 @@ int __wrap_settings_load(struct exec_ctx *c, json_t **out, struct err *e)
 {
     *out = json_deep_copy(settings);
     return 0;
+}
+
+int __wrap_settings_load_for(struct exec_ctx *c, enum backup_pass pass, json_t **out, struct err *e)
+{
+    return __wrap_settings_load(c, out, e);
 }
 
 int __wrap_settings_read_order(struct exec_ctx *c, json_t **out, struct err *e)
