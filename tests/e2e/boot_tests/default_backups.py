@@ -25,6 +25,8 @@ def test_ten_backups_fail_no_request(trial: Trial) -> None:
     for job in [host.up("--expect", "2", "--timeout", f"{SECONDS * SLACK}s") for host in lab.hosts]:
         job.wait(SECONDS).expect(0)
     with Workload(master, worker, master) as workload:
+        workload.poll()
+        workload.closed.set()  # Polling the files of such a host takes much of its CPU time.
         holders, began = lease_holders(master), time.time()
         for _ in range(BACKUPS):
             done = master.kpeer("backup", "-o", "json", seconds=SECONDS).expect(0)

@@ -46,7 +46,10 @@ Object = dict[str, Any]
 
 
 def on_disk(host: Host, path: str) -> pathlib.Path:
-    """A file that the host wrote. Unlike host.path, this also works while the host is off."""
+    """A file that the host wrote. Unlike host.path, this also works while the host is off, unless it has its
+    own kernel."""
+    if host.mount:
+        return host.path(path)
     return host.disk / "upper" / path.lstrip("/")
 
 
