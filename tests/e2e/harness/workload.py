@@ -183,6 +183,8 @@ class Workload:
         self.wait_until_recovered()
         misplaced = [pod["metadata"]["name"] for pod in self.get("pods") if self.is_misplaced(pod)]
         assert not misplaced, f"the scheduler chose another host for {misplaced}"
+        if self.servers.mount:  # This machine does not see the processes of a host with its own kernel.
+            return
         job = wait_until("the Job runs", lambda: [pid for pid in self.servers.pods("/workload")
                                                   if self.servers.arguments(pid)[1:] == ["job"]], START_SECONDS)
         self.poll()
