@@ -152,8 +152,7 @@ void writer_safe(char *out, size_t room, const char *text)
     while (*text) {
         uint32_t point = 0;
         size_t n = utf8_get(text, 4, &point);
-        bool harmless = n && point >= 0x20 && !(point >= 0x7f && point < 0xa0) &&
-                        !(point >= 0x202a && point <= 0x202e) && !(point >= 0x2066 && point <= 0x2069);
+        bool harmless = n && utf8_is_printable(point);
 
         if (used + (harmless ? n : 1) >= room)
             break;

@@ -7,6 +7,7 @@
  *     on a master, restart it: `sudo systemctl restart kubelet`; then: `kubectl get nodes`
  *
  * - A command is in backquotes, exactly as it is to be typed. It starts with sudo if it needs root.
+ * - Each value in a command goes through HINT_WORD. So does each value in any other command that is printed.
  * - A hint for another host than the one that reports it starts with HINT_ON and that host.
  * - The rest is text.
  */
@@ -27,6 +28,21 @@
 #define HINT_TRUST_CA                                                                                        \
     "copy its CA to /usr/local/share/ca-certificates/site.crt, then: `sudo update-ca-certificates`"
 #define HINT_THEN_FIX ", then: `sudo kpeer preflight --fix`"
+
+#define HINT_WORD_BYTES 2048
+
+/* `value` as one word of a shell, in a buffer that lives as long as that of TEXTF. Print it with a plain %s:
+ * a precision would cut off the closing quote.
+ *
+ * A harmless word stays as it is, and most others get single quotes. A word with a backquote or an
+ * unprintable byte is written as $'...' with octal escapes, so the result is printable and holds no mark. A
+ * word that does not fit becomes the placeholder VALUE. */
+#define HINT_WORD(value) hint_quote_word((char[HINT_WORD_BYTES]){0}, value)
+const char *hint_quote_word(char out[static HINT_WORD_BYTES], const char *value);
+
+/* Tells tests/check/hints that `text` is shell syntax already: kpeer's own words, and values that are quoted.
+ */
+#define HINT_SYNTAX(text) (text)
 
 /* A command and the text before it. Both point into the hint. */
 struct hint_step {

@@ -35,3 +35,12 @@ size_t utf8_put(uint32_t c, char out[static 4])
     out[0] = (char)(first[n] | c);
     return n;
 }
+
+bool utf8_is_printable(uint32_t character)
+{
+    bool is_control = character < 0x20 || (character >= 0x7f && character < 0xa0);
+    bool is_directional =
+        (character >= 0x202a && character <= 0x202e) || (character >= 0x2066 && character <= 0x2069);
+
+    return !is_control && !is_directional;
+}

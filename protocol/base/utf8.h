@@ -4,6 +4,7 @@
 #ifndef KPEER_UTF8_H
 #define KPEER_UTF8_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,5 +14,8 @@ size_t utf8_get(const void *s, size_t left, uint32_t *character);
 
 /* Writes a character up to U+10FFFF and returns how many bytes it takes. */
 size_t utf8_put(uint32_t character, char out[static 4]);
+
+/* False for a control character, and for one that changes the direction of the text. */
+bool utf8_is_printable(uint32_t character);
 
 #endif
