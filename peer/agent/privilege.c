@@ -15,6 +15,7 @@
 
 #include "peer/base/account.h"
 #include "peer/base/file.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define STATUS_BYTES 1024 /* the head of /proc/PID/status has what is asked for */
@@ -123,7 +124,8 @@ int privilege_choose(const char *wanted, uid_t before, const char *where, struct
     int rc = 0;
     if (geteuid() == 0 && wanted[0] && !find_user(wanted, &user)) {
         err_set(err, KPEER_EINVAL, "there is no user %s for the agent, or it is root", wanted);
-        return err_hint(err, "`sudo useradd --system --no-create-home %s`, or set another user", wanted);
+        return err_hint(err, "`sudo useradd --system --no-create-home %s`, or set another user",
+                        HINT_WORD(wanted));
     }
     if (geteuid() == 0 && !wanted[0] && !find_user("kpeer", &user))
         rc = choose_unused(before, where, &user, err);

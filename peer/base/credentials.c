@@ -11,6 +11,7 @@
 #include "peer/base/jpath.h"
 #include "peer/base/location.h"
 #include "peer/base/text.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define OWN_BYTES   16384
@@ -202,7 +203,8 @@ static int read_file(struct reading *r, struct err *err)
         return err_wrap(err, "backup.credentials_file");
     if (stat(r->path, &st) || st.st_uid != geteuid() || st.st_mode & (S_IRWXG | S_IRWXO)) {
         err_set(err, KPEER_EINVAL, "users other than root have access to %s", r->path);
-        return err_hint(err, "`sudo chown root %s && sudo chmod 600 %s`", r->path, r->path);
+        return err_hint(err, "`sudo chown root %s && sudo chmod 600 %s`", HINT_WORD(r->path),
+                        HINT_WORD(r->path));
     }
     if (read_lines(r, json_string_value(text), err))
         return err->code;

@@ -15,6 +15,7 @@
 
 #include "peer/base/file.h"
 #include "protocol/base/clock.h"
+#include "protocol/base/hint.h"
 
 #define DEPTH_MAX 512 /* each level holds a file descriptor */
 
@@ -102,7 +103,7 @@ static int remove_tree(struct removal r, const char *path, bool itself, struct e
     if (r.errnum != EBUSY)
         return r.errnum ? err_errno(err, r.errnum, "cannot remove %s", r.where) : 0;
     err_set(err, KPEER_EREFUSED, "%s is a mount point: nothing in it was deleted", r.where);
-    return err_hint(err, "to see what is mounted there: `findmnt %.200s`", r.where);
+    return err_hint(err, "to see what is mounted there: `findmnt %s`", HINT_WORD(r.where));
 }
 
 int file_remove_tree(const char *path, bool itself, struct err *err)

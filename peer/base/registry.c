@@ -9,6 +9,7 @@
 #include "peer/base/decode.h"
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define CREDENTIALS_MAX_BYTES 16384 /* cloud registries take a JSON key as the password */
@@ -45,7 +46,7 @@ int registry_read_credentials(const struct registry_entry *entry, char **out, st
         return err_errno(err, errno, "registries: %s: cannot read %s", entry->host, path);
     if (S_ISREG(st.st_mode) && st.st_mode & (S_IRWXG | S_IRWXO)) {
         err_set(err, KPEER_EINVAL, "registries: %s: other users have access to %s", entry->host, path);
-        return err_hint(err, "`sudo chmod 600 %s`", path);
+        return err_hint(err, "`sudo chmod 600 %s`", HINT_WORD(path));
     }
     int code = file_read(path, CREDENTIALS_MAX_BYTES, &text, &n, err);
     if (code)

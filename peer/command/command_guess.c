@@ -4,6 +4,7 @@
 
 #include "peer/base/text.h"
 #include "peer/config/config_near.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define WORDS_MAX 128
@@ -101,7 +102,7 @@ const char *guess_meant_command(const char *name, char room[static GUESS_ROOM_BY
 
 int guess_refuse_subcommand(const struct command *command, const char *word, struct err *err)
 {
-    const char *hint = TEXTF("`kpeer %s --help`", command->name);
+    const char *hint = TEXTF("`kpeer %s --help`", HINT_WORD(command->name));
 
     /* config_is_among skips dots and hyphens, but "list." or ".new" is a file. */
     if (strpbrk(word, "._- ") || !config_is_among(word, VERBS))

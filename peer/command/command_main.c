@@ -19,14 +19,13 @@ static void note_typed(struct call *call, int argc, char *const *argv)
     size_t used = (size_t)snprintf(call->typed, sizeof call->typed, "kpeer");
 
     for (int i = 1; i < argc; i++) {
-        bool plain = *argv[i] && strspn(argv[i], "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                                                 "0123456789-_./:=,@%+") == strlen(argv[i]);
+        const char *word = HINT_WORD(argv[i]);
 
-        if (!plain || used + strlen(argv[i]) + 2 > sizeof call->typed) {
+        if (used + strlen(word) + 2 > sizeof call->typed) {
             call->typed[0] = '\0';
             return;
         }
-        used += (size_t)snprintf(call->typed + used, sizeof call->typed - used, " %s", argv[i]);
+        used += (size_t)snprintf(call->typed + used, sizeof call->typed - used, " %s", word);
     }
 }
 

@@ -8,6 +8,7 @@
 #include "peer/command/command_guess.h"
 #include "peer/config/config_near.h"
 #include "peer/config/config_value.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/typed.h"
 #include "protocol/base/utf8.h"
@@ -15,7 +16,7 @@
 static int hint_usage(const struct command *command, struct err *err)
 {
     if (command)
-        return err_hint(err, "`kpeer %s --help`", command->name);
+        return err_hint(err, "`kpeer %s --help`", HINT_WORD(command->name));
     return err_hint(err, "`kpeer --help`");
 }
 

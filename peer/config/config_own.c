@@ -8,6 +8,7 @@
 #include "peer/base/text.h"
 #include "peer/config/config_cluster.h"
 #include "peer/config/config_report.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define RECORD(cfg) TEXTF("%s/" EXECUTOR_SETTINGS "/own.json", (cfg)->state_dir)
@@ -221,10 +222,10 @@ static json_t *report_conflict(const struct config_own *own, const struct config
     const char *remove = own->cfg->origin[key - config_schema] < CONFIG_FROM_ENVIRONMENT
                              ? TEXTF("remove it from %s, then: `sudo kpeer up`", place)
                              : "restart the agent without it: `sudo systemctl stop kpeer && sudo kpeer up`";
-    const char *share =
-        !ignored && key->scope == CONFIG_CLUSTER && key->type != CONFIG_REGISTRIES
-            ? TEXTF("; or set it for all hosts: `sudo kpeer config set %s=%s`", key->key, typed)
-            : "";
+    const char *share = !ignored && key->scope == CONFIG_CLUSTER && key->type != CONFIG_REGISTRIES
+                            ? TEXTF("; or set it for all hosts: `sudo kpeer config set %s=%s`",
+                                    HINT_WORD(key->key), HINT_WORD(typed))
+                            : "";
     return json_pack("{s:s,s:o,s:o}", "key", key->key, "text",
                      json_sprintf("this host's %s (from %s) %s", key->key, place,
                                   ignored ? TEXTF("makes it ignore the cluster's %s", ignored)

@@ -14,6 +14,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/config/config.h"
+#include "protocol/base/hint.h"
 
 /* The open descriptor is what is judged: a name could be exchanged in between. */
 static int judge_file(int fd, const char *path, struct err *err)
@@ -27,7 +28,8 @@ static int judge_file(int fd, const char *path, struct err *err)
     if (st.st_uid != 0 && st.st_uid != geteuid()) {
         err_set(err, KPEER_EREFUSED, "key file %s belongs to user %u, who can replace it", path,
                 (unsigned)st.st_uid);
-        return err_hint(err, "`sudo chown root:root %s && sudo chmod 600 %s`", path, path);
+        return err_hint(err, "`sudo chown root:root %s && sudo chmod 600 %s`", HINT_WORD(path),
+                        HINT_WORD(path));
     }
     if (st.st_mode & 077) {
         err_set(err, KPEER_EREFUSED, "key file %s is accessible to other users (mode %04o)", path,
@@ -35,7 +37,7 @@ static int judge_file(int fd, const char *path, struct err *err)
         return err_hint(err,
                         "`sudo chmod 600 %s`; if another user may have read it, generate a new key: `sudo "
                         "kpeer key generate --force`",
-                        path);
+                        HINT_WORD(path));
     }
     return 0;
 }

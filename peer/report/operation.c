@@ -3,6 +3,7 @@
 #include "peer/base/jpath.h"
 #include "peer/base/location.h"
 #include "peer/base/text.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/probe.h"
 #include "protocol/node/operation_plan.h"
@@ -97,7 +98,8 @@ static void list_missed_operations(const struct node *node, const json_t *missed
                                : jpath_is(each, "name", "upgrade") ? node_master_version(node)
                                                                    : "";
         conditions_add(list, probe_condition(PROBE_OPERATION_MISSED),
-                       TEXTF("when it is back: `sudo kpeer %s%s%s`", name, *argument ? " " : "", argument),
+                       TEXTF("when it is back: `sudo kpeer %s%s%s`", HINT_WORD(name), *argument ? " " : "",
+                             HINT_SYNTAX(*argument ? HINT_WORD(argument) : "")),
                        "%s has missed kpeer %s", jpath_text(each, "host"), name);
     }
 }

@@ -8,6 +8,7 @@
 #include "peer/base/jpath.h"
 #include "peer/base/text.h"
 #include "peer/base/volumes.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 static const struct {
@@ -115,7 +116,7 @@ static json_t *commands_for(const json_t *report, const json_t *volume)
     bool is_newer = jpath_flag(volume, "is_newer");
     bool is_bound = live || jpath_find(json_object_get(report, "bindings"), "claim", claim);
     bool is_needed = may_be_needed(report, volume) || (live && is_newer);
-    const char *restore = TEXTF("sudo kpeer volumes restore %s --from %s", claim, name);
+    const char *restore = TEXTF("sudo kpeer volumes restore %s --from %s", HINT_WORD(claim), HINT_WORD(name));
 
     if (jpath_is(volume, "state", "deleted")) {
         bool replaces_nothing = live ? jpath_is(live, "state", "missing") : !is_needed;
@@ -125,8 +126,10 @@ static json_t *commands_for(const json_t *report, const json_t *volume)
         !jpath_is(volume, "state", "orphaned"))
         return json_null();
     return json_pack("{s:s,s:s?,s:s?}", "give",
-                     TEXTF("sudo kpeer volumes give %s %s", name, claim[0] ? claim : "NAMESPACE/CLAIM"),
-                     "remove", is_needed ? NULL : TEXTF("sudo kpeer volumes remove %s", name), "restore",
+                     TEXTF("sudo kpeer volumes give %s %s", HINT_WORD(name),
+                           HINT_WORD(claim[0] ? claim : "NAMESPACE/CLAIM")),
+                     "remove", is_needed ? NULL : TEXTF("sudo kpeer volumes remove %s", HINT_WORD(name)),
+                     "restore",
                      jpath_is(live, "state", "missing") || (is_bound && is_newer) ? restore : NULL);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
 #include "protocol/check/look.h"
@@ -212,7 +213,7 @@ static bool advise_upgrade(const struct look *l, const uint16_t *who, size_t cou
         }
     }
     if (differs && newest)
-        text_format(hint, ERR_HINT_BYTES, "finish the upgrade: `sudo kpeer upgrade %s`", newest);
+        text_format(hint, ERR_HINT_BYTES, "finish the upgrade: `sudo kpeer upgrade %s`", HINT_WORD(newest));
     return differs && newest;
 }
 

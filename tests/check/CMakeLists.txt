@@ -8,6 +8,7 @@ add_test(NAME check.includes COMMAND ${Python3_EXECUTABLE} ${here}/includes ${CM
 add_test(NAME check.names COMMAND ${Python3_EXECUTABLE} ${here}/names ${CMAKE_SOURCE_DIR})
 add_test(NAME check.api COMMAND ${Python3_EXECUTABLE} ${here}/api ${CMAKE_SOURCE_DIR})
 add_test(NAME check.hints COMMAND ${Python3_EXECUTABLE} ${here}/hints ${CMAKE_SOURCE_DIR})
+add_test(NAME check.quotes COMMAND ${Python3_EXECUTABLE} ${here}/quotes ${CMAKE_SOURCE_DIR})
 add_test(NAME check.cuts COMMAND ${Python3_EXECUTABLE} ${here}/cuts ${CMAKE_SOURCE_DIR})
 add_test(NAME check.calls COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tests/standin/calls)
 add_test(NAME check.purity COMMAND ${Python3_EXECUTABLE} ${here}/purity ${here}/allowed-symbols ${core}
@@ -60,6 +61,8 @@ add_test(NAME check.api-refuses COMMAND ${Python3_EXECUTABLE} ${here}/api ${here
 set_tests_properties(check.api-refuses PROPERTIES PASS_REGULAR_EXPRESSION "4 requests outside")
 add_test(NAME check.hints-refuses COMMAND ${Python3_EXECUTABLE} ${here}/hints ${here}/wrong/hints)
 set_tests_properties(check.hints-refuses PROPERTIES PASS_REGULAR_EXPRESSION "3 hints with wrong marks")
+add_test(NAME check.quotes-refuses COMMAND ${Python3_EXECUTABLE} ${here}/quotes ${here}/wrong/quotes)
+set_tests_properties(check.quotes-refuses PROPERTIES PASS_REGULAR_EXPRESSION "\n3 unquoted values")
 add_test(NAME check.cuts-refuses COMMAND ${Python3_EXECUTABLE} ${here}/cuts ${here}/wrong/cuts)
 set_tests_properties(check.cuts-refuses PROPERTIES PASS_REGULAR_EXPRESSION "3 messages may be cut")
 add_test(NAME check.calls-refuses COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tests/standin/calls ${here}/wrong/calls)
@@ -85,8 +88,8 @@ set_tests_properties(check.purity-refuses-state PROPERTIES
 
 set_tests_properties(check.names check.names-refuses check.configure check.includes check.purity check.traceless check.includes-refuses
   check.cycles check.cycles-refuses check.hints check.hints-refuses check.cuts check.cuts-refuses
-  check.api check.api-refuses check.calls check.calls-refuses check.purity-refuses check.traceless-refuses check.purity-refuses-state PROPERTIES LABELS check TIMEOUT 60)
+  check.quotes check.quotes-refuses check.api check.api-refuses check.calls check.calls-refuses check.purity-refuses check.traceless-refuses check.purity-refuses-state PROPERTIES LABELS check TIMEOUT 60)
 # clang-tidy takes some seconds for each file that it has not seen.
 set_tests_properties(check.lint check.lint-refuses PROPERTIES LABELS check TIMEOUT 900)
 # What `tests/run unit` runs with the unit tests.
-set_tests_properties(check.api check.cuts check.cycles check.hints check.includes check.purity check.traceless check.lint PROPERTIES LABELS "check;quick")
+set_tests_properties(check.api check.cuts check.cycles check.hints check.includes check.purity check.quotes check.traceless check.lint PROPERTIES LABELS "check;quick")

@@ -13,6 +13,7 @@
 #include "peer/command/base/passphrase.h"
 #include "peer/config/keysource.h"
 #include "peer/report/advice.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define LIMIT_MS  900000
@@ -72,7 +73,7 @@ static void tell_words(const struct call *call, const char *file, const struct w
             "Write this code down, and store it separately from the file. It is shown only once:\n\n  %s\n\n",
             w->text);
     fputs("The data in volumes is not in this file. To back it up, set backup.repository.\n", call->out.to);
-    fprintf(call->out.to, "If all hosts are lost, on a new one:\n  sudo kpeer restore %s\n", file);
+    fprintf(call->out.to, "If all hosts are lost, on a new one:\n  sudo kpeer restore %s\n", HINT_WORD(file));
 }
 
 static int back_up(struct call *call, const char *file, uint32_t plan, struct words *w, json_t **out,

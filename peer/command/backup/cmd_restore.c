@@ -26,6 +26,7 @@
 #include "peer/command/base/sources.h"
 #include "peer/command/base/unmanaged.h"
 #include "peer/config/keysource.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/content.h"
 
@@ -427,7 +428,7 @@ static int roll_back(struct call *call, const char *name, struct source *s, json
         json_object_set_new(result, "made", json_string(made));
         json_object_set_new(result, "undo", json_string(undo));
         operate_say(&op, TEXTF("the cluster is rolled back to %s", made));
-        operate_say(&op, TEXTF("to undo that: sudo kpeer restore --to %s", undo));
+        operate_say(&op, TEXTF("to undo that: sudo kpeer restore --to %s", HINT_WORD(undo)));
         operate_say(&op, "Services can take up to two minutes to reach the right pods");
     }
     return code;

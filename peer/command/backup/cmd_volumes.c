@@ -13,6 +13,7 @@
 #include "peer/command/backup/volumes_restore.h"
 #include "peer/command/base/command.h"
 #include "peer/command/base/operate.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/migration.h"
 
@@ -97,7 +98,8 @@ static int open_unbound(const struct call *call, struct volume_store *store, con
         return refuse_live(id, record->claim, err);
     if (volumes_is_mounted(mounts, id)) {
         err_set(err, KPEER_EREFUSED, PREFIX "%s is still mounted", id);
-        return err_hint(err, "stop the pod that uses it; to find that pod: `findmnt | grep %s`", id);
+        return err_hint(err, "stop the pod that uses it; to find that pod: `findmnt | grep %s`",
+                        HINT_WORD(id));
     }
     if (!record && volumes_is_empty(store, id))
         return err_set(err, KPEER_EREFUSED, PREFIX "%s is unused and holds no data", id);
@@ -142,7 +144,7 @@ static int give_volume(struct call *call, struct err *err)
             "%s, reserved for %s.\nApply that claim when `kubectl get pv` shows the "
             "volume.\n",
             record.id, claim);
-    fprintf(call->out.to, VOLUMES_CLAIM_EXISTS, claim, TEXTF(PREFIX "%s", record.id));
+    fprintf(call->out.to, VOLUMES_CLAIM_EXISTS, HINT_WORD(claim), HINT_WORD(TEXTF(PREFIX "%s", record.id)));
     return 0;
 }
 
@@ -156,8 +158,8 @@ static int confirm_removal(const struct call *call, const char *id, struct err *
     if (code)
         return code;
     return command_confirm(call, TEXTF("Permanently delete " VOLUMES_DIR "/%s and all data in it?", id),
-                           "nothing was deleted", TEXTF("`sudo kpeer volumes remove --yes " PREFIX "%s`", id),
-                           err);
+                           "nothing was deleted",
+                           TEXTF("`sudo kpeer volumes remove --yes " PREFIX "%s`", HINT_WORD(id)), err);
 }
 
 static int remove_volume(struct call *call, struct err *err)

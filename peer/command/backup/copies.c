@@ -7,6 +7,7 @@
 #include "peer/base/jpath.h"
 #include "peer/base/text.h"
 #include "peer/report/volumes.h"
+#include "protocol/base/hint.h"
 
 #define PREFIX      "local-"
 #define TOGETHER_S  600
@@ -91,7 +92,8 @@ static int refuse_smaller(const json_t *row, const char *other, json_int_t bytes
             "(%s), %s (%s)",
             claim, jpath_text(row, "name"), TEXT_SIZE(jpath_number(row, "used_bytes")), other,
             TEXT_SIZE(bytes));
-    return err_hint(err, "choose one: `sudo kpeer volumes restore %s --only --from %s`", claim, other);
+    return err_hint(err, "choose one: `sudo kpeer volumes restore %s --only --from %s`", HINT_WORD(claim),
+                    HINT_WORD(other));
 }
 
 int copies_check_choice(const json_t *report, const json_t *row, const json_t *backup, struct err *err)

@@ -4,6 +4,7 @@
 #include "peer/command/backup/backup_repository.h"
 #include "peer/command/backup/copies.h"
 #include "peer/command/backup/volumes_list.h"
+#include "protocol/base/hint.h"
 
 int restore_kept_run(struct restoring *r, json_t *rows, struct err *err)
 {
@@ -29,8 +30,8 @@ static void mention_copy(const struct restoring *r, const json_t *row)
     restoring_say(r, TEXTF("%s keeps the data that claim %s had when it was deleted at %s (%s); to use that: "
                            "sudo kpeer volumes restore %s --from %s",
                            jpath_text(row, "host"), jpath_text(row, "claim"), jpath_text(row, "deleted"),
-                           TEXT_SIZE(jpath_number(row, "used_bytes")), jpath_text(row, "claim"),
-                           jpath_text(row, "name")));
+                           TEXT_SIZE(jpath_number(row, "used_bytes")), HINT_WORD(jpath_text(row, "claim")),
+                           HINT_WORD(jpath_text(row, "name"))));
 }
 
 static bool is_newest_copy(const json_t *volumes, const json_t *row)
@@ -67,10 +68,10 @@ void restore_kept_mention_others(const struct restoring *r, const json_t *volume
 {
     json_each (older, json_object_get(answer, "older"))
         if (!copies_find_newest(volumes, jpath_text(older, "claim")))
-            restoring_say(r,
-                          TEXTF("the newest backup lacks a deleted claim; to restore it: sudo kpeer volumes "
-                                "restore %s --only --from %s",
-                                jpath_text(older, "claim"), jpath_text(older, "backup")));
+            restoring_say(
+                r, TEXTF("the newest backup lacks a deleted claim; to restore it: sudo kpeer volumes "
+                         "restore %s --only --from %s",
+                         HINT_WORD(jpath_text(older, "claim")), HINT_WORD(jpath_text(older, "backup"))));
     json_each_while (row, json_object_get(volumes, "volumes"), !r->follows_cluster) {
         const char *claim = jpath_text(row, "claim");
         if (is_newest_copy(volumes, row) && !copies_is_claim_served(volumes, claim) &&
@@ -129,7 +130,7 @@ static int choose_copy(const struct restoring *r, const json_t *volumes, const j
     if (is_elsewhere) {
         err_set(err, KPEER_EREFUSED, "the data of claim %s is on %s", m->claim, jpath_text(row, "host"));
         return err_hint(err, "restore it without naming a host, then: `sudo kpeer volumes move %s %s`",
-                        m->claim, m->target);
+                        HINT_WORD(m->claim), HINT_WORD(m->target));
     }
     *out = row;
     return is_named ? 0 : copies_check_choice(volumes, row, backup, err);
@@ -202,5 +203,5 @@ void restore_kept_mention_neighbors(const struct restoring *r)
     restoring_say(r, TEXTF("not restored, but deleted at about the same time: %s", names));
     restoring_say(r, TEXTF("if the application uses them too, restore each before you start it: sudo kpeer "
                            "volumes restore %s",
-                           first));
+                           HINT_WORD(first)));
 }

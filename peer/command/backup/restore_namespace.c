@@ -12,6 +12,7 @@
 #include "peer/command/backup/volumes_restore.h"
 #include "peer/command/base/local.h"
 #include "peer/command/base/progress.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/field.h"
 
@@ -222,7 +223,7 @@ static void report_nothing_restored(struct restoration *r)
         &r->progress, TINT_NONE,
         "objects that were deleted before it may be in the previous backup: sudo kpeer restore --to %s "
         "--namespace %s --dry-run",
-        earlier, r->space);
+        HINT_WORD(earlier), HINT_WORD(r->space));
     progress_say(&r->progress, TINT_NONE, "to list all backups: sudo kpeer backup --list");
 }
 
@@ -239,7 +240,7 @@ static int fail_for_empty_claims(const struct restoration *r, const json_t *empt
             r->made, json_array_size(empty) == 1 ? "" : "s", names);
     if (repository)
         return err_hint(err, "to look for the data in other backups: `sudo kpeer backup --list %s`",
-                        jpath_item_text(empty, 0));
+                        HINT_WORD(jpath_item_text(empty, 0)));
     return err_hint(err,
                     "copy the data from a backup of your own; to back up volumes from now on: `sudo kpeer "
                     "config set backup.repository=LOCATION`");

@@ -3,6 +3,7 @@
 #include "peer/base/jpath.h"
 #include "peer/command/backup/backup_repository.h"
 #include "peer/command/base/progress.h"
+#include "protocol/base/hint.h"
 
 #define START_MS  120000
 #define POLL_MS   2000
@@ -19,7 +20,7 @@ static void print_unready(struct progress *progress, const json_t *unready)
         progress_say(progress, TINT_WARN, "not ready: %zu more", json_array_size(unready) - LINES_MAX);
     if (first)
         progress_say(progress, TINT_NONE, "to see why: kubectl -n %s describe %s",
-                     jpath_text(first, "namespace"), jpath_text(first, "name"));
+                     HINT_WORD(jpath_text(first, "namespace")), HINT_WORD(jpath_text(first, "name")));
 }
 
 json_t *restore_pods_await(struct call *call, json_t *scope)

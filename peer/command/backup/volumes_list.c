@@ -9,6 +9,7 @@
 #include "peer/command/base/local.h"
 #include "peer/command/base/progress.h"
 #include "peer/report/volumes.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/field.h"
 
@@ -150,7 +151,7 @@ static void advise_on_missing(FILE *to, const json_t *report, const json_t *volu
     mention_absent_hosts(to, report, claim);
     if (*jpath_text(volume, "backup.made"))
         fprintf(to, "\nThe claim %s has no data on %s. To restore it:\n  sudo kpeer volumes restore %s\n",
-                claim, host, claim);
+                claim, host, HINT_WORD(claim));
     else if (!find_copy(report, claim) && json_is_array(json_object_get(report, "bindings")))
         fprintf(to,
                 "\nThe claim %s has no data: %s does not exist on %s.\nRestore that directory, or delete the "
@@ -179,7 +180,7 @@ static void advise_on_unused(FILE *to, const json_t *report, const json_t *volum
                 jpath_text(bound, "host"), host, jpath_text(volume, "commands.restore"));
     } else if (jpath_is(volume, "state", "reserved")) {
         fprintf(to, "\n%s is reserved for %s: apply that claim again to get its data back.\n", name, claim);
-        fprintf(to, VOLUMES_CLAIM_EXISTS, claim, name);
+        fprintf(to, VOLUMES_CLAIM_EXISTS, HINT_WORD(claim), HINT_WORD(name));
         if (remove[0])
             fprintf(to, "To delete the reserved data instead, on %s:\n  %s\n", host, remove);
     } else if (live && remove[0]) {
@@ -219,12 +220,12 @@ static void advise_on_deleted(FILE *to, const json_t *report)
                 "\nThe data of a deleted claim is kept until it expires, or until its disk needs the room.\n",
                 to);
         if (*jpath_text(volume, "commands.restore")) /* without --from, a doubtful choice is refused */
-            fprintf(to, "To get %s back:\n  sudo kpeer volumes restore %s\n", claim, claim);
+            fprintf(to, "To get %s back:\n  sudo kpeer volumes restore %s\n", claim, HINT_WORD(claim));
         else if (report_live_volume(report, claim))
             fprintf(to,
                     "%s was created again. To see what would give it its earlier data:\n"
                     "  sudo kpeer volumes restore %s --from %s --dry-run\n",
-                    claim, claim, jpath_text(volume, "name"));
+                    claim, HINT_WORD(claim), HINT_WORD(jpath_text(volume, "name")));
     }
     if (count > DELETED_SHOWN)
         fprintf(to,

@@ -5,6 +5,7 @@
 #include "peer/base/text.h"
 #include "peer/command/backup/volumes_list.h"
 #include "peer/command/base/operate.h"
+#include "protocol/base/hint.h"
 #include "protocol/wire/field.h"
 #include "protocol/wire/migration.h"
 
@@ -168,7 +169,7 @@ static int refuse_unbound(const json_t *volume, struct err *err)
     return err_hint(err,
                     "delete it: `sudo kpeer volumes remove %s`; or leave it on this disk: `sudo kpeer leave "
                     "--move-volumes --abandon-volumes`",
-                    jpath_text(volume, "name"));
+                    HINT_WORD(jpath_text(volume, "name")));
 }
 
 static int move_each(struct call *call, const char *host, uint32_t options, struct err *err)

@@ -51,14 +51,14 @@ static bool select_claim(struct restoring *r, const json_t *claim, const json_t 
         if (jpath_flag(claim, "recreated"))
             restoring_say(r, TEXTF("claim %s was recreated, and keeps its data; to replace that: sudo kpeer "
                                    "volumes restore %s --only --from %s",
-                                   name, name, r->request.from));
+                                   name, HINT_WORD(name), HINT_WORD(r->request.from)));
         return false;
     }
     if (checks_data && !r->awaits_hosts && !r->hosts_are_lost && is_unlisted(volumes, host)) {
         restoring_say(r,
                       TEXTF("%s may still have the data of %s; if it is lost: sudo kpeer volumes restore %s "
                             "--only",
-                            host, name, name));
+                            host, name, HINT_WORD(name)));
         return false;
     }
     if (jpath_flag(claim, "saved"))
@@ -66,7 +66,7 @@ static bool select_claim(struct restoring *r, const json_t *claim, const json_t 
     restoring_say(r, TEXTF("claim %s is not in this backup", name));
     if (r->request.missing) {
         err_set(&r->failure, KPEER_ENOTFOUND, "the backup has no data of claim %s", name);
-        err_hint(&r->failure, "to list its backups: `sudo kpeer backup --list %s`", name);
+        err_hint(&r->failure, "to list its backups: `sudo kpeer backup --list %s`", HINT_WORD(name));
     }
     return false;
 }
@@ -121,7 +121,7 @@ static void skip_doubtful(struct restoring *r, json_t *claims)
         restoring_say(
             r,
             TEXTF("skipping %s, which belongs with %s; to restore it: sudo kpeer volumes restore %s --only",
-                  name, jpath_text(relative, "claim"), name));
+                  name, jpath_text(relative, "claim"), HINT_WORD(name)));
         text_append(names, sizeof names, ", ", "%s", name);
         json_array_remove(claims, i);
     }
@@ -403,7 +403,7 @@ int volumes_restore_missing(struct call *call, const char *made, bool awaits_hos
         return err->code;
     return err_hint(
         err, "to restore them on the hosts that are there: `sudo kpeer volumes restore --missing --from %s`",
-        made);
+        HINT_WORD(made));
 }
 
 int volumes_restore_wanted(struct restoring *r, json_t *output, struct err *err)

@@ -133,7 +133,7 @@ static void complete_hint(const struct call *call, const char *text, char *hint,
         text_format(hint, room, "mount that disk for writing, then repeat this command");
     if (*call->typed && strncmp(hint, HINT_AS_ROOT, strlen(HINT_AS_ROOT)) == 0) {
         mem_clip_text(rest, sizeof rest, hint + strlen(HINT_AS_ROOT));
-        text_format(hint, room, "`sudo %s`%s", call->typed, rest);
+        text_format(hint, room, "`sudo %s`%s", HINT_SYNTAX(call->typed), rest);
     }
 }
 

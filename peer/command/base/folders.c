@@ -5,8 +5,9 @@
 #include <string.h>
 
 #include "peer/command/base/command.h"
+#include "protocol/base/hint.h"
 
-static char flags[2 * CONFIG_PATH_BYTES + 32];
+static char flags[2 * HINT_WORD_BYTES + 32];
 static const struct command *commands;
 static size_t commands_count;
 
@@ -30,7 +31,7 @@ void folders_set(const struct config *cfg, const struct command *table, size_t c
 
         if (folder && is_named(cfg, i))
             used += (size_t)snprintf(flags + used, sizeof flags - used, " --%s %s", key->flag,
-                                     (const char *)cfg + key->offset);
+                                     HINT_WORD((const char *)cfg + key->offset));
     }
 }
 
@@ -60,15 +61,22 @@ static size_t command_length(const char *text)
 void folders_text(char *out, size_t room, const char *text)
 {
     size_t used = 0;
+    bool in_command = false;
+    bool in_value = false; /* a quoted path can contain the words of a command */
 
     for (const char *p = text; *p && used + 1 < room;) {
+        if (*p == '`') {
+            in_command = !in_command;
+            in_value = false;
+        } else if (*p == '\'' && (in_value || (in_command && p[-1] != '\\'))) {
+            in_value = !in_value;
+        }
         bool begins = p == text || (!isalnum((unsigned char)p[-1]) && !strchr("/-._", p[-1]));
-        size_t n = begins && *flags ? command_length(p) : 0;
+        size_t n = begins && !in_value && *flags ? command_length(p) : 0;
         bool there = n && strncmp(p + n, flags, strlen(flags)) == 0;
 
-        used += (size_t)snprintf(out + used, room - used, "%.*s%s", (int)(n ? n : 1), p,
-                                 n && !there ? flags : "");
-        p += n ? n : 1;
+        used += (size_t)snprintf(out + used, room - used, "%.*s%s", (int)(n ? n : 1), p, n ? flags : "");
+        p += (n ? n : 1) + (there ? strlen(flags) : 0);
     }
     out[used < room ? used : room - 1] = '\0';
 }

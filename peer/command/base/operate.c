@@ -6,6 +6,7 @@
 
 #include "peer/base/text.h"
 #include "peer/command/base/awaited.h"
+#include "protocol/base/hint.h"
 #include "protocol/wire/schema.h"
 
 #define WILL      " will " /* a dry run prints "would" */
@@ -30,7 +31,8 @@ int operate_need_root(const struct call *call, struct err *err)
     if (geteuid() == 0)
         return 0;
     err_set(err, KPEER_EREFUSED, "only root can do that");
-    return call->typed[0] ? err_hint(err, "`sudo %s`", call->typed) : err_hint(err, "repeat it with sudo");
+    return call->typed[0] ? err_hint(err, "`sudo %s`", HINT_SYNTAX(call->typed))
+                          : err_hint(err, "repeat it with sudo");
 }
 
 uint32_t operate_options(const struct call *call)

@@ -7,6 +7,7 @@
 #include "peer/base/text.h"
 #include "peer/command/base/progress.h"
 #include "peer/command/base/sources.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 static bool is_archive(const char *argument)
@@ -30,7 +31,7 @@ static int show_result(struct call *call, const struct step_result *res, struct 
                  TEXT_SIZE(bytes), jpath_text(bundle, "kubernetes"),
                  json_array_size(json_object_get(bundle, "images")), jpath_text(bundle, "platform"));
     progress_say(&progress, TINT_NONE, "copy it to one host, and run there:");
-    progress_type(&progress, "sudo kpeer up --invite --bundle %s", basename(call->args[0]));
+    progress_type(&progress, "sudo kpeer up --invite --bundle %s", HINT_WORD(basename(call->args[0])));
     return 0;
 }
 

@@ -14,6 +14,7 @@
 #include "peer/config/config_cluster.h"
 #include "peer/config/config_load.h"
 #include "peer/config/config_report.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define COLUMN_BYTES 156 /* a longer value is printed below the table */
@@ -243,7 +244,7 @@ static int run_validate(struct call *call, struct err *err)
     if (!is_kpeer_file(call->args[1]))
         return validate_named_file(call, err);
     err_set(err, KPEER_EINVAL, "config validate: the argument must be a file with kubeadm's configuration");
-    return err_hint(err, "`kpeer config validate --config %s`", call->args[1]);
+    return err_hint(err, "`kpeer config validate --config %s`", HINT_WORD(call->args[1]));
 }
 
 #define UP_FLAGS                                                                                             \

@@ -9,6 +9,7 @@
 #include "peer/command/why/assess.h"
 #include "peer/config/config_check.h"
 #include "peer/report/checks.h"
+#include "protocol/base/hint.h"
 
 #define STATUS_MS   5000
 #define RED_STATUS  5  /* of KPEER_EPREFLIGHT */
@@ -111,7 +112,7 @@ static int show_report(struct preflight *f, const json_t *answer, struct err *er
     if (inspect_has_left_other_network(&call->cfg))
         fputs("  this assumes the pod network of the cluster that this host has left\n", call->out.to);
     if (can_mend(checks) && !command_flag(call, "fix"))
-        fprintf(call->out.to, "  try: sudo kpeer preflight --fix%s\n", folders_flags());
+        fprintf(call->out.to, "  try: sudo kpeer preflight --fix%s\n", HINT_SYNTAX(folders_flags()));
     if (json_is_object(group))
         show_group(call, group);
     return 0;

@@ -16,6 +16,7 @@
 #include "peer/config/config_report.h"
 #include "peer/config/config_yaml.h"
 #include "peer/config/mirror.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 enum { ANSWER_MS = 25000, CONFIRM_MS = 10000, POLL_MS = 100, DECIMAL = 10 };
@@ -99,8 +100,8 @@ static int read_argument(struct change *c, const char *argument, struct err *err
         return err->code;
     if (c->unsets ? equals != NULL : !equals || !equals[1]) {
         err_set(err, KPEER_EINVAL, c->unsets ? "unset takes no value for %s" : "%s has no value", key->key);
-        return err_hint(err, "`sudo kpeer config set %s=VALUE`; or `sudo kpeer config unset %s`", key->key,
-                        key->key);
+        return err_hint(err, "`sudo kpeer config set %s=VALUE`; or `sudo kpeer config unset %s`",
+                        HINT_WORD(key->key), HINT_WORD(key->key));
     }
     if (settings_find(c->edits, key->key, &line))
         return err_set(err, KPEER_EINVAL, "%s is given twice", key->key);

@@ -7,6 +7,7 @@
 #include "peer/config/keysource.h"
 #include "peer/command/base/passphrase.h"
 #include "peer/command/manage/rotation.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 /* What may be said about a key in public: its group. */
@@ -64,7 +65,7 @@ static int keep_old(const struct call *call, struct err *err)
             "WARNING: this host is part of a cluster, whose other hosts have the old key: with the new key "
             "its agent will not start.\nto undo this:\n  sudo mv %s %s\nto leave that cluster:\n  sudo kpeer "
             "leave --force\n  sudo kpeer up\n",
-            old, call->cfg.key_file);
+            HINT_WORD(old), HINT_WORD(call->cfg.key_file));
     return 0;
 }
 

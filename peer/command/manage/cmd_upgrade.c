@@ -3,6 +3,7 @@
 #include "peer/command/base/operate.h"
 #include "peer/command/manage/upgrade_kpeer.h"
 #include "peer/report/nodes.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
@@ -22,7 +23,7 @@ static void show_plan(const struct operating *op, const json_t *answer)
 {
     FILE *to = op->call->out.to;
     const json_t *hosts = json_object_get(answer, "hosts"), *way = json_object_get(answer, "way"), *one;
-    const char *last = json_string_value(json_array_get(way, json_array_size(way) - 1));
+    const char *last = jpath_item_text(way, json_array_size(way) - 1);
     size_t i;
 
     show_way(to, answer);
@@ -30,7 +31,7 @@ static void show_plan(const struct operating *op, const json_t *answer)
         fprintf(to, "%2zu. %s (%s, now %s)\n", i + 1, jpath_text(one, "name"), jpath_text(one, "role"),
                 jpath_text(one, "version"));
     operate_show_notes(op);
-    fprintf(to, "to do it:\n  sudo kpeer upgrade %s%s%s\n", last,
+    fprintf(to, "to do it:\n  sudo kpeer upgrade %s%s%s\n", HINT_WORD(last),
             op->order.options & OPTION_FORCE ? " --force" : "",
             op->order.options & OPTION_SKIP ? " --skip-unreachable" : "");
 }

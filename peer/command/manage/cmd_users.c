@@ -9,6 +9,7 @@
 #include "peer/command/base/operate.h"
 #include "peer/command/hosts/config_set.h"
 #include "peer/config/config_value.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/field.h"
 #include "protocol/wire/settings.h"
@@ -176,7 +177,8 @@ static int add_user(struct call *call, struct err *err)
         return err->code;
     if (is_registered(&u, name)) {
         err_set(err, KPEER_EREFUSED, "the user %s already exists", name);
-        return err_hint(err, "to replace its kubeconfig, first: `sudo kpeer users remove %s`", name);
+        return err_hint(err, "to replace its kubeconfig, first: `sudo kpeer users remove %s`",
+                        HINT_WORD(name));
     }
     if (config_set_edits(call, TEXTF("+" USERS_REGISTER "=1\n+" USERS_PREFIX "%s=%s\n", name, id), err))
         return err->code;

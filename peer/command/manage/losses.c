@@ -6,6 +6,7 @@
 #include "peer/command/backup/backup_repository.h"
 #include "peer/command/backup/volumes_list.h"
 #include "peer/command/base/newest_backup.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define ANSWER_MS     5000
@@ -157,9 +158,10 @@ static void add_claims(const struct call *call, const char *host, json_t *losses
             continue;
         const char *claim = jpath_text(binding, "claim");
         const json_t *backup = jpath_find(json_object_get(repository, "claims"), "claim", claim);
-        const char *advice = command_flag(call, "restore")
-                                 ? ""
-                                 : TEXTF(". To restore it afterwards: sudo kpeer volumes restore %s", claim);
+        const char *advice =
+            command_flag(call, "restore")
+                ? ""
+                : TEXTF(". To restore it afterwards: sudo kpeer volumes restore %s", HINT_WORD(claim));
         if (*jpath_text(backup, "made"))
             add_loss(losses, TEXTF("the data of claim %s on %s since its last backup (%s)%s", claim, host,
                                    backup_repository_age((char[64]){0}, backup), advice));

@@ -2,6 +2,7 @@
 #include "peer/command/base/sources.h"
 #include "peer/command/up/up.h"
 #include "peer/command/up/up_adopt.h"
+#include "protocol/base/hint.h"
 
 /* What a host without kpeer types in place of that; `line` is empty where the agent's program would not run
  * there. */
@@ -34,7 +35,7 @@ int up_invite(struct call *call, struct progress *p, struct err *err)
     progress_say(
         p, TINT_GOOD, "on each other host, within %d minutes%s:", (int)jpath_number(answer, "seconds") / 60,
         config_has_state(&call->cfg, "agent/cluster") ? "" : " (not counting this host's installation)");
-    progress_type(p, "sudo kpeer up %s", jpath_text(answer, "flags"));
+    progress_type(p, "sudo kpeer up %s", HINT_SYNTAX(jpath_text(answer, "flags")));
     tell_install_line(p, jpath_text(answer, "install"));
     return 0;
 }

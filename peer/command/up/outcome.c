@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "protocol/base/hint.h"
 #include "protocol/check/ranges.h"
 #include "protocol/wire/step.h"
 
@@ -59,7 +60,7 @@ static void tell_where_to_open(struct progress *p, const struct outcome *o, cons
                      "and open http://%s:8080 on the private network; from elsewhere, forward it to "
                      "http://localhost:8080:",
                      own);
-        progress_type(p, "ssh -L 8080:%s:8080 %s", own, routed);
+        progress_type(p, "ssh -L 8080:%s:8080 %s", HINT_WORD(own), HINT_WORD(routed));
     } else if (is_private && o->cloud && strcmp(own, routed) == 0) {
         progress_say(p, TINT_NONE,
                      "and open http://PUBLIC-IP:8080, with this host's public address at %s (%s is private); "
@@ -74,7 +75,7 @@ static void tell_where_to_open(struct progress *p, const struct outcome *o, cons
 static void tell_first_app(struct progress *p, const struct outcome *o, const json_t *members)
 {
     progress_say(p, TINT_NONE, "next, deploy a test app:");
-    progress_type(p, "sudo kpeer kubeconfig --install%s", o->flags);
+    progress_type(p, "sudo kpeer kubeconfig --install%s", HINT_SYNTAX(o->flags));
     progress_type(p, "kubectl create deployment web --image=nginx");
     progress_type(p, "kubectl expose deployment web --type=LoadBalancer --port=8080 --target-port=80");
     if (o->has_pool)
@@ -87,11 +88,11 @@ static void tell_install_network(struct progress *p, const json_t *cluster, cons
     progress_say(p, TINT_NONE,
                  "next, install a pod network for %s, such as Cilium or Calico; then verify it:",
                  jpath_text(cluster, "pod_cidr"));
-    progress_type(p, "sudo kpeer kubeconfig --install%s", flags);
+    progress_type(p, "sudo kpeer kubeconfig --install%s", HINT_SYNTAX(flags));
     progress_type(
         p,
         "helm install cilium cilium --repo https://helm.cilium.io -n kube-system --set ipam.mode=kubernetes");
-    progress_type(p, "sudo kpeer up%s", flags);
+    progress_type(p, "sudo kpeer up%s", HINT_SYNTAX(flags));
 }
 
 static void tell_rehearsal(struct progress *p, const char *flags)

@@ -11,6 +11,7 @@
 #include "peer/config/config_adoption.h"
 #include "peer/config/config_check.h"
 #include "peer/config/keysource.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 static bool has_cure(const json_t *plan)
@@ -213,7 +214,8 @@ void up_adopt_print_next(struct up *up)
         return;
     progress_say(&up->progress, TINT_NONE, "these stay off until you turn them on:");
     for (size_t i = 0; i < COUNT_OF(features) && cfg->node.adoption.is_master; i++)
-        progress_advise(&up->progress, TEXTF("  %s: ", features[i].what), TEXTF("`%s`", features[i].command));
+        progress_advise(&up->progress, TEXTF("  %s: ", features[i].what),
+                        TEXTF("`%s`", HINT_SYNTAX(features[i].command)));
     progress_advise(&up->progress, "  restart failed services and fix this host automatically: ",
                     "add fix: true to /etc/kpeer/kpeer.yaml, then: `sudo kpeer up`");
 }

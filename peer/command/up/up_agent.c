@@ -15,6 +15,7 @@
 #include "peer/config/keysource.h"
 #include "peer/config/mirror.h"
 #include "peer/report/conditions.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/wanted.h"
 #include "protocol/trust/invite.h"
 
@@ -62,10 +63,14 @@ static int end_agent(struct up *up, json_t *runs, const struct up_change *change
                  change->key ? "the group key" : "");
     if (change->manifests && !config_has_state(&up->call->cfg, EXECUTOR_MANIFESTS))
         progress_say(&up->progress, TINT_WARN, "warning: " EXECUTOR_USE_KUBECTL);
-    if (change->version)
-        progress_say(
-            &up->progress, TINT_NONE, "the installed Kubernetes stays until you run: sudo kpeer upgrade %s",
-            wanted_minor(up->call->cfg.kubernetes, &(struct version){0}) ? up->call->cfg.kubernetes : "");
+    if (change->version) {
+        const char *wanted = up->call->cfg.kubernetes;
+        const char *argument = wanted_minor(wanted, &(struct version){0}) ? HINT_WORD(wanted) : "";
+
+        progress_say(&up->progress, TINT_NONE,
+                     "the installed Kubernetes stays until you run: sudo kpeer upgrade %s",
+                     HINT_SYNTAX(argument));
+    }
     code = up_change_stop(up->status.client, err);
     if (code)
         return code;

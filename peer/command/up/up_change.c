@@ -11,6 +11,7 @@
 #include "peer/config/config_report.h"
 #include "peer/config/keyfile.h"
 #include "peer/config/keysource.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define STOP_MS     40000 /* a bit more than systemd gives the agent */
@@ -124,7 +125,7 @@ static void compare_setting(const struct config *now, const struct config_key *k
                         is_fixed(key, false) ? "this agent runs" : "this host is part of its cluster");
             if (strcmp(key->key, "masters") == 0)
                 text_format(out->next, sizeof out->next, "for the existing cluster: `sudo kpeer masters %s`",
-                            json_string_value(mine));
+                            HINT_WORD(json_string_value(mine)));
             else
                 text_format(out->next, sizeof out->next, "`sudo kpeer leave`, then repeat this command");
         }
@@ -196,8 +197,8 @@ static void compare_key(const struct config *now, const json_t *runs, const json
                      : "%.150s is not the key of this host's cluster: its agent will not start again with it",
                 file);
     if (*at)
-        text_format(out->next, sizeof out->next,
-                    "get the right one from a member: `sudo scp root@%s:%.100s %.100s`", at, file, file);
+        text_format(out->next, sizeof out->next, "get the right one from a member: `sudo scp root@%s:%s %s`",
+                    HINT_WORD(at), HINT_WORD(file), HINT_WORD(file));
     else
         text_format(out->next, sizeof out->next, "copy %.150s from another member of the group", file);
 }

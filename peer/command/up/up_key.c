@@ -13,6 +13,7 @@
 #include "peer/command/up/up_code.h"
 #include "peer/config/keyfile.h"
 #include "peer/config/keysource.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define LISTEN_MS 3000
@@ -118,7 +119,7 @@ static int make_key(struct call *call, struct progress *p, struct err *err)
     progress_say(p, TINT_GOOD, "no group found: generated a new group key, %s", call->cfg.key_file);
     if (!command_flag(call, "invite")) {
         progress_say(p, TINT_NONE, "to add other hosts, get an invitation code:");
-        progress_type(p, "sudo kpeer up --invite%s", folders_flags());
+        progress_type(p, "sudo kpeer up --invite%s", HINT_SYNTAX(folders_flags()));
     }
     return 0;
 }
@@ -234,7 +235,8 @@ static void mention_vpn(const struct call *call, struct progress *p)
         return;
     progress_say(p, TINT_NONE,
                  "%s is a VPN; if some hosts are reachable only through it, press Ctrl-C and run:", vpn);
-    progress_type(p, "sudo kpeer up%s --interface %s", command_flag(call, "invite") ? " --invite" : "", vpn);
+    progress_type(p, "sudo kpeer up%s --interface %s", command_flag(call, "invite") ? " --invite" : "",
+                  HINT_WORD(vpn));
 }
 
 void up_choose_interface(struct call *call, struct progress *p, bool has_listened)

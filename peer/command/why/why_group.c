@@ -3,6 +3,7 @@
 
 #include "peer/command/why/why_state.h"
 #include "peer/report/unavailable.h"
+#include "protocol/base/hint.h"
 
 #define GO_OVER "`sudo kpeer leave --force`, then " UP_AGAIN
 /* A host that comes up while another still has the old cluster gets that cluster from it. */
@@ -28,7 +29,7 @@ static const char *advise_restore(const struct why *w, char out[static WHY_TEXT_
     const char *master = jpath_text(w->status, "masters.restore.master");
 
     text_format(out, WHY_TEXT_BYTES, "on %.64s: `sudo kpeer restore%s`", *master ? master : "a worker",
-                restore_flags(w));
+                HINT_SYNTAX(restore_flags(w)));
     return out;
 }
 #define RESTORE(w) advise_restore(w, (char[WHY_TEXT_BYTES]){0})
@@ -81,7 +82,7 @@ static void add_leftover(struct why *w, const json_t *gone, const char *stays, c
                 TEXTF("to get that cluster back, on this host: `sudo kpeer restore%s`; then, to choose one "
                       "of the two: "
                       "`sudo kpeer why`",
-                      restore_flags(w)),
+                      HINT_SYNTAX(restore_flags(w))),
                 "%s", text);
     else
         add_go_over(w, "cluster", hosts, text);
@@ -150,8 +151,8 @@ static void add_absent(struct why *w, const char *kind, const json_t *member)
     bool restores = unavailable_may_have_backup(claims);
     const char *place =
         restores && !has_backups_here(w) ? TEXTF(", on %.64s", jpath_text(w->master, "name")) : "";
-    const char *evict = TEXTF("; if it is permanently gone%s: `sudo kpeer evict --keep-key %s%.70s`", place,
-                              restores ? "--restore " : "", name);
+    const char *evict = TEXTF("; if it is permanently gone%s: `sudo kpeer evict --keep-key %s%s`", place,
+                              restores ? "--restore " : "", HINT_WORD(name));
     const char *lost = member == w->master ? TEXTF("; if it is lost, %s", RESTORE(w)) : evict;
 
     if (member == w->master && has_majority_of_masters(w))

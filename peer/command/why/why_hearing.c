@@ -1,6 +1,7 @@
 /* Causes that lie between the hosts: who hears whom, and on which interface. */
 #include "discovery/places.h"
 #include "peer/command/why/why_state.h"
+#include "protocol/base/hint.h"
 
 /* What multicast does not bring has been tried by datagrams to that very host. */
 #define OPEN_PORT                                                                                            \
@@ -34,8 +35,8 @@ void why_find_lone(struct why *w)
               !*jpath_text(w->status, "address") && json_array_size(w->listens) > 1;
     if (w->lone)
         why_add(w, "interface", w->here,
-                TEXTF("choose the interface that other hosts should use: `sudo kpeer up --interface %.16s`",
-                      name),
+                TEXTF("choose the interface that other hosts should use: `sudo kpeer up --interface %s`",
+                      HINT_WORD(name)),
                 "this host is a single-host cluster, and has several addresses: %s", list_places(w, where));
 }
 
@@ -133,16 +134,17 @@ void why_find_unreachable(struct why *w)
     w->faults = NULL; /* Closed ports and different MTUs are only consequences. */
     if (!w->cluster) {
         why_add(w, "unreachable", w->here,
-                TEXTF("on each other host: `sudo kpeer up --interface %.16s --seed %.45s`",
-                      jpath_text(w->status, "interface"), jpath_text(w->status, "address")),
+                TEXTF("on each other host: `sudo kpeer up --interface %s --seed %s`",
+                      HINT_WORD(jpath_text(w->status, "interface")),
+                      HINT_WORD(jpath_text(w->status, "address"))),
                 "this host uses the VPN %s, but other hosts are on a network that this host cannot reach",
                 jpath_text(w->status, "interface"));
         return;
     }
     why_add(w, "unreachable", w->here,
             TEXTF("add a route to that network; or move the cluster to this one, on each member, the master "
-                  "first: `sudo kpeer up --interface %.16s --seed %.45s`; then reboot them",
-                  jpath_text(w->status, "interface"), jpath_text(w->status, "address")),
+                  "first: `sudo kpeer up --interface %s --seed %s`; then reboot them",
+                  HINT_WORD(jpath_text(w->status, "interface")), HINT_WORD(jpath_text(w->status, "address"))),
             "the cluster is on a network that this host cannot reach: its API server is at %s, and this host "
             "has %s on %s",
             jpath_text(w->cluster, "endpoint"), jpath_text(w->status, "address"),
@@ -245,12 +247,13 @@ void why_find_too_few(struct why *w)
     const char *own = jpath_text(w->status, "address");
 
     /* In a cloud, and wherever multicast and broadcast do not pass, one address is enough for all. */
-    const char *next = TEXTF(
-        "on the others: `sudo kpeer up%s --seed %.45s`%s%s; a security group or firewall must allow all "
-        "traffic between them",
-        inviting ? " --code CODE" : "", *own ? own : jpath_text(json_array_get(shared, 0), "address"),
-        keyed ? "; if they lack the group's key, here: `sudo kpeer up --invite`" : "",
-        w->expect > 1 ? "; if there are no more, on all: `sudo kpeer up --expect NUMBER`" : "");
+    const char *next =
+        TEXTF("on the others: `sudo kpeer up%s --seed %s`%s%s; a security group or firewall must allow all "
+              "traffic between them",
+              inviting ? " --code CODE" : "",
+              HINT_WORD(*own ? own : jpath_text(json_array_get(shared, 0), "address")),
+              keyed ? "; if they lack the group's key, here: `sudo kpeer up --invite`" : "",
+              w->expect > 1 ? "; if there are no more, on all: `sudo kpeer up --expect NUMBER`" : "");
     if (!w->status || w->cluster || w->ready ||
         (w->expect <= (json_int_t)here && (here != 1 || w->expect == 1)))
         return;

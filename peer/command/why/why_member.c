@@ -169,9 +169,9 @@ const char *why_step_on(char out[static WHY_TEXT_BYTES], const char *host, const
     const char *by_hand = text_after(next, PROBE_REPAIR "; or: ");
 
     if (by_hand)
-        snprintf(out, WHY_TEXT_BYTES, "`sudo kpeer repair %s`; or on %s: %s", host, host, by_hand);
+        snprintf(out, WHY_TEXT_BYTES, "`sudo kpeer repair %s`; or on %s: %s", HINT_WORD(host), host, by_hand);
     else if (rest)
-        snprintf(out, WHY_TEXT_BYTES, "`sudo kpeer repair %s`%s", host, rest);
+        snprintf(out, WHY_TEXT_BYTES, "`sudo kpeer repair %s`%s", HINT_WORD(host), rest);
     else
         snprintf(out, WHY_TEXT_BYTES, HINT_ON "%s: %s", host, next);
     return hint_names_host(next) ? next : out;

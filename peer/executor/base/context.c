@@ -17,6 +17,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/formats/parse_net.h"
 #include "peer/executor/base/patience.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define APT_HELPER   "/usr/lib/apt/apt-helper" /* it is on no search path */
@@ -121,12 +122,9 @@ static void say_command(struct exec_ctx *ctx, const char *program, const char *c
 {
     char line[SPAWN_LINE_BYTES];
 
-    snprintf(line, sizeof(line), "would run: %s", program);
-    for (size_t i = 1; argv[i]; i++) {
-        const char *quote = argv[i][0] && !strpbrk(argv[i], " '\"\\$*?;&|<>()") ? "" : "'";
-
-        text_append(line, sizeof(line), " ", "%s%s%s", quote, argv[i], quote);
-    }
+    snprintf(line, sizeof(line), "would run: %s", HINT_WORD(program));
+    for (size_t i = 1; argv[i]; i++)
+        text_append(line, sizeof(line), " ", "%s", HINT_WORD(argv[i]));
     exec_say(ctx, "command", -1, "%s", line);
 }
 

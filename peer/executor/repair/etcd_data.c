@@ -22,6 +22,7 @@
 #include "peer/executor/host/node/maintenance.h"
 #include "peer/executor/host/node/sandboxes.h"
 #include "peer/executor/repair/parts.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define LIVE     ETCD_DATA "/member"
@@ -223,7 +224,7 @@ static int stage_data(struct repair *r, struct err *err)
                         strcmp(verdict.backup, r->order.verdict[r->order.source].backup) >= 0;
     if (!verdict.revision || (verdict.state == ETCD_LOST && !is_announced)) {
         err_set(err, KPEER_ESTATE, "etcd's data is worse than at the check, and was not changed");
-        return err_hint(err, "`sudo kpeer repair %s`", r->order.host);
+        return err_hint(err, "`sudo kpeer repair %s`", HINT_WORD(r->order.host));
     }
     if (etcd_rebuild(r->ctx, TRIAL_DIR, r->step, STAGED, &bumped, err))
         return err->code;

@@ -12,6 +12,7 @@
 #include "peer/executor/host/kubeadm/config/custom.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/repair/parts.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define KUBELET       "/var/lib/kubelet/"
@@ -147,5 +148,5 @@ int repair_join(struct repair *r, struct err *err)
             return rc;
         rc = kube_join(r->ctx, r->step, NULL, err);
     } while (rc == KPEER_EIO && waiting_until(r->ctx, until_ms, JOIN_AGAIN_MS));
-    return rc ? err_hint(err, "fix that, then: `sudo kpeer repair %s`", r->step->node_name) : 0;
+    return rc ? err_hint(err, "fix that, then: `sudo kpeer repair %s`", HINT_WORD(r->step->node_name)) : 0;
 }

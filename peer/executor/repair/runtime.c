@@ -23,6 +23,7 @@
 #include "peer/executor/repair/node.h"
 #include "peer/executor/repair/parts.h"
 #include "peer/executor/base/system/unit.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define UNIT       "containerd"
@@ -349,7 +350,7 @@ static int start_runtime(struct repair *r, struct err *err)
     if (!services_force_restart(r->ctx, unit))
         return 0;
     err_set(err, KPEER_EINVAL, "%s does not start", unit);
-    return err_hint(err, "correct its configuration (`sudo journalctl -u %s -n 20`)" AGAIN, unit);
+    return err_hint(err, "correct its configuration (`sudo journalctl -u %s -n 20`)" AGAIN, HINT_WORD(unit));
 }
 
 int repair_runtime(struct repair *r, struct err *err)

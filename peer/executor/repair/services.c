@@ -28,6 +28,7 @@
 #include "peer/executor/apps/storage/volumes.h"
 #include "peer/executor/base/system/process.h"
 #include "peer/executor/apps/users/users.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define SLOW_MS     240000 /* for a program that runs, but is not ready … */
@@ -145,8 +146,8 @@ static int report_failure(struct repair *r, const char *program, time_t since, s
     if (strcmp(program, COMPONENT_ETCD) == 0 && r->masters.count > 1)
         return err_hint(err,
                         "most masters must be running (`sudo kpeer masters`), then: `sudo kpeer repair %s`",
-                        r->step->node_name);
-    return err_hint(err, "fix that, then: `sudo kpeer repair %s`", r->step->node_name);
+                        HINT_WORD(r->step->node_name));
+    return err_hint(err, "fix that, then: `sudo kpeer repair %s`", HINT_WORD(r->step->node_name));
 }
 
 /* A static pod also needs the kubelet and the runtime. */

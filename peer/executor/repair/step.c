@@ -8,6 +8,7 @@
 #include "peer/executor/repair/node.h"
 #include "peer/executor/repair/cluster.h"
 #include "peer/executor/repair/parts.h"
+#include "protocol/base/hint.h"
 
 #define PARTS_MAX  10
 #define FREE_BYTES ((uint64_t)128 << 20)
@@ -43,7 +44,7 @@ static int check_api(struct repair *r, unsigned how, struct err *err)
     if (is_ready && !is_empty)
         return 0;
     err_set(err, KPEER_EIO, is_empty ? "etcd has lost its data" : "the API server is not ready");
-    return err_hint(err, "`sudo kpeer repair %s`", r->step->node_name);
+    return err_hint(err, "`sudo kpeer repair %s`", HINT_WORD(r->step->node_name));
 }
 
 static int find_in_cluster(struct repair *r, struct err *err)
@@ -79,7 +80,7 @@ static int make_plan(struct repair *r, repair_part *const *finders, struct err *
 static int ask_for_consent(const struct repair *r, struct err *err)
 {
     err_set(err, KPEER_EREFUSED, "another action needs your confirmation: %s", r->unconfirmed);
-    return err_hint(err, "`sudo kpeer repair %s`", r->order.host);
+    return err_hint(err, "`sudo kpeer repair %s`", HINT_WORD(r->order.host));
 }
 
 static int perform_plan(struct repair *r, repair_part *const *parts, struct err *err)

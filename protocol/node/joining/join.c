@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "protocol/base/fault.h"
+#include "protocol/base/hint.h"
 #include "protocol/check/check.h"
 #include "protocol/check/probe.h"
 #include "protocol/node/base/namesake.h"
@@ -203,8 +204,8 @@ static void advise_on_namesake(struct node *n)
     if (namesake_find_absent(n, n->self))
         text_format(n->work->blocked_hint, sizeof n->work->blocked_hint,
                     "here: `sudo kpeer leave`, then `sudo kpeer up --name NAME`; or, if the absent host is "
-                    "permanently gone, on the master: `sudo kpeer evict --keep-key %.63s`",
-                    n->cfg.name);
+                    "permanently gone, on the master: `sudo kpeer evict --keep-key %s`",
+                    HINT_WORD(n->cfg.name));
 }
 
 void work_grant(struct node *n, const struct grant *g)

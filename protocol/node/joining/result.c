@@ -194,7 +194,8 @@ static void add_command(char hint[static ERR_HINT_BYTES], const char *next)
     const char *more = strstr(step.command, " && ");
     size_t used = strlen(hint), n = more && more < next ? (size_t)(more - step.command) : step.command_bytes;
     if (used + n + sizeof "; ``" <= ERR_HINT_BYTES)
-        text_format(hint + used, ERR_HINT_BYTES - used, "%s`%.*s`", used ? "; " : "", (int)n, step.command);
+        text_format(hint + used, ERR_HINT_BYTES - used, "%s`%.*s`", used ? "; " : "", (int)n,
+                    HINT_SYNTAX(step.command));
 }
 
 /* Rules that no program manages are left alone, and matter where they may be why nobody is heard. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "protocol/base/address.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/probe.h"
 #include "protocol/node/joining/joining_state.h"
@@ -216,7 +217,7 @@ static void show_lost(const struct node *n, struct node_status *out)
         return;
     status_error(out, MATTER_ADDRESS,
                  TEXTF("give %s its address %s again; check with: `ip address show %s`", n->lost_interface,
-                       n->lost_address, n->lost_interface),
+                       n->lost_address, HINT_WORD(n->lost_interface)),
                  "this host has lost its address %s on %s", n->lost_address, n->lost_interface);
 }
 
@@ -251,7 +252,7 @@ void work_show_address_errors(const struct node *n, struct node_status *out)
     if (!n->address[0] && w->new_interface[0])
         status_error(out, MATTER_ADDRESS,
                      TEXTF("`sudo kpeer up --interface %s`; also change it in kpeer.yaml, if it is set there",
-                           w->new_interface),
+                           HINT_WORD(w->new_interface)),
                      "the configured interface %s is gone or has no address; %s has this host's address %s",
                      w->old_interface, w->new_interface, home_address(n));
     else

@@ -7,6 +7,7 @@
  * data is served, and are demoted when they return.
  */
 #include "protocol/base/fault.h"
+#include "protocol/base/hint.h"
 #include "protocol/check/probe.h"
 #include "protocol/node/operations/operations_state.h"
 #include "protocol/wire/repair.h"
@@ -327,7 +328,7 @@ static int choose_remedy(const struct step_context *c, const struct rpc_reply *r
     if (c->plan->checked && c->plan->options & OPTION_ASK && !repair_order_allows(&order, &action) &&
         !FAULT(REMEDY_UNCONFIRMED)) {
         err_set(err, KPEER_EREFUSED, "etcd's data is damaged too, and its repair needs your confirmation");
-        return err_hint(err, "`sudo kpeer repair %s`", order.host);
+        return err_hint(err, "`sudo kpeer repair %s`", HINT_WORD(order.host));
     }
     add_action(c, &order, &action);
     if (!c->plan->checked && c->n->masters.list.count < c->n->masters.list.wanted)

@@ -2,6 +2,7 @@
  * from the cluster, so a new upgrade continues where a failed one stopped. */
 #include <stdio.h>
 
+#include "protocol/base/hint.h"
 #include "protocol/base/wanted.h"
 #include "protocol/check/upgrade.h"
 #include "protocol/node/operations/operations_state.h"
@@ -80,7 +81,7 @@ static int check_unmanaged(const struct step_context *c, const struct node_at *n
         err_set(err, KPEER_EREFUSED, "the Node %s has no kpeer, so kpeer cannot upgrade it", node->name);
         return err_hint(
             err, "on its host: `sudo kpeer up --adopt`; %sif that host is gone: `kubectl delete node %s`",
-            node->master ? "" : "to leave it out, add --skip-unreachable; ", node->name);
+            node->master ? "" : "to leave it out, add --skip-unreachable; ", HINT_WORD(node->name));
     }
     if (check_absent(node, target, "adopt it or upgrade it with kubeadm", err))
         return err->code;
@@ -255,7 +256,8 @@ static void advise_resuming(const struct step_context *c)
     mem_clip_text(first, sizeof first, p->hint[0] ? p->hint : "fix the cause");
     if (p->reason.kind != REASON_OWN_COMMAND)
         text_format(p->hint, sizeof p->hint, "%s; then: `sudo kpeer upgrade%s%s%s%s%s`", first,
-                    p->wanted[0] ? " " : "", p->wanted, p->options & OPTION_DRY_RUN ? " --dry-run" : "",
+                    p->wanted[0] ? " " : "", HINT_SYNTAX(p->wanted[0] ? HINT_WORD(p->wanted) : ""),
+                    p->options & OPTION_DRY_RUN ? " --dry-run" : "",
                     p->options & OPTION_FORCE ? " --force" : "",
                     p->options & OPTION_SKIP ? " --skip-unreachable" : "");
     if (p->changed)

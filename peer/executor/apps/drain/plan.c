@@ -3,6 +3,7 @@
 #include "peer/executor/apps/drain/placement.h"
 #include "peer/executor/apps/storage/volume_objects.h"
 #include "peer/executor/kube/parse.h"
+#include "protocol/base/hint.h"
 
 static bool reaches_volumes(const struct drain_view *view, const json_t *pod, const json_t *node)
 {
@@ -119,8 +120,8 @@ int plan_advise(const struct drain_view *view, struct err *err)
             continue;
         const json_t *node = find_own_volume(view, pod, &v) ? find_spare_node(*view, pod, &use) : NULL;
         if (node)
-            return err_hint(err, "move a replica: `sudo kpeer volumes move %s %s`; %s", v.claim,
-                            apps_name(node), otherwise);
+            return err_hint(err, "move a replica: `sudo kpeer volumes move %s %s`; %s", HINT_WORD(v.claim),
+                            HINT_WORD(apps_name(node)), otherwise);
         err_hint(err,
                  "no other host can take a replica within that budget: add one and move a replica there, "
                  "relax the budget, %s",

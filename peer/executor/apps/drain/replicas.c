@@ -11,6 +11,7 @@
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kube/parse.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 /* A ConfigMap, so that it outlasts a reboot of the master and a change of the acting one. */
@@ -121,8 +122,8 @@ static int pause_for(struct exec_ctx *ctx, const char *workload, struct waiting 
     int rc = waiting_pause(ctx, wait, err, "a moved pod of %s is not ready", workload);
 
     if (rc == KPEER_ETIMEOUT)
-        err_hint(err, "find the cause: `kubectl -n %.*s get pods -o wide`", (int)strcspn(workload, "/"),
-                 workload);
+        err_hint(err, "find the cause: `kubectl -n %s get pods -o wide`",
+                 HINT_WORD(TEXTF("%.*s", (int)strcspn(workload, "/"), workload)));
     return rc;
 }
 

@@ -17,6 +17,7 @@
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/host/network/cni.h"
 #include "peer/executor/host/kubeadm/kubeadm.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define STANDS_DOWN       FLOATING_DIR "/stands-down"
@@ -230,7 +231,7 @@ static void note_answered(void *arg, uint32_t address, const char *interface)
             text_format(out->problem, sizeof out->problem,
                         "%s is also on this host's interface %s; stop the program that put it there, or run "
                         "`sudo ip address del %s dev %s`",
-                        text, interface, text, interface);
+                        text, interface, HINT_WORD(text), HINT_WORD(interface));
     }
 }
 

@@ -6,6 +6,7 @@
 #include "peer/base/backup_name.h"
 #include "peer/executor/apps/users/users.h"
 #include "peer/executor/base/formats/yamljson.h"
+#include "protocol/base/hint.h"
 
 #define NAMESPACES         "/api/v1/namespaces"
 #define ENFORCE            "pod-security.kubernetes.io/enforce"
@@ -35,7 +36,7 @@ static int check_confinement(struct exec_ctx *ctx, const char *space, json_t *an
     else if (!level || strcmp(level, "privileged") == 0)
         json_object_set_new(
             answer, "unconfined",
-            json_sprintf("kubectl label --overwrite namespace %s " ENFORCE "=baseline", space));
+            json_sprintf("kubectl label --overwrite namespace %s " ENFORCE "=baseline", HINT_WORD(space)));
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "peer/executor/apps/drain/drain.h"
 #include "peer/executor/kube/parse.h"
 #include "peer/executor/apps/drain/placement.h"
+#include "protocol/base/hint.h"
 
 struct search {
     struct exec_ctx *ctx;
@@ -53,8 +54,8 @@ static int read_volume(const struct search *x, const char *name, json_t **volume
     if (!owner)
         return 0;
     err_set(err, KPEER_EREFUSED, "claim %s/%s is ephemeral: it is deleted with its pod", x->space, name);
-    return err_hint(err, "cordon its host, then: `kubectl -n %s delete pod %s`", x->space,
-                    jpath_text(owner, "name"));
+    return err_hint(err, "cordon its host, then: `kubectl -n %s delete pod %s`", HINT_WORD(x->space),
+                    HINT_WORD(jpath_text(owner, "name")));
 }
 
 static int check_foreign(const struct search *x, const char *claim, const json_t *volume, struct err *err)
@@ -222,5 +223,6 @@ int selection_make(struct exec_ctx *ctx, struct migration *m, bool force, struct
     if (code || force || json_array_size(objections) == 0)
         return code;
     err_set(err, KPEER_EREFUSED, "%s", json_string_value(json_array_get(objections, 0)));
-    return err_hint(err, "to move it anyway: `sudo kpeer volumes move --force %s %s`", m->claim, m->target);
+    return err_hint(err, "to move it anyway: `sudo kpeer volumes move --force %s %s`", HINT_WORD(m->claim),
+                    HINT_WORD(m->target));
 }

@@ -18,6 +18,7 @@
 #include "peer/base/volumes.h"
 #include "peer/executor/backup/move/content.h"
 #include "peer/executor/base/files.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define COMPARISONS    3
@@ -46,7 +47,7 @@ int transfer_check_unmounted(const struct exec_ctx *ctx, const json_t *ids, stru
         if (!volumes_is_mounted(mounts, id))
             continue;
         err_set(err, KPEER_ESTATE, VOLUMES_DIR "/%s is still mounted", id);
-        err_hint(err, "to find the mount on that host: `findmnt | grep %s`", id);
+        err_hint(err, "to find the mount on that host: `findmnt | grep %s`", HINT_WORD(id));
         return KPEER_ESTATE;
     }
     return 0;

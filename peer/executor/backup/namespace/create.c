@@ -8,6 +8,7 @@
 #include "peer/executor/base/formats/yamljson.h"
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/kube/api/api.h"
+#include "protocol/base/hint.h"
 
 #define RETRY_S      120
 #define PROGRESS_MS  5000
@@ -345,7 +346,8 @@ static int await_deletion(struct exec_ctx *ctx, const char *space, struct err *e
         if (!jpath_at(live, "metadata.deletionTimestamp"))
             return code;
         if (waiting_pause(ctx, &wait, err, "namespace %s is still terminating", space))
-            return err_hint(err, "to see what it waits for: `kubectl describe namespace %s`", space);
+            return err_hint(err, "to see what it waits for: `kubectl describe namespace %s`",
+                            HINT_WORD(space));
     }
 }
 

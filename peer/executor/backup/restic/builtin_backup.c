@@ -11,6 +11,7 @@
 #include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/backup/restic/room.h"
 #include "peer/executor/backup/restic/settings.h"
+#include "protocol/base/hint.h"
 
 #define CHANGE_SHARE 10 /* a backup expects a tenth of the data to have changed */
 
@@ -37,7 +38,7 @@ static int refuse_beside_copy(const json_t *settings, bool has_backups, struct e
         if (!may_have_copy || json_object_get(survey, name))
             continue;
         err_set(err, KPEER_ESTATE, "%s may have the earlier backups, and does not respond", name);
-        return err_hint(err, "switch it on, or remove it: `sudo kpeer evict %s`", name);
+        return err_hint(err, "switch it on, or remove it: `sudo kpeer evict %s`", HINT_WORD(name));
     }
     return 0;
 }

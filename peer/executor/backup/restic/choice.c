@@ -5,6 +5,7 @@
 #include "peer/executor/backup/restic/history.h"
 #include "peer/executor/base/formats/yamljson.h"
 #include "peer/executor/cluster/archive/retention.h"
+#include "protocol/base/hint.h"
 
 #define RECENT_S                                                                                             \
     (14 * RETENTION_DAY_S) /* after that, a recreated claim that is no smaller counts as wanted */
@@ -123,5 +124,5 @@ int history_check_choice(const json_t *versions, const json_t *catalog, const ch
     return err_hint(err,
                     "restore each claim separately, and choose this one's backup: "
                     "`sudo kpeer volumes restore %s --only --from %s`",
-                    claim, jpath_text(other ? other : newest, "backup"));
+                    HINT_WORD(claim), HINT_WORD(jpath_text(other ? other : newest, "backup")));
 }

@@ -14,6 +14,7 @@
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/host/kubeadm/kubeadm.h"
 #include "peer/executor/kube/api/api.h"
+#include "protocol/base/hint.h"
 
 #define ARGV_MAX       (RESTIC_ARGS_MAX + 32)
 #define QUERY_MS       60000
@@ -222,7 +223,7 @@ static int explain_failure(const struct watch *w, const struct spawn_result *res
             "restic %s failed: %s", w->call->args[0], w->cause);
     if (strstr(res->errout, "Host key verification failed"))
         return err_hint(err, "if the server has a new host key, on each host: `sudo rm %s`",
-                        RESTIC_STATE(w->ctx, "known_hosts"));
+                        HINT_WORD(RESTIC_STATE(w->ctx, "known_hosts")));
     return err_hint(err,
                     strstr(res->errout, "unsupported repository version")
                         ? "install restic 0.14 or later on that host"

@@ -8,6 +8,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/kube_paths.h"
 #include "peer/executor/base/system/mend.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define RESTART "restart of " /* how the name of such a deed begins */
@@ -129,8 +130,9 @@ static int set_on_node(struct exec_ctx *ctx, const char *name, const struct pars
             : unit_enabled(now) ? "stopped"
                                 : "disabled");
     if (masked)
-        return err_hint(err, "`sudo systemctl unmask %s && sudo systemctl enable --now %s`", name, name);
-    return err_hint(err, "`sudo systemctl enable --now %s`", name);
+        return err_hint(err, "`sudo systemctl unmask %s && sudo systemctl enable --now %s`", HINT_WORD(name),
+                        HINT_WORD(name));
+    return err_hint(err, "`sudo systemctl enable --now %s`", HINT_WORD(name));
 }
 
 int unit_set(struct exec_ctx *ctx, const char *name, enum unit_wish wish, struct err *err)

@@ -7,6 +7,7 @@
 #include "peer/executor/host/packages/packages.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/objects.h"
+#include "protocol/base/hint.h"
 #include "protocol/check/condition.h"
 #include "protocol/wire/schema.h"
 #include "protocol/wire/settings.h"
@@ -71,7 +72,8 @@ static int request_url(struct exec_ctx *ctx, const char *key, const char *url, c
         return 0;
     err_wrap(err, "the request to %s failed", key);
     return err_hint(err, "check the receiver and %s; then: `sudo kpeer config set %s=URL`",
-                    code == KPEER_EREFUSED ? "the notify settings" : "this host's network and proxy", key);
+                    code == KPEER_EREFUSED ? "the notify settings" : "this host's network and proxy",
+                    HINT_WORD(key));
 }
 
 /* Chat services read <...> as a mention or a link, so a space follows each "<". NULL: an invalid template. */

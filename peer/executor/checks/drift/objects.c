@@ -14,6 +14,7 @@
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/kube/objects.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/probe.h"
 
@@ -459,7 +460,7 @@ void drift_check_objects(struct exec_ctx *ctx, struct step_result *result)
     for (const struct system_object *row = system_objects; row->kind; row++)
         if (row->prevents && json_object_get(hardened, OBJECTS_PATH(row)))
             probe_add(result, probe_finding(PROBE_HARDENING, FINDING_WARN, row->prevents,
-                                            TEXTF("to undo that: `kubectl %s`", row->undo)));
+                                            TEXTF("to undo that: `kubectl %s`", HINT_SYNTAX(row->undo))));
 }
 
 void drift_forget_objects(const struct exec_ctx *ctx)

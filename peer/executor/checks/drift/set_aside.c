@@ -6,6 +6,7 @@
 #include "peer/executor/apps/storage/tree_size.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/checks/drift/state.h"
+#include "protocol/base/hint.h"
 #include "protocol/check/probe.h"
 
 #define INDEX(ctx) FILES_STATE(ctx, "set-aside.json")
@@ -75,8 +76,9 @@ void set_aside_check(const struct exec_ctx *ctx, struct step_result *result)
         total += jpath_number(size, "bytes");
         is_partial |= jpath_flag(size, "is_partial");
         /* A truncated path would delete something else. The rest is named once these are gone. */
-        if (strlen(paths) + strlen(path) + sizeof " ''" <= sizeof paths && !strchr(path, '\''))
-            text_append(paths, sizeof paths, " ", "'%s'", path);
+        const char *word = HINT_WORD(path);
+        if (strlen(paths) + strlen(word) + sizeof " " <= sizeof paths)
+            text_append(paths, sizeof paths, " ", "%s", word);
     }
     if (json_object_size(places))
         probe_add(
@@ -84,7 +86,7 @@ void set_aside_check(const struct exec_ctx *ctx, struct step_result *result)
             probe_finding(PROBE_SET_ASIDE, FINDING_WARN,
                           TEXTF("repairs have set aside %s%s of files, which can contain keys and Secrets",
                                 is_partial ? "over " : "", TEXT_SIZE(total)),
-                          TEXTF(DELETE, paths)));
+                          TEXTF(DELETE, HINT_SYNTAX(paths))));
     state_store(INDEX(ctx), places);
 }
 

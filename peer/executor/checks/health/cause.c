@@ -188,8 +188,8 @@ bool cause_explain_dns(struct health *h, const json_t *deployments, const json_t
         r->text, sizeof r->text, "the DNS server, deployment kube-system/%.63s, %s%.300s", name,
         is_off ? "is scaled to zero" : "cannot create pods: ", is_off ? "" : jpath_text(failure, "message"));
     text_format(r->hint, sizeof r->hint,
-                HINT_ON "a master: `" CAUSE_KUBECTL " -n kube-system %s deployment/%.63s%s`",
-                is_off ? "scale" : "describe", name, is_off ? " --replicas=2" : "");
+                HINT_ON "a master: `" CAUSE_KUBECTL " -n kube-system %s deployment/%s%s`",
+                is_off ? "scale" : "describe", HINT_WORD(name), is_off ? " --replicas=2" : "");
     return true;
 }
 

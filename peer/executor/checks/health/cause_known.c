@@ -178,9 +178,9 @@ static int word_memory_step(const struct pod_failure *f, const char *kubectl,
     if (limit <= 0)
         return snprintf(next, ERR_HINT_BYTES,
                         "free memory on that host; its users: `ps aux --sort=-rss | head`");
-    return snprintf(next, ERR_HINT_BYTES,
-                    HINT_ON "a master: `%s set resources %s -c %s --limits=memory=%.15g%s`", kubectl,
-                    f->owner, f->container, 2 * limit, unit);
+    return snprintf(next, ERR_HINT_BYTES, HINT_ON "a master: `%s set resources %s -c %s --limits=memory=%s`",
+                    HINT_SYNTAX(kubectl), HINT_WORD(f->owner), HINT_WORD(f->container),
+                    HINT_WORD(TEXTF("%.15g%s", 2 * limit, unit)));
 }
 
 /* A restart follows the fix, because the kubelet waits for up to five minutes between two starts. Returns the
@@ -190,13 +190,13 @@ static int word_step(const struct pod_failure *f, enum remedy remedy, const char
 {
     switch (remedy) {
     case EDIT_CONFIG:
-        return snprintf(next, ERR_HINT_BYTES,
-                        HINT_ON "a master: `%s edit configmap %s`; then: `%s rollout restart %s`", kubectl,
-                        f->config_map, kubectl, f->owner);
+        return snprintf(
+            next, ERR_HINT_BYTES, HINT_ON "a master: `%s edit configmap %s`; then: `%s rollout restart %s`",
+            HINT_SYNTAX(kubectl), HINT_WORD(f->config_map), HINT_SYNTAX(kubectl), HINT_WORD(f->owner));
     case EDIT_SPEC:
         return snprintf(next, ERR_HINT_BYTES,
                         HINT_ON "a master, revert the last change: `%s rollout undo %s`; or: `%s edit %s`",
-                        kubectl, f->owner, kubectl, f->owner);
+                        HINT_SYNTAX(kubectl), HINT_WORD(f->owner), HINT_SYNTAX(kubectl), HINT_WORD(f->owner));
     case PULL_IMAGE:
         if (f->is_users)
             return snprintf(next, ERR_HINT_BYTES,
@@ -204,7 +204,7 @@ static int word_step(const struct pod_failure *f, enum remedy remedy, const char
                                     "load it: `sudo kpeer images load FILE`");
         return snprintf(next, ERR_HINT_BYTES,
                         PROBE_REPAIR "; if the image name is wrong, on a master: `%s rollout undo %s`",
-                        kubectl, f->owner);
+                        HINT_SYNTAX(kubectl), HINT_WORD(f->owner));
     case FIX_HOST:
         return snprintf(next, ERR_HINT_BYTES, "`sudo kpeer preflight --fix`; then: " PROBE_REPAIR);
     case RAISE_MEMORY:
@@ -212,25 +212,25 @@ static int word_step(const struct pod_failure *f, enum remedy remedy, const char
     case CHECK_NODES:
         return snprintf(next, ERR_HINT_BYTES,
                         HINT_ON "a master, change the hosts or the pod: `%s describe nodes`; `%s edit %s`",
-                        kubectl, kubectl, f->owner);
+                        HINT_SYNTAX(kubectl), HINT_SYNTAX(kubectl), HINT_WORD(f->owner));
     default:
         return snprintf(next, ERR_HINT_BYTES,
-                        PROBE_REPAIR "; if it still fails, on a master: `%s describe pod %s`", kubectl,
-                        f->name);
+                        PROBE_REPAIR "; if it still fails, on a master: `%s describe pod %s`",
+                        HINT_SYNTAX(kubectl), HINT_WORD(f->name));
     }
 }
 
 static void word_next(const struct pod_failure *f, char next[static ERR_HINT_BYTES])
 {
     enum remedy remedy = f->known ? f->known->remedy : READ_LOG;
-    char kubectl[sizeof CAUSE_KUBECTL + 80];
+    const char *kubectl = TEXTF(CAUSE_KUBECTL " -n %s", HINT_WORD(f->space));
 
     if (remedy == EDIT_CONFIG && !f->config_map[0])
         remedy = EDIT_SPEC;
-    snprintf(kubectl, sizeof kubectl, CAUSE_KUBECTL " -n %.63s", f->space);
-    const char *log = f->is_network && f->log_flags ? TEXTF(HINT_ON "a master: `%s logs %.90s -c %.63s%s`",
-                                                            kubectl, f->name, f->container, f->log_flags)
-                                                    : "";
+    const char *log = f->is_network && f->log_flags
+                          ? TEXTF(HINT_ON "a master: `%s logs %s -c %s%s`", HINT_SYNTAX(kubectl),
+                                  HINT_WORD(f->name), HINT_WORD(f->container), HINT_SYNTAX(f->log_flags))
+                          : "";
     if (*log && remedy == READ_LOG)
         text_format(next, ERR_HINT_BYTES, "%s%s", f->is_users ? "" : PROBE_REPAIR "; if it still fails, ",
                     log);
@@ -241,11 +241,11 @@ static void word_next(const struct pod_failure *f, char next[static ERR_HINT_BYT
         text_format(next, ERR_HINT_BYTES,
                     "it restarts automatically; if this recurs, check the CPU and disk load: `top`");
     else if (f->manifest[0])
-        text_format(next, ERR_HINT_BYTES, PROBE_REPAIR "; or: `sudoedit %s`", f->manifest);
+        text_format(next, ERR_HINT_BYTES, PROBE_REPAIR "; or: `sudoedit %s`", HINT_WORD(f->manifest));
     else if (!f->owner[0] || word_step(f, remedy, kubectl, next) >= ERR_HINT_BYTES) /* never half a command */
-        text_format(next, ERR_HINT_BYTES, HINT_ON "a master: `%s %s %.90s`", kubectl,
+        text_format(next, ERR_HINT_BYTES, HINT_ON "a master: `%s %s %s`", HINT_SYNTAX(kubectl),
                     f->owner[0] && remedy == EDIT_CONFIG ? "edit configmap" : "describe pod",
-                    f->owner[0] && remedy == EDIT_CONFIG ? f->config_map : f->name);
+                    HINT_WORD(f->owner[0] && remedy == EDIT_CONFIG ? f->config_map : f->name));
     if (*log && remedy != READ_LOG && strlen(next) + strlen(log) + sizeof "; its log, " <= ERR_HINT_BYTES)
         text_append(next, ERR_HINT_BYTES, "; ", "its log, %s", log);
 }

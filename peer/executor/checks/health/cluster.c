@@ -8,6 +8,7 @@
 #include "peer/executor/checks/health/cause.h"
 #include "peer/executor/checks/health/probes.h"
 #include "peer/executor/kube/api/api.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 /* Not in a system namespace, which webhooks often exempt. */
@@ -41,14 +42,14 @@ static bool find_webhook(struct exec_ctx *ctx, const char *kind, const char *web
 
         if (!jpath_is(jpath_find(jpath_at(item, "webhooks"), "name", webhook), "failurePolicy", "Fail"))
             continue;
+        const char *patch = TEXTF("{\"webhooks\":[{\"name\":\"%s\",\"failurePolicy\":\"Ignore\"}]}", webhook);
         if (snprintf(next, ERR_HINT_BYTES,
-                     "start its server, or bypass it: `" CAUSE_KUBECTL
-                     " patch %s %s -p '{\"webhooks\":[{\"name\":\"%s\",\"failurePolicy\":\"Ignore\"}]}'`",
-                     kind, name, webhook) >= ERR_HINT_BYTES)
+                     "start its server, or bypass it: `" CAUSE_KUBECTL " patch %s %s -p %s`", HINT_WORD(kind),
+                     HINT_WORD(name), HINT_WORD(patch)) >= ERR_HINT_BYTES)
             mem_clip_words(next, ERR_HINT_BYTES,
                            TEXTF("start its server, or set its failurePolicy to Ignore: `" CAUSE_KUBECTL
                                  " edit %s %s`",
-                                 kind, name));
+                                 HINT_WORD(kind), HINT_WORD(name)));
         return true;
     }
     return false;

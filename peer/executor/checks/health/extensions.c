@@ -7,6 +7,7 @@
 #include "peer/executor/checks/health/cluster.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/objects.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 /* The API server puts this label on the APIServices that it serves itself. */
@@ -80,8 +81,8 @@ static void report_api_service(struct health *h, const json_t *api_service, size
         TEXTF("the APIService %s is unavailable, so %s: its Service %s/%s %s%s", name, effect,
               jpath_text(api_service, "spec.service.namespace"), jpath_text(api_service, "spec.service.name"),
               state, others ? TEXTF("; %zu APIServices are unavailable in all", others + 1) : "");
-    const char *next =
-        TEXTF("%s; or if you no longer need it: `" CAUSE_KUBECTL " delete apiservice %s`", cure, name);
+    const char *next = TEXTF("%s; or if you no longer need it: `" CAUSE_KUBECTL " delete apiservice %s`",
+                             cure, HINT_WORD(name));
     probe_add(h->result, probe_finding(PROBE_AGGREGATED_API, FINDING_WARN, detail, next));
 }
 
@@ -128,7 +129,7 @@ static void check_namespaces(struct health *h, const json_t *spaces, time_t now)
     const char *detail = TEXTF("%s: %s", describe_stuck(&stuck, text), find_obstacle(stuck.first));
     const char *next = TEXTF("a finalizer needs its controller to run; to see what remains: `" CAUSE_KUBECTL
                              " describe namespace %s`",
-                             apps_name(stuck.first));
+                             HINT_WORD(apps_name(stuck.first)));
     probe_add(h->result, probe_finding(PROBE_NAMESPACE_DELETION, FINDING_WARN, detail, next));
 }
 

@@ -9,6 +9,7 @@
 #include "peer/executor/checks/preflight/check.h"
 #include "peer/executor/checks/preflight/initiator.h"
 #include "peer/executor/host/packages/packages.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define LONGHORN_DRIVER "driver.longhorn.io"
@@ -101,8 +102,8 @@ static void advise_packages(const struct exec_ctx *ctx, const json_t *needed,
             text_append(added, sizeof added, ",", "%s", json_string_value(package));
     for (size_t i = 0; i < cfg->extra_count; i++)
         text_append(present, sizeof present, "", "%s,", cfg->extra[i]);
-    const char *command =
-        TEXTF("`sudo kpeer config set packages.extra=%s%s`  # prepares all hosts", present, added);
+    const char *command = TEXTF("`sudo kpeer config set packages.extra=%s`  # prepares all hosts",
+                                HINT_WORD(TEXTF("%s%s", present, added)));
 
     if (!added[0])
         text_format(next, ERR_HINT_BYTES, CHECK_FIX);

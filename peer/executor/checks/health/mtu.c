@@ -10,6 +10,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/host/network/cni.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define PEERS_MAX    3
@@ -74,13 +75,13 @@ static enum outcome report_loss(struct probing *p, const char *peer, int bytes, 
             bytes, peer);
     /* An interface without a MAC address is a VPN, whose MTU cannot be raised. */
     cleanup_free char *mac = files_text_up_to(p->ctx, TEXTF("/sys/class/net/%s/address", name), 4096);
-    return probes_report(
-        p, OUTCOME_FAILED,
-        mac && !strchr(mac, ':')
-            ? "`sudo reboot`  # so that the pods get the VPN's MTU"
-            : TEXTF("`sudo ip link set dev %s mtu %d`  # or the MTU of the other hosts", name, usual),
-        "packets of %d bytes are lost between pods here and on %s: the MTU of %s is %d", bytes, peer, name,
-        own);
+    return probes_report(p, OUTCOME_FAILED,
+                         mac && !strchr(mac, ':')
+                             ? "`sudo reboot`  # so that the pods get the VPN's MTU"
+                             : TEXTF("`sudo ip link set dev %s mtu %d`  # or the MTU of the other hosts",
+                                     HINT_WORD(name), usual),
+                         "packets of %d bytes are lost between pods here and on %s: the MTU of %s is %d",
+                         bytes, peer, name, own);
 }
 
 /* Each host tries the hosts that follow it in the list. One that fails with all of them is at fault; one that

@@ -8,6 +8,7 @@
 #include "peer/executor/base/system/dns_query.h"
 #include "peer/executor/checks/health/health.h"
 #include "peer/executor/checks/health/inside.h"
+#include "protocol/base/hint.h"
 
 #define WAIT_MS 1500
 
@@ -28,7 +29,7 @@ static void report_server(struct health *h, const char *server, int code, bool h
     const char *problem = "does not answer";
     const char *next =
         TEXTF("start that name server, or replace it in /etc/resolv.conf; check the route: `ip route get %s`",
-              server);
+              HINT_WORD(server));
     const char *managed = find_managed_step(server);
 
     if (code == -EREMOTEIO) {

@@ -2,6 +2,7 @@
 #include "peer/base/mounts.h"
 #include "peer/executor/apps/storage/volume_disk.h"
 #include "peer/executor/checks/health/cluster.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 static void report_copy(struct health *h, const struct volume *copy, size_t others)
@@ -9,7 +10,7 @@ static void report_copy(struct health *h, const struct volume *copy, size_t othe
     const char *more = others > 0 ? TEXTF(" (and %zu more)", others) : "";
     const char *next = TEXTF("to use the moved data, and keep both copies: `sudo kpeer volumes restore %s "
                              "--from local-%s`; to compare them first: `sudo kpeer volumes`",
-                             copy->claim, copy->id);
+                             HINT_WORD(copy->claim), HINT_WORD(copy->id));
 
     if (strlen(next) >= ERR_HINT_BYTES)
         next = "to choose a copy: `sudo kpeer volumes`";

@@ -8,6 +8,7 @@
 #include "peer/executor/host/node/kubelet.h"
 #include "peer/executor/host/node/services.h"
 #include "peer/executor/kube/last_words.h"
+#include "protocol/base/hint.h"
 
 #define WORDS_S 60
 #define START_S 15 /* a kubelet that does not respond yet may still exit within this time */
@@ -23,13 +24,14 @@ static bool check_service(struct health *h, enum probe_id id, const char *what, 
         return true;
     case SERVICE_MASKED:
         return health_fail(h, PROBE_STOPPED,
-                           TEXTF("`sudo systemctl unmask %s && sudo systemctl enable --now %s`", unit, unit),
+                           TEXTF("`sudo systemctl unmask %s && sudo systemctl enable --now %s`",
+                                 HINT_WORD(unit), HINT_WORD(unit)),
                            "%s is masked on this host, and does not run", what);
     case SERVICE_DISABLED:
-        return health_fail(h, PROBE_STOPPED, TEXTF("`sudo systemctl enable --now %s`", unit),
+        return health_fail(h, PROBE_STOPPED, TEXTF("`sudo systemctl enable --now %s`", HINT_WORD(unit)),
                            "%s is disabled on this host, and does not run", what);
     case SERVICE_STOPPED:
-        return health_fail(h, PROBE_STOPPED, TEXTF("`sudo systemctl start %s`", unit),
+        return health_fail(h, PROBE_STOPPED, TEXTF("`sudo systemctl start %s`", HINT_WORD(unit)),
                            "%s was stopped on this host", what);
     default:
         break;

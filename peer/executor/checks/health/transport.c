@@ -26,7 +26,7 @@ bool transport_is_lost(struct probing *p, int type)
             ? TEXTF(HINT_ON
                     "each host, turn off checksum offload: `sudo ethtool -K %s tx-checksum-ip-generic off`; "
                     "if that does not help, %s",
-                    cni_builtin.tunnel_link, next)
+                    HINT_WORD(cni_builtin.tunnel_link), next)
             : next,
         "ping works between pods on %s and %s, but %s does not", p->step->node_name, p->peer_node,
         type == SOCK_STREAM ? "TCP" : "UDP");

@@ -10,6 +10,7 @@
 #include "peer/executor/base/formats/parse.h"
 #include "peer/executor/base/system/look.h"
 #include "peer/executor/checks/preflight/check.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 
@@ -65,7 +66,7 @@ static void say_memory(const struct exec_ctx *ctx, char *next, size_t bytes)
             continue;
         if (!strstr(text, SWITCH_ON)) {
             text_format(next, bytes, "`sudo sed -i '1s/\\s*$/ %s/' %s && sudo reboot`", SWITCH_ON,
-                        one_line[i]);
+                        HINT_WORD(one_line[i]));
             return;
         }
         if (!look_older_than_start(ctx, one_line[i])) {

@@ -6,6 +6,7 @@
 #include "peer/executor/base/system/unit.h"
 #include "peer/executor/checks/preflight/check.h"
 #include "peer/executor/host/packages/packages.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 /* What keeps time, and how to see why it does not. */
@@ -31,7 +32,7 @@ static void tell_wrong(struct check_run *s)
     } else if (unit_runs(&unit)) {
         check_tell(s, FINDING_WARN, state_hint[i], "%s runs, but has not set the clock yet", services[i]);
     } else {
-        text_format(next, sizeof(next), "`sudo systemctl enable --now %s`", services[i]);
+        text_format(next, sizeof(next), "`sudo systemctl enable --now %s`", HINT_WORD(services[i]));
         check_tell(s, FINDING_WARN, next, "%s does not run", services[i]);
     }
 }

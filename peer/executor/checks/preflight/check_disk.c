@@ -11,6 +11,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/checks/preflight/check.h"
 #include "peer/executor/checks/preflight/host.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define MB             (1024LL * 1024)
@@ -115,7 +116,8 @@ static bool report_disk(struct check_run *s, const char *images, const struct di
                    left > 0 ? left * 100 / size : 0, d->path, d->percent);
     } else if (inodes < INODES_PERCENT) {
         text_format(next, sizeof(next),
-                    "`sudo du --inodes -xS / %s | sort -n | tail`  # shows where many files are", d->path);
+                    "`sudo du --inodes -xS / %s | sort -n | tail`  # shows where many files are",
+                    HINT_WORD(d->path));
         check_tell(s, FINDING_RED, next, "%llu %% of the inodes of %s are free, of %d needed", inodes,
                    d->path, INODES_PERCENT);
     } else if (level == FINDING_WARN && left < d->warn_mb * MB) {

@@ -17,6 +17,7 @@
 #include "peer/executor/checks/preflight/check.h"
 #include "peer/executor/checks/preflight/probe.h"
 #include "peer/executor/host/network/cni.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define CONNTRACK_MAX      "/proc/sys/net/netfilter/nf_conntrack_max"
@@ -30,15 +31,15 @@ void check_module_hint(const struct check_run *s, const char *module, char next[
 
     files_line(s->ctx, "/proc/sys/kernel/osrelease", release, sizeof(release));
     if (kind == PLATFORM_CONTAINER)
-        text_format(next, ERR_HINT_BYTES, CHECK_ON_PARENT "`sudo modprobe %s`", module);
+        text_format(next, ERR_HINT_BYTES, CHECK_ON_PARENT "`sudo modprobe %s`", HINT_WORD(module));
     else if (kind == PLATFORM_WSL)
         text_format(next, ERR_HINT_BYTES, "`sudo modprobe %s`; if it is not found, " CHECK_WSL_UPDATE,
-                    module);
+                    HINT_WORD(module));
     else if (files_exists(s->ctx, "/lib/modules") && !files_exists(s->ctx, TEXTF("/lib/modules/%s", release)))
         text_format(next, ERR_HINT_BYTES,
                     "the running kernel's modules are missing, as after a kernel upgrade: restart this host");
     else
-        text_format(next, ERR_HINT_BYTES, "`sudo modprobe %s`  # if it is not found, %s", module,
+        text_format(next, ERR_HINT_BYTES, "`sudo modprobe %s`  # if it is not found, %s", HINT_WORD(module),
                     strstr(s->facts->os, "Ubuntu") ? "install the package linux-modules-extra for this kernel"
                                                    : "boot a kernel that has it");
 }
@@ -60,7 +61,7 @@ static bool report_namespaces(struct check_run *s)
         if (files_line(s->ctx, path, limit, sizeof(limit)) && strcmp(limit, "0") == 0) {
             text_format(next, sizeof(next),
                         "`sudo sysctl -w user.max_%s_namespaces=16384`  # the same in /etc/sysctl.d",
-                        kinds[i]);
+                        HINT_WORD(kinds[i]));
             check_tell(s, FINDING_RED, next, "user.max_%s_namespaces is 0", kinds[i]);
             return true;
         }
@@ -127,7 +128,7 @@ static bool report_sysctls(struct check_run *s)
             continue;
         text_format(next, sizeof(next),
                     "make /proc/sys writable; or on the parent host: `sudo sysctl -w %s=%ld`",
-                    tunables[i].name, tunables[i].value);
+                    HINT_WORD(tunables[i].name), tunables[i].value);
         check_tell(s, FINDING_RED, next, "the kubelet cannot set %s to %ld", path, tunables[i].value);
         return true;
     }

@@ -24,6 +24,7 @@
 #include "peer/executor/checks/preflight/runtime.h"
 #include "peer/executor/host/network/cni.h"
 #include "peer/executor/host/packages/packages.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define CNI_BINS    "/opt/cni/bin"
@@ -47,8 +48,8 @@ static void find_existing(const struct exec_ctx *ctx, const char *path, char out
 static void write_remount(const char *option, const char *directory, char next[static ERR_HINT_BYTES])
 {
     text_format(next, ERR_HINT_BYTES,
-                "`sudo mount -o remount,%s $(findmnt -nfo TARGET -T %.100s)`  # the same in /etc/fstab",
-                option, directory);
+                "`sudo mount -o remount,%s \"$(findmnt -nfo TARGET -T %s)\"`  # the same in /etc/fstab",
+                HINT_WORD(option), HINT_WORD(directory));
 }
 
 static bool report_unwritable(struct check_run *s, const char *path)
@@ -73,7 +74,7 @@ static bool report_unwritable(struct check_run *s, const char *path)
     else if (read_only)
         write_remount("rw", at, next);
     else
-        text_format(next, sizeof(next), "`sudo chattr -i %.100s`", at);
+        text_format(next, sizeof(next), "`sudo chattr -i %s`", HINT_WORD(at));
     check_tell(s, FINDING_RED, next, "%.80s is %s", path,
                read_only ? "on a read-only file system" : "immutable");
     return true;
@@ -257,7 +258,8 @@ static void look_mounts(struct check_run *s)
     for (struct text_lines l = {.rest = table}; text_next_line(&l);)
         if (sscanf(l.line, "%*s %4095s %*s %*s %*s %*s %c", path, &(char){0}) == 2)
             check_tell(s, s->member ? FINDING_WARN : FINDING_RED,
-                       strpbrk(path, "'`\\") ? "unmount it" : TEXTF("unmount it: `sudo umount '%s'`", path),
+                       strchr(path, '\\') ? "unmount it"
+                                          : TEXTF("unmount it: `sudo umount %s`", HINT_WORD(path)),
                        "the mount %s has a space in its options", path);
 }
 

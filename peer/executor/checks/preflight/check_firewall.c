@@ -9,6 +9,7 @@
 #include "peer/executor/host/firewall/firewall_rules.h"
 #include "peer/executor/checks/preflight/host.h"
 #include "peer/executor/host/firewall/members_only.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define RICH_RULE "--add-rich-rule="
@@ -21,12 +22,13 @@ static const struct firewall_manager *const managers[] = {&firewall_ufw, &firewa
 static char *quote_rule(const struct firewall_manager *m, const char *rule, char out[static ERR_HINT_BYTES])
 {
     const char *words = rule + strlen(m->name) + 1, *rich = strstr(words, RICH_RULE);
+    const char *before = rich ? TEXTF("%.*s", (int)(rich - words), words) : words;
 
+    out[0] = '\0';
+    for (char word[ERR_HINT_BYTES]; text_next_word(&before, " ", word, sizeof word);)
+        text_append(out, ERR_HINT_BYTES, " ", "%s", HINT_WORD(word));
     if (rich)
-        text_format(out, ERR_HINT_BYTES, "%.*s" RICH_RULE "'%s'", (int)(rich - words), words,
-                    rich + strlen(RICH_RULE));
-    else
-        text_format(out, ERR_HINT_BYTES, "%s", words);
+        text_append(out, ERR_HINT_BYTES, " ", RICH_RULE "%s", HINT_WORD(rich + strlen(RICH_RULE)));
     return out;
 }
 
@@ -37,7 +39,8 @@ static void report_missing(struct check_run *s, const struct firewall_manager *m
 
     quote_rule(m, json_object_iter_key(json_object_iter(missing)), first);
     json_each_key (rule, s->ctx->cfg->tell_firewall ? missing : NULL) {
-        const char *command = TEXTF("`sudo %s %s`", m->program, quote_rule(m, rule, words));
+        const char *command =
+            TEXTF("`sudo %s %s`", HINT_WORD(m->program), HINT_SYNTAX(quote_rule(m, rule, words)));
 
         if (strlen(next) + strlen("; ") + strlen(command) >= sizeof next) {
             s->reason = firewall_find_reason(s->ctx, first);
@@ -66,7 +69,8 @@ static void look_firewall(struct check_run *s)
         text_append(active, sizeof active, " ", "%s", (*m)->name);
         if ((*m)->plan(&p, &e) != 0)
             check_tell(s, FINDING_WARN,
-                       TEXTF("check its output: `sudo %s%s`", (*m)->program, (*m)->list_arguments),
+                       TEXTF("check its output: `sudo %s%s`", HINT_WORD((*m)->program),
+                             HINT_SYNTAX((*m)->list_arguments)),
                        "%s does not report its rules: %s", (*m)->name, e.text);
         else if (json_object_size(p.missing))
             report_missing(s, *m, p.missing);

@@ -12,6 +12,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/checks/preflight/check.h"
 #include "peer/executor/checks/preflight/probe.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 
@@ -117,7 +118,7 @@ static void write_hint(struct check_run *s, bool uses_nfacct, const char *module
         probe_isolated(s->ctx, CLONE_NEWNET, try_rules, &others[i], &result);
         if (result.outcome == PROBE_WORKS) {
             text_format(next, ERR_HINT_BYTES, "`sudo update-alternatives --set iptables /usr/sbin/%s`",
-                        others[i].iptables);
+                        HINT_WORD(others[i].iptables));
             return;
         }
     }

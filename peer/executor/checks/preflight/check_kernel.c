@@ -16,6 +16,7 @@
 #include "peer/executor/checks/preflight/check.h"
 #include "peer/executor/host/network/cni.h"
 #include "peer/executor/host/packages/packages.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define MODULES_FILE "/etc/modules-load.d/kpeer.conf"
@@ -200,7 +201,7 @@ static void look_modules_boot(struct check_run *s)
         if (loaded_at_boot(s->ctx, modules[i]) || built_in(s->ctx, modules[i]))
             continue;
         text_format(next, sizeof(next), "`echo %s | sudo tee -a /etc/modules-load.d/kubernetes.conf`",
-                    modules[i]);
+                    HINT_WORD(modules[i]));
         check_tell(s, FINDING_WARN, next, "nothing loads %s at boot", modules[i]);
         return;
     }
@@ -256,8 +257,8 @@ static bool report_interface(struct check_run *s)
         if (strcmp(e->d_name, "lo") != 0 &&
             files_line(s->ctx, TEXTF("/proc/sys/%s", key), value, sizeof(value)) && strcmp(value, "0") == 0) {
             check_tell(s, FINDING_WARN,
-                       TEXTF("`sudo sysctl -w %s=1`  # if pod traffic uses that interface", key), "%s is 0",
-                       key);
+                       TEXTF("`sudo sysctl -w %s=1`  # if pod traffic uses that interface", HINT_WORD(key)),
+                       "%s is 0", key);
             return true;
         }
     }
@@ -361,7 +362,7 @@ static void look_sysctl_boot(struct check_run *s)
         if (strcmp(v.value, "1") == 0)
             continue;
         text_format(next, sizeof(next), "`echo %s=1 | sudo tee -a /etc/sysctl.d/90-kubernetes.conf`",
-                    keys[i]);
+                    HINT_WORD(keys[i]));
         if (v.value[0])
             check_tell(s, FINDING_WARN, "remove the line from that file: it overrides kpeer's setting",
                        "%.40s is %.8s at boot by %.40s", keys[i], v.value, v.file);

@@ -16,6 +16,7 @@
 #include "peer/executor/host/kubeadm/leftovers.h"
 #include "peer/executor/host/node/foreign.h"
 #include "peer/executor/host/node/original.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define ADMIN_CONF "/etc/kubernetes/admin.conf"
@@ -118,11 +119,11 @@ static bool find_remains(const struct exec_ctx *ctx, char *what, size_t what_byt
     if (has_file)
         add_reset(ctx, next);
     if (has_cni)
-        add_step(next, "`sudo rm %s`", cni_builtin.config_file);
+        add_step(next, "`sudo rm %s`", HINT_WORD(cni_builtin.config_file));
     if (names[0])
-        add_step(next, "`for i in%s; do sudo ip link delete $i; done`", names);
+        add_step(next, "`for i in%s; do sudo ip link delete $i; done`", HINT_SYNTAX(names));
     if (host_has_pod_routes(ctx))
-        add_step(next, "`sudo ip route flush root %s`", ctx->cfg->pod_cidr);
+        add_step(next, "`sudo ip route flush root %s`", HINT_WORD(ctx->cfg->pod_cidr));
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/system/mend.h"
 #include "peer/executor/checks/preflight/check.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define INSTANCES     "fs.inotify.max_user_instances"
@@ -78,7 +79,7 @@ static void look_limits(struct check_run *s)
     if (first)
         check_tell(s, FINDING_WARN,
                    TEXTF("%s`sudo sysctl -w %s`  # the same in /etc/sysctl.d",
-                         check_platform_hint(s, "", CHECK_ON_PARENT, ""), settings),
+                         check_platform_hint(s, "", CHECK_ON_PARENT, ""), HINT_SYNTAX(settings)),
                    "%s is too low for 110 pods", first);
     else
         check_tell(s, FINDING_GREEN, "", "the limits are high enough for 110 pods");

@@ -20,6 +20,7 @@
 #include "peer/executor/checks/preflight/routes.h"
 #include "peer/executor/host/network/cni.h"
 #include "peer/executor/host/node/foreign.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/check.h"
 #include "protocol/check/ranges.h"
@@ -236,7 +237,8 @@ static bool tell_clash(struct check_run *s, const char *routes, const char *cidr
     }
     if (cidr == s->ctx->cfg->pod_cidr && host_has_pod_routes(s->ctx))
         text_format(next, sizeof(next),
-                    "if an earlier cluster left it: `sudo ip route flush root %.20s`; else %s", cidr, choose);
+                    "if an earlier cluster left it: `sudo ip route flush root %s`; else %s", HINT_WORD(cidr),
+                    choose);
     else
         text_format(next, sizeof(next), "%s%s", choose,
                     looks_like_pod_route(&net, &route)
@@ -258,7 +260,7 @@ static bool report_member_clash(struct check_run *s, const char *routes)
             continue;
         check_tell(s, FINDING_WARN,
                    TEXTF("remove that route, or renumber its network: `ip route show root %s`",
-                         s->ctx->cfg->pod_cidr),
+                         HINT_WORD(s->ctx->cfg->pod_cidr)),
                    "a route by %s overlaps the pod network %s", route.interface, s->ctx->cfg->pod_cidr);
         return true;
     }

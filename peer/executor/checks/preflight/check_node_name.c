@@ -6,6 +6,7 @@
 #include "peer/executor/checks/preflight/host.h"
 #include "peer/executor/host/node/maintenance.h"
 #include "peer/executor/host/node/node_name.h"
+#include "protocol/base/hint.h"
 
 /* Whether the kubelet goes by this name whatever the host is called. */
 static bool is_told(const struct exec_ctx *ctx, const char *name)
@@ -27,10 +28,11 @@ int host_tell_renamed(const struct exec_ctx *ctx, const char *node, const char *
     if (doubled)
         err_hint(err,
                  "if this is the copy: give it another address, and kpeer continues automatically; else: "
-                 "`sudo hostnamectl set-hostname %.64s`",
-                 node);
+                 "`sudo hostnamectl set-hostname %s`",
+                 HINT_WORD(node));
     else
-        err_hint(err, "`sudo hostnamectl set-hostname %.64s && sudo systemctl restart kubelet kpeer`", node);
+        err_hint(err, "`sudo hostnamectl set-hostname %s && sudo systemctl restart kubelet kpeer`",
+                 HINT_WORD(node));
     return KPEER_ESTATE;
 }
 

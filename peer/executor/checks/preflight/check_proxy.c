@@ -11,6 +11,7 @@
 #include "peer/executor/base/system/unit.h"
 #include "peer/executor/checks/preflight/check.h"
 #include "peer/executor/checks/preflight/runtime.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define ENVIRONMENT "/etc/environment"
@@ -185,7 +186,7 @@ static bool report_file(struct check_run *s, const char *path)
     check_tell(s, FINDING_WARN,
                TEXTF("`printf '\\n%%s\\n' https_proxy=%s no_proxy=" PRIVATE " | sudo tee -a " ENVIRONMENT
                      "`; `sudo kpeer preflight --fix`",
-                     url[plain] || plain > 64 ? "http://HOST:PORT" : url),
+                     HINT_WORD(url[plain] || plain > 64 ? "http://HOST:PORT" : url)),
                "%.70s sets a proxy, but image pulls use only https_proxy in " ENVIRONMENT, path);
     return true;
 }

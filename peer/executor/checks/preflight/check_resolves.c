@@ -12,6 +12,7 @@
 #include "peer/executor/base/system/mend.h"
 #include "peer/executor/checks/preflight/check.h"
 #include "peer/executor/checks/preflight/host.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/field.h"
 
@@ -42,9 +43,11 @@ static void write_append(const char *hosts, const char *address, const char *nam
                          char next[static ERR_HINT_BYTES])
 {
     if (hosts && hosts[0] && hosts[strlen(hosts) - 1] != '\n')
-        text_format(next, ERR_HINT_BYTES, "`sudo sed -i '$a %s %.64s' " HOSTS "`", address, name);
+        text_format(next, ERR_HINT_BYTES, "`sudo sed -i %s " HOSTS "`",
+                    HINT_WORD(TEXTF("$a %s %s", address, name)));
     else
-        text_format(next, ERR_HINT_BYTES, "`echo %s %.64s | sudo tee -a " HOSTS "`", address, name);
+        text_format(next, ERR_HINT_BYTES, "`echo %s %s | sudo tee -a " HOSTS "`", HINT_WORD(address),
+                    HINT_WORD(name));
 }
 
 static bool report_localhost(struct check_run *s, enum finding_level level)

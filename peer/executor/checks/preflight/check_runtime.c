@@ -8,6 +8,7 @@
 #include "peer/executor/checks/preflight/cri.h"
 #include "peer/executor/checks/preflight/runtime.h"
 #include "peer/executor/host/packages/packages.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define START_MS 20000
@@ -60,7 +61,8 @@ static int fix_container_runtime(struct check_run *s, struct err *err)
     }
     if (code == KPEER_ENOTFOUND)
         return err_set(err, code, "there is no container runtime to start");
-    struct waiting wait = waiting_quietly(START_MS, LOOK_MS, TEXTF("see why: `sudo journalctl -u %s`", name));
+    struct waiting wait =
+        waiting_quietly(START_MS, LOOK_MS, TEXTF("see why: `sudo journalctl -u %s`", HINT_WORD(name)));
     while (code == 0 && !look_runtime(s->ctx))
         code = waiting_pause(s->ctx, &wait, err, "%s runs, but does not answer", name);
     s->stale = true;

@@ -9,6 +9,7 @@
 #include "peer/executor/base/formats/parse_net.h"
 #include "peer/executor/base/system/mend.h"
 #include "peer/executor/host/network/cni.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 struct search {
@@ -96,7 +97,7 @@ static void report_route(struct check_run *s, const struct search *q, const json
                       net_covers(q->net, net_of(route, "dst"));
     const char *bypass = TEXTF("`sudo ip rule add to %s lookup main pref %lld`  # and again at each boot; "
                                "or use other networks (pod_cidr, service_cidr)",
-                               q->cidr, priority - 1);
+                               HINT_WORD(q->cidr), priority - 1);
     const char *link = jpath_text(route, *jpath_text(route, "dev") ? "dev" : "type");
 
     check_tell(s, is_certain ? FINDING_RED : FINDING_WARN,

@@ -6,6 +6,7 @@
 #include "peer/executor/base/system/mend.h"
 #include "peer/executor/base/system/unit.h"
 #include "peer/executor/checks/preflight/cri.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define HASH_BYTES 16
@@ -51,7 +52,7 @@ static int give_up(struct check_run *s, const char *unit, const struct runtime_f
         code = unit_note_refused(s->ctx, unit, attempt, &e);
     err_set(err, KPEER_EIO, "%s does not start with the settings that kubelet needs%s%s", unit,
             code ? ", nor with the old ones: " : "; the old ones are restored", e.text);
-    err_hint(err, "see why: `sudo journalctl -u %s`", unit);
+    err_hint(err, "see why: `sudo journalctl -u %s`", HINT_WORD(unit));
     return KPEER_EIO;
 }
 
@@ -65,8 +66,9 @@ int runtime_configure(struct check_run *s, const char *unit, const struct runtim
     name_attempt(files, count, attempt);
     if (unit_was_refused(s->ctx, unit, attempt)) {
         err_set(err, KPEER_EREFUSED, "%s did not start with the settings that kubelet needs", unit);
-        return err_hint(
-            err, "see why: `sudo journalctl -u %s`; kpeer tries again when its files have changed", unit);
+        return err_hint(err,
+                        "see why: `sudo journalctl -u %s`; kpeer tries again when its files have changed",
+                        HINT_WORD(unit));
     }
     cri_ask(s, &before);
     code = unit_note_restart(s->ctx, unit, err); /* before the files: undone after them */

@@ -10,6 +10,7 @@
 #include "peer/executor/checks/preflight/runtime.h"
 #include "peer/executor/host/node/foreign.h"
 #include "peer/executor/host/packages/packages.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define IP_FORWARD "/proc/sys/net/ipv4/ip_forward"
@@ -72,7 +73,7 @@ static int undo_unit(void *ctx, const struct journal_deed *d, enum journal_undon
     exec_say(ctx, STEP_PHASE_KEPT, -1,
              "%s keeps running, because containers would stop with it; to apply its restored settings: "
              "`sudo systemctl restart %s`",
-             unit, unit);
+             unit, HINT_WORD(unit));
     return 0;
 }
 

@@ -6,6 +6,7 @@
 #include "peer/executor/host/node/node_settings.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/objects.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define STAGE_MS    5000  /* a quick test continues for this long after a pod has made progress */
@@ -107,7 +108,7 @@ static void check_taints(struct test *t, const struct host *h)
         add_note(t, h->name, TEXTF("%s has the taint %s: it takes only pods that tolerate it", h->name, id),
                  TEXTF("`kubectl taint node %s %s-`; to keep it, add it to `taints` in that "
                        "host's kpeer.yaml",
-                       h->name, id));
+                       HINT_WORD(h->name), HINT_WORD(id)));
         return;
     }
 }
@@ -154,7 +155,7 @@ static void add_host(struct test *t, const json_t *node)
     text_format(h->deployment, sizeof h->deployment, "%s-%zu", t->job, t->count);
     if (is_cordoned)
         add_note(t, h->name, TEXTF("%s is cordoned: it takes no new pods", h->name),
-                 TEXTF("`kubectl uncordon %s`", h->name));
+                 TEXTF("`kubectl uncordon %s`", HINT_WORD(h->name)));
     check_taints(t, h);
     t->count += !is_cordoned || failures_has(node, PROBE_NEW_POD) || failures_has(node, PROBE_SCHEDULING);
 }
@@ -278,8 +279,9 @@ static bool judge_waiting(struct host *h, const json_t *pod)
                     : h->state;
 
     if (contains(state, "Too many pods|Insufficient |OutOf"))
-        h->found = describe_limit(TEXTF("%s is full: %s", h->name, state),
-                                  TEXTF("`kubectl describe node %s`; remove pods, or add a host", h->name));
+        h->found = describe_limit(
+            TEXTF("%s is full: %s", h->name, state),
+            TEXTF("`kubectl describe node %s`; remove pods, or add a host", HINT_WORD(h->name)));
     else if (h->pod.node[0])
         h->found = test_pods_describe(h->name, false, state, is_rejected || h->has_error ? NULL : BUSY_NEXT);
     else

@@ -7,6 +7,7 @@
 #include "peer/executor/host/kubeadm/kubeadm.h"
 #include "peer/executor/checks/verify/new_pod.h"
 #include "peer/executor/checks/verify/trial.h"
+#include "protocol/base/hint.h"
 #include "peer/executor/checks/verify/verify.h"
 
 #define PLACE_MS  20000 /* for the scheduler */
@@ -56,8 +57,8 @@ static void note_unplaced(struct trial *t)
             "the test pod cannot be scheduled: %s", state);
         return;
     }
-    const char *next =
-        TEXTF("add a host, or let the master run pods: `kubectl taint nodes --all %s-`", node.role_taint);
+    const char *next = TEXTF("add a host, or let the master run pods: `kubectl taint nodes --all %s-`",
+                             HINT_WORD(node.role_taint));
     trial_note(t, FINDING_RED, PROBE_SCHEDULED, next, "there is no worker, and the master runs no pods: %s",
                state);
 }

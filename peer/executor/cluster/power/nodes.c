@@ -4,6 +4,7 @@
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/cluster/power/power.h"
 #include "peer/executor/kube/api/api.h"
+#include "protocol/base/hint.h"
 
 #define POWEROFF_NOTE "kpeer/poweroff" /* on a Node: its boot ID; on a pod: its tolerations are extended */
 #define LABELED       "/api/v1/nodes?limit=32&labelSelector=kpeer%2Fpower"
@@ -120,7 +121,7 @@ int power_await(struct exec_ctx *ctx, const char *name, struct err *err)
         else if (rc == 0 && (rc = release_node(ctx, node, err)) == 0)
             return drain_end(ctx, name, node, true, err);
     }
-    return rc == KPEER_ETIMEOUT ? err_hint(err, "`kubectl describe node %s`", name) : rc;
+    return rc == KPEER_ETIMEOUT ? err_hint(err, "`kubectl describe node %s`", HINT_WORD(name)) : rc;
 }
 
 int power_release_nodes(struct apps_look *l, struct err *err)

@@ -10,6 +10,7 @@
 #include "peer/executor/host/node/original.h"
 #include "peer/executor/host/node/services.h"
 #include "peer/executor/kube/api/api.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define ADOPT          "let kpeer take over the cluster and fix that: `sudo kpeer up --adopt`"
@@ -73,10 +74,12 @@ static void report_service(const char *unit, enum service_state state, json_t *a
 {
     if (is_exiting(state))
         add_symptom(all, TEXTF("the service %s keeps exiting", unit),
-                    TEXTF("`sudo journalctl -u %s -n 50` shows why", unit), NULL);
+                    TEXTF("`sudo journalctl -u %s -n 50` shows why", HINT_WORD(unit)), NULL);
     else if (is_down(state))
         add_symptom(all, TEXTF("the service %s is stopped", unit),
-                    TEXTF("`sudo systemctl unmask %s && sudo systemctl enable --now %s`", unit, unit), NULL);
+                    TEXTF("`sudo systemctl unmask %s && sudo systemctl enable --now %s`", HINT_WORD(unit),
+                          HINT_WORD(unit)),
+                    NULL);
 }
 
 /* Causes come before their consequences. */

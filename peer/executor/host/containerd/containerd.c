@@ -6,6 +6,7 @@
 
 #include "peer/executor/base/formats/parse_toml.h"
 #include "peer/executor/host/network/cni.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 /* Plugins as version 2 calls them, and as later ones do. */
@@ -126,9 +127,9 @@ static int check_old(const struct containerd_file *f, struct err *err)
     if (!plugins.below && !required.below)
         return 0;
     err_set(err, KPEER_EINVAL, "it is of version 1");
-    return err_hint(
-        err, "`sudo sh -c 'containerd config dump >/root/new.toml && mv /root/new.toml %.60s --backup'`",
-        f->path);
+    const char *script =
+        TEXTF("containerd config dump >/root/new.toml && mv /root/new.toml %s --backup", HINT_WORD(f->path));
+    return err_hint(err, "`sudo sh -c %s`", HINT_WORD(script));
 }
 
 static int read_version(const struct containerd_file *f, unsigned absent, unsigned *out, struct err *err)

@@ -9,6 +9,7 @@
 #include "peer/executor/host/firewall/input_copy.h"
 #include "peer/executor/host/firewall/parse_firewall.h"
 #include "peer/executor/host/network/cni.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 enum { RUN_MS = 20000, GLOBAL_MASK = 0xe0, GLOBAL_PREFIX = 0x20 };
@@ -188,7 +189,7 @@ json_t *exposure_describe(struct exec_ctx *ctx, const struct exposure_facts *fac
         rate_firewall(ctx, facts, a);
         describe_address(ctx, facts, a, text);
         if (a->filter != FILTER_NONE)
-            text_append(tests, sizeof tests, " or ", "`nc -zv %s 6443`", a->text);
+            text_append(tests, sizeof tests, " or ", "`nc -zv %s 6443`", HINT_WORD(a->text));
     }
     if (tests[0])
         text_append(text, sizeof text, "\n",

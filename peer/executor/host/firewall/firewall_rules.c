@@ -10,6 +10,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/system/mend.h"
 #include "peer/executor/host/firewall/parse_firewall.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define CHAINS_MAX  6
@@ -105,10 +106,11 @@ static void write_command(const struct check_run *s, const struct parse_chain *c
     if (c->is_nft)
         text_format(next, NEXT_BYTES,
                     "`sudo nft insert rule %s %s %s %s accept`  # add it to /etc/nftables.conf too",
-                    c->family, c->table, c->chain, rule);
+                    HINT_WORD(c->family), HINT_WORD(c->table), HINT_WORD(c->chain), HINT_SYNTAX(rule));
     else
-        text_format(next, NEXT_BYTES, "`sudo %s -I %s %s -j ACCEPT%s", c->program ? c->program : "iptables",
-                    c->chain, rule, keep);
+        text_format(next, NEXT_BYTES, "`sudo %s -I %s %s -j ACCEPT%s",
+                    HINT_WORD(c->program ? c->program : "iptables"), HINT_WORD(c->chain), HINT_SYNTAX(rule),
+                    HINT_SYNTAX(keep));
 }
 
 enum reason_kind firewall_find_reason(const struct exec_ctx *ctx, const char *rule)
@@ -189,7 +191,7 @@ static void look_unreadable(struct check_run *s, const char *saved)
                 TEXTF(
                     "move the rules that nft added to a table with another name, also in /etc/nftables.conf; "
                     "to list them: `sudo nft list table ip %s`",
-                    tables[i]),
+                    HINT_WORD(tables[i])),
                 "iptables cannot read %s%s in the table \"ip %s\" because of a rule added with nft, so "
                 "kube-proxy may fail",
                 *chain ? "the chain " : "a chain", *chain ? *chain : "", tables[i]);

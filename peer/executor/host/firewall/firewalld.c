@@ -8,6 +8,7 @@
 #include "peer/executor/base/system/mend.h"
 #include "peer/executor/base/system/unit.h"
 #include "peer/executor/host/firewall/firewall_rules.h"
+#include "protocol/base/hint.h"
 
 #define DEED       "firewalld "
 #define PERMANENT  "--permanent "
@@ -210,7 +211,7 @@ static int undo_rule(struct exec_ctx *ctx, const char *rule, bool was_there, enu
     if (*how == JOURNAL_BACK || was_there)
         return 0;
     err_set(err, KPEER_EIO, "firewalld did not remove %s", item);
-    return err_hint(err, "to see the cause: `sudo firewall-cmd %s`", command);
+    return err_hint(err, "to see the cause: `sudo firewall-cmd %s`", HINT_SYNTAX(command));
 }
 
 static int undo_deed(struct exec_ctx *ctx, const struct journal_deed *d, enum journal_undone *how,

@@ -216,7 +216,7 @@ static void suggest_mirror(const struct exec_ctx *ctx, const char *cause, struct
              cfg->other_mirror.trusts,
              files_exists(ctx, KUBE_KUBELET) && ctx->kind != STEP_PREPARE_REST ? "config set mirror="
                                                                                : "up --mirror ",
-             cfg->other_mirror.name);
+             HINT_WORD(cfg->other_mirror.name));
 }
 
 /* The first failure in full, the other images by name. */

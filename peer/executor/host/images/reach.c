@@ -9,6 +9,7 @@
 #include "peer/executor/host/images/images.h"
 #include "peer/executor/host/network/cni.h"
 #include "protocol/base/clock.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define PROBE_MS 8000 /* apt's own timeout omits the name lookup; one dead name server takes 5 s */
@@ -173,8 +174,8 @@ static int report_unreachable(struct exec_ctx *ctx, struct sources *s, struct er
     }
     const char *typed = cfg->staging && cfg->staging->file ? cfg->staging->file : "kpeer up";
     if (is_upstream && !s->failure[MIRROR_PACKAGES] && !s->failure[MIRROR_IMAGES])
-        return err_hint(err, "if you trust %s: `sudo %s --mirror %s`", cfg->other_mirror.trusts, typed,
-                        cfg->other_mirror.name);
+        return err_hint(err, "if you trust %s: `sudo %s --mirror %s`", cfg->other_mirror.trusts,
+                        HINT_SYNTAX(typed), HINT_WORD(cfg->other_mirror.name));
     if (!s->is_slow && (s->failure[PACKAGES] || !uses_aliyun(cfg)))
         return 0; /* the download fails as quickly, and tells more about the cause */
     return err_hint(err, "check this host's DNS, route and proxy; or set %s; or use --bundle",

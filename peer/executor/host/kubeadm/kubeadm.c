@@ -6,6 +6,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/host/kubeadm/image_names.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/wanted.h"
@@ -138,7 +139,7 @@ int kubeadm_cgroup_driver(struct exec_ctx *ctx, const char **driver, struct err 
     if (rc == 0 || rc == KPEER_ENOTFOUND || ctx->dry_run)
         return 0;
     err_wrap(err, "the container runtime does not report its cgroup driver");
-    return err_hint(err, "check its output: `sudo crictl --runtime-endpoint %s info`", socket);
+    return err_hint(err, "check its output: `sudo crictl --runtime-endpoint %s info`", HINT_WORD(socket));
 }
 
 int kubeadm_run_document(struct exec_ctx *ctx, const char *const *verbs, const char *name,

@@ -9,6 +9,7 @@
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/host/node/node_name.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 /* Both are in /run, because a reboot starts the kubelet, which registers its Node. */
@@ -87,9 +88,10 @@ static int refuse_unit(struct exec_ctx *ctx, const char *unit, struct err *err)
             : state == SERVICE_DISABLED ? "disabled"
                                         : "stopped");
     if (state == SERVICE_MASKED)
-        return err_hint(err, "`sudo systemctl unmask %s && sudo systemctl enable --now %s`", unit, unit);
+        return err_hint(err, "`sudo systemctl unmask %s && sudo systemctl enable --now %s`", HINT_WORD(unit),
+                        HINT_WORD(unit));
     return err_hint(err, "`sudo systemctl %s %s`", state == SERVICE_DISABLED ? "enable --now" : "start",
-                    unit);
+                    HINT_WORD(unit));
 }
 
 static int refuse_kubelet(struct exec_ctx *ctx, struct err *err)

@@ -6,6 +6,7 @@
 #include "peer/base/text.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/host/packages/packages.h"
+#include "protocol/base/hint.h"
 
 enum { RHEL_OLDEST = 9, RHEL_NEWEST = 10, OPENEULER_RELEASE = 24, AMAZON_RELEASE = 2023 };
 
@@ -111,9 +112,9 @@ const char *packages_hint(char out[static ERR_HINT_BYTES], const struct exec_ctx
     if (distribution_has_dnf(ctx) && !strcmp(names, "kubernetes-cni")) /* Only kpeer knows its repository. */
         return "`sudo rpm -e --nodeps kubernetes-cni`, then: `sudo kpeer preflight --fix`";
     for (char name[PACKAGES_EXTRA_BYTES]; text_next_word(&names, " ", name, sizeof name);)
-        text_append(own, sizeof own, " ", "%s", distribution_package(ctx, name));
+        text_append(own, sizeof own, " ", "%s", HINT_WORD(distribution_package(ctx, name)));
     text_append(out, ERR_HINT_BYTES, "", "`sudo %s %s %s`", uses_rpm(ctx) ? "dnf" : "apt-get",
-                uses_rpm(ctx) ? verb : apt_verb, own);
+                HINT_SYNTAX(uses_rpm(ctx) ? verb : apt_verb), HINT_SYNTAX(own));
     return out;
 }
 

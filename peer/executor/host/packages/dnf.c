@@ -172,7 +172,8 @@ static int refuse_replacement(struct exec_ctx *ctx, const char *name, struct err
         !(query_package(ctx, "containerd", &old) || query_package(ctx, "runc", &old)))
         return 0;
     err_set(err, KPEER_ESTATE, "containerd.io conflicts with the installed package %s", old.name);
-    return err_hint(err, "if nothing here needs it (Podman can use crun): `sudo dnf remove %s`", old.name);
+    return err_hint(err, "if nothing here needs it (Podman can use crun): `sudo dnf remove %s`",
+                    HINT_WORD(old.name));
 }
 
 /* Other obsoleted packages show only in dnf's table. dnf5 also lists an upgraded package as replaced. */
@@ -188,7 +189,7 @@ static int refuse_obsoleted(struct apt_folder *dir, const char *table, struct er
             file_list(TEXTF("%s/archives", dir->dir), TEXTF("%s-[0-9]*", old.name));
         if (same.count == 0) {
             err_set(err, KPEER_ESTATE, "dnf would also remove %s", old.name);
-            return err_hint(err, "to accept its replacement: `sudo dnf upgrade %s`", old.name);
+            return err_hint(err, "to accept its replacement: `sudo dnf upgrade %s`", HINT_WORD(old.name));
         }
     }
     return 0;

@@ -23,6 +23,7 @@
 #include "peer/executor/host/packages/transaction.h"
 #include "peer/executor/host/packages/apt_folder.h"
 #include "peer/executor/base/turn.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 #include "protocol/base/kubernetes.h"
 
@@ -310,7 +311,7 @@ static int refuse_change(const struct exec_ctx *ctx, const struct needed *n, str
         return err ? err_hint(err,
                               dnf ? "change kubernetes in the configuration, or remove %s from " DNF_CONF
                                   : "change kubernetes in the configuration, or: `sudo apt-mark unhold %s`",
-                              n->name)
+                              HINT_WORD(n->name))
                    : KPEER_ESTATE;
     }
     return 0;

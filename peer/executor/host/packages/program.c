@@ -15,6 +15,7 @@
 #include "peer/executor/host/packages/repair.h"
 #include "peer/executor/host/packages/sources.h"
 #include "peer/executor/host/packages/transaction.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define NO_MODULES_FILE "no-modules" /* no repository had the package at this file's time */
@@ -111,7 +112,7 @@ bool packages_modules_hint(const struct exec_ctx *ctx, char hint[static ERR_HINT
         text_format(hint, ERR_HINT_BYTES,
                     "`sudo dnf install %s-$(uname -r)`; if no repository has that version: `sudo dnf install "
                     "%s`, then reboot into the newest kernel",
-                    name, name);
+                    HINT_WORD(name), HINT_WORD(name));
     return name != NULL;
 }
 

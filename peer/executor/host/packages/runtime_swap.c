@@ -6,6 +6,7 @@
 #include "peer/executor/host/packages/runtime_source.h"
 #include "peer/executor/host/packages/sources.h"
 #include "peer/executor/host/packages/transaction.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/kubernetes.h"
 #include "protocol/base/mem.h"
 
@@ -27,7 +28,7 @@ static int check_not_held(struct exec_ctx *ctx, const char *name, struct err *er
     if (!query_package(ctx, name, &package) || !package.held)
         return 0;
     err_set(err, KPEER_ESTATE, "the package %s is held", name);
-    return err_hint(err, "`sudo apt-mark unhold %s`", name);
+    return err_hint(err, "`sudo apt-mark unhold %s`", HINT_WORD(name));
 }
 
 /* From containerd 1.7, its RELEASES.md supports upgrades only to 2.0 and 2.3. */

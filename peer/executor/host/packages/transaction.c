@@ -10,6 +10,7 @@
 #include "peer/executor/host/packages/installed.h"
 #include "peer/executor/host/packages/runtime_source.h"
 #include "peer/executor/host/packages/sources.h"
+#include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
 
 #define SPARE_BYTES (64u * 1024 * 1024) /* what shall still be free afterwards */
@@ -120,7 +121,7 @@ static int check_removals(const struct apt_plan *plan, struct err *err)
             strcmp(c->name, "runc") == 0)
             continue;
         err_set(err, KPEER_ESTATE, "apt would also remove %s", c->name);
-        return err_hint(err, "if nothing here needs it: `sudo apt-get remove %s`", c->name);
+        return err_hint(err, "if nothing here needs it: `sudo apt-get remove %s`", HINT_WORD(c->name));
     }
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/api/api_retry.h"
 #include "peer/executor/kube/manifest.h"
+#include "protocol/base/hint.h"
 
 #define APPLY_MS 60000
 
@@ -96,9 +97,9 @@ int api_kustomize(struct exec_ctx *ctx, const char *directory, int fd, struct er
     const struct exec_run run = {TOOL_KUBECTL, argv, .out_fd = fd, .secret_output = true, .read_only = true};
     int rc = exec_run(ctx, &run, NULL, err);
 
-    return rc == KPEER_EIO
-               ? err_set(err, KPEER_EINVAL, "kubectl kustomize %s fails: run it to see why", directory)
-               : rc;
+    return rc == KPEER_EIO ? err_set(err, KPEER_EINVAL, "kubectl kustomize %s fails: run it to see why",
+                                     HINT_WORD(directory))
+                           : rc;
 }
 
 int api_exec_pause(struct exec_ctx *ctx, const char *pod, uint32_t timeout_ms, json_t **out, struct err *err)

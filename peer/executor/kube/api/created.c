@@ -2,6 +2,7 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/kube/api/api.h"
+#include "protocol/base/hint.h"
 
 #define PREFIX "kpeer-created-"
 
@@ -15,7 +16,7 @@ int created_before(struct exec_ctx *ctx, const char *name, const char *what, boo
         exec_say(ctx, "deleted", -1,
                  "%s was deleted and stays deleted; to get it back: kubectl -n kube-system delete "
                  "configmap " PREFIX "%s",
-                 what, name);
+                 what, HINT_WORD(name));
     return rc;
 }
 

@@ -103,7 +103,7 @@ static void test_a_mount_that_the_kubelet_cannot_parse(void **state)
     assert_int_equal(run.count, 2);
     assert_int_equal(found[0].level, FINDING_RED);
     assert_non_null(strstr(found[0].detail, "the mount /Docker/host has a space"));
-    assert_string_equal(found[0].next, "unmount it: `sudo umount '/Docker/host'`");
+    assert_string_equal(found[0].next, "unmount it: `sudo umount /Docker/host`");
     assert_string_equal(found[1].next, "unmount it");
     run.member = true;
     check_mounts.look(&run);
