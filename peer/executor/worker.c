@@ -15,6 +15,7 @@
 #include "peer/executor/backup/etcd/backup.h"
 #include "peer/executor/backup/namespace/namespace.h"
 #include "peer/executor/backup/restic/copies.h"
+#include "peer/executor/backup/restic/priority.h"
 #include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/backup/rollback/rollback.h"
 #include "peer/executor/base/files.h"
@@ -243,6 +244,7 @@ static int run_undo(struct exec_ctx *ctx, const struct step *step, struct step_r
     (void)file_remove_tree(TEXTF("%s/" EXECUTOR_BUNDLE ".new", ctx->cfg->state_dir), true, NULL);
     (void)file_remove_tree(FILES_STATE(ctx, "repository"), true, NULL);
     (void)file_remove_tree(FILES_STATE(ctx, PREFETCH_DIR), true, NULL);
+    priority_remove_cgroup(ctx);
     bool had_registries = host_has_registries(ctx);
     int code = host_undo(ctx, say_back, say_left, err);
     if (code == 0)
@@ -387,6 +389,7 @@ static int run_step(struct exec_ctx *ctx, struct step *step, struct step_result 
      */
     if (ctx->dry_run || (step_has(step->kind, STEP_DIAGNOSTIC) && step->kind != STEP_HEALTH))
         (void)setpriority(PRIO_PROCESS, 0, LOOKING_NICE);
+    priority_lower_for_backup(ctx);
     if (code == 0)
         code = await_turn(ctx, err);
     if (code)

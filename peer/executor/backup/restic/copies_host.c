@@ -125,7 +125,6 @@ int copies_sync(struct exec_ctx *ctx, const struct step *step, struct step_resul
 
     if (settings_read_order(ctx, &order, err))
         return err->code;
-    rest_lower_priority();
     retire_forbidden_copy(ctx, order, step->node_name);
     int failure = has_work(ctx, order, step->node_name) ? update_copy(ctx, step, &why) : 0;
     if (spawn_pause(0, err))

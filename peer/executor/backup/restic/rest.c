@@ -5,19 +5,14 @@
 #include <glob.h>
 #include <openssl/evp.h>
 #include <sys/param.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 
-#define CHUNK_BYTES      65536
-#define DIRTY_BYTES      ((size_t)1 << 20) /* etcd's own fsync may have to wait for this much */
-#define NICENESS         10
-#define IOPRIO_PROCESS   1
-#define IOPRIO_LOWEST_BE (2 << 13 | 7) /* of the class best-effort */
+#define CHUNK_BYTES 65536
+#define DIRTY_BYTES ((size_t)1 << 20) /* etcd's own fsync may have to wait for this much */
 
 bool rest_parse(const char *target, struct rest_file *out)
 {
@@ -129,10 +124,4 @@ int rest_receive(BIO *io, unsigned long long *bytes, const struct rest_file *fil
         error = name_file(fd, upload, file);
     (void)unlink(upload);
     return error;
-}
-
-void rest_lower_priority(void)
-{
-    (void)setpriority(PRIO_PROCESS, 0, NICENESS);
-    (void)syscall(SYS_ioprio_set, IOPRIO_PROCESS, 0, IOPRIO_LOWEST_BE);
 }

@@ -32,7 +32,4 @@ bool rest_send(BIO *io, int fd, uint64_t at, uint64_t end);
 int rest_receive(BIO *io, unsigned long long *bytes, const struct rest_file *file,
                  const struct space_guard *space);
 
-/* Gives this process the disk and CPU priority of kpeer's restic. */
-void rest_lower_priority(void);
-
 #endif

@@ -199,7 +199,6 @@ int repository_serve(struct exec_ctx *ctx, const struct step *step, struct step_
     if (chdir(directory))
         return err_errno(err, errno, "cannot open %s", directory);
     (void)file_remove_tree(TEXTF("%s/" REST_UPLOADS, directory), true, NULL);
-    rest_lower_priority();
     const struct server_rules rules = {{".", restic_guard(ctx, order).reserve_bytes},
                                        .takes_keys = access("config", F_OK) != 0};
     struct clients allowed = {json_object_get(order, "readers"), .addresses = addresses};
