@@ -10,6 +10,7 @@
 
 #include "protocol/base/mem.h"
 #include "protocol/node/base/namesake.h"
+#include "protocol/node/membership/membership.h"
 #include "tests/unit/node_world.h"
 
 #define READY_MS 60000
@@ -161,6 +162,26 @@ static void test_the_last_machine_of_a_name_owns_the_node(void **state)
     world_free(w);
 }
 
+static void test_an_eviction_does_not_bring_back_the_replaced_machine(void **state)
+{
+    for (int is_off = 0; is_off < 2; is_off++) {
+        struct replacement r = {0};
+        struct world *w = start_namesake(&r, "db");
+        const struct node *n = w->peer[r.master].node;
+        const struct member *first = node_member(n, &w->peer[r.absent].me->id);
+        if (is_off)
+            world_stop(w, NEWCOMER);
+        world_run(w, READY_MS);
+        assert_false(view_shows(n, first));
+        world_feed(w, r.master,
+                   &(struct node_event){.kind = EV_EVICT, .request = 1, .who = "db", .keep_key = is_off});
+        world_run(w, READY_MS);
+        assert_true(node_member(n, &w->peer[NEWCOMER].me->id)->evicted);
+        assert_false(view_shows(n, first));
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +190,7 @@ int main(void)
         cmocka_unit_test(test_the_name_of_an_image_is_changed),
         cmocka_unit_test(test_hardware_tells_machines_apart),
         cmocka_unit_test(test_the_last_machine_of_a_name_owns_the_node),
+        cmocka_unit_test(test_an_eviction_does_not_bring_back_the_replaced_machine),
     };
     if (sodium_init() < 0)
         return 1;
