@@ -60,6 +60,8 @@ struct repository {
     uint8_t *stored; /* its encoding, which holds the report */
     size_t stored_bytes;
     struct plan_version seen;
+    bool has_caught_up; /* the master has answered RPC_BACKUP_STATUS since this agent started */
+    uint64_t ask_ms;
 };
 
 #endif

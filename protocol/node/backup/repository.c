@@ -2,6 +2,7 @@
 
 #define STORED_MAX     ((size_t)STEP_BLOB_MAX + 2048)
 #define FIRST_CLAIM_MS 600000
+#define ASK_AGAIN_MS   5000
 
 static const struct schema_field status_fields[] = {
     SCHEMA_VERSION(1),
@@ -92,6 +93,16 @@ static bool update_status(struct repository_status *s, const struct operation_pl
     return has_report || p->state == OPERATION_ENDED;
 }
 
+static void store_status(struct node *n, const uint8_t *bytes, size_t size)
+{
+    const struct repository *r = n->repository;
+
+    if (size == r->stored_bytes && memcmp(bytes, r->stored, size) == 0)
+        return;
+    repository_load(n, &(struct stored){bytes, size});
+    node_store(n, STORE_REPOSITORY, out_copy(n, bytes, size), size);
+}
+
 void repository_keep_status(struct node *n, const struct operation_plan *p)
 {
     struct repository *r = n->repository;
@@ -102,11 +113,43 @@ void repository_keep_status(struct node *n, const struct operation_plan *p)
         !mem_put(&r->seen, &p->at, sizeof r->seen) || !update_status(&next, p))
         return;
     r->on_master = false;
-    if (schema_encode(&status_schema, &next, STORED_MAX, &bytes, &size, NULL) ||
-        (size == r->stored_bytes && memcmp(bytes, r->stored, size) == 0))
+    if (schema_encode(&status_schema, &next, STORED_MAX, &bytes, &size, NULL) == 0)
+        store_status(n, bytes, size);
+}
+
+uint64_t repository_catch_up_wake(const struct node *n)
+{
+    if (n->repository->has_caught_up || n->stopped || !work_has_joined(n) || node_is_acting(n))
+        return UINT64_MAX;
+    return n->repository->ask_ms;
+}
+
+void repository_catch_up(struct node *n)
+{
+    if (n->now_ms < repository_catch_up_wake(n))
         return;
-    repository_load(n, &(struct stored){bytes, size});
-    node_store(n, STORE_REPOSITORY, out_copy(n, bytes, size), size);
+    n->repository->ask_ms = n->now_ms + ASK_AGAIN_MS;
+    rpc_send(n, node_member(n, &n->acting.id), &(struct rpc){.number = 1, .kind = RPC_BACKUP_STATUS});
+}
+
+void repository_serve_status(struct node *n, struct member *from, const struct rpc *rpc)
+{
+    const struct rpc_reply reply = {
+        .done = true, .blob = n->repository->stored, .blob_bytes = n->repository->stored_bytes};
+
+    if (node_is_acting(n) && node_in_cluster(n, from))
+        rpc_answer(n, from, rpc->kind, rpc->number, &reply);
+}
+
+void repository_take_status(struct node *n, struct member *from, uint64_t number,
+                            const struct rpc_reply *reply)
+{
+    (void)number;
+    if (n->repository->has_caught_up || !peer_id_equal(&from->id, &n->acting.id))
+        return;
+    n->repository->has_caught_up = true;
+    if (reply->blob_bytes)
+        store_status(n, reply->blob, reply->blob_bytes);
 }
 
 /* A master without the setting continues with the cluster's Secret. */

@@ -46,6 +46,14 @@ void repository_publish_claims(struct node *n, const struct repeat_result *resul
 /* False: the acting master has published none since its start, or runs kpeer 0.8.0. */
 bool node_claims(const struct node *n, struct claim_summary *out);
 
+/* A host that is new, or was off, has missed the plan with the last report. So after each start of its agent,
+ * it asks the acting master for the status. repository_catch_up is for a tick. */
+void repository_catch_up(struct node *n);
+uint64_t repository_catch_up_wake(const struct node *n);
+void repository_serve_status(struct node *n, struct member *from, const struct rpc *rpc);
+void repository_take_status(struct node *n, struct member *from, uint64_t number,
+                            const struct rpc_reply *reply);
+
 void repository_keep_status(struct node *n, const struct operation_plan *p);
 void repository_schedule(struct node *n, bool is_due);
 struct backup_order repository_scheduled(struct node *n);

@@ -35,6 +35,7 @@ enum rpc_kind {
     RPC_IMAGES = 15,
     RPC_SETTINGS = 16,
     RPC_NEW_POD = 17,
+    RPC_BACKUP_STATUS = 18,
     RPC_KINDS,
 };
 

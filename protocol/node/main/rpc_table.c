@@ -46,4 +46,5 @@ const struct rpc_method rpc_methods[RPC_KINDS] = {
     [RPC_IMAGES] = {NO_ARGUMENTS, images_serve, NULL},
     [RPC_SETTINGS] = {ARGUMENTS(edits), settings_serve, settings_reply},
     [RPC_NEW_POD] = {ARGUMENTS(new_pod), new_pod_serve, test_calls_reply},
+    [RPC_BACKUP_STATUS] = {NO_ARGUMENTS, repository_serve_status, repository_take_status},
 };

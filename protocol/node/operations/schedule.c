@@ -82,13 +82,16 @@ static void repository_tick(struct node *n)
     }
     if (repository_due(n))
         start_upload(n, repository_due(n));
+    repository_catch_up(n);
 }
 
 static uint64_t repository_wake(struct node *n)
 {
+    uint64_t upload_ms = repository_due(n) ? n->operation->start_ms : UINT64_MAX;
+
     if (n->operation->parked)
-        return n->now_ms + RETRY_MS;
-    return repository_due(n) ? n->operation->start_ms : UINT64_MAX;
+        upload_ms = n->now_ms + RETRY_MS;
+    return MIN(upload_ms, repository_catch_up_wake(n));
 }
 
 static void end_server(struct node *n, const struct running *run, const struct step_result *r)

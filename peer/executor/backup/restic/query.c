@@ -57,6 +57,8 @@ int repository_install_restic(struct exec_ctx *ctx, const struct step *step, str
     (void)result;
     if (ctx->cfg->staging && jpath_flag(settings, "builtin"))
         is_needed = backup_store_exists(ctx);
+    if (settings_is_on_master_only(ctx, settings))
+        is_needed = false;
     if (!code && is_needed && !exec_has_program("restic"))
         code = packages_install_program(ctx, "restic", err);
     if (!code && text_after(location, "sftp:") && !exec_has_program("ssh"))

@@ -211,6 +211,15 @@ static const char *doubt_of(const json_t *settings)
     return jpath_text(settings, "doubt")[0] ? jpath_text(settings, "doubt") : NULL;
 }
 
+bool settings_is_on_master_only(const struct exec_ctx *ctx, const json_t *settings)
+{
+    const char *location = jpath_text(settings, "location");
+    const bool is_on_worker = ctx->kubeconfig && ctx->cfg->staging && !files_exists(ctx, KUBE_ADMIN);
+
+    return is_on_worker && location[0] == '/' && !jpath_flag(settings, "builtin") &&
+           access(TEXTF("%s/config", location), R_OK) != 0;
+}
+
 int settings_check(struct exec_ctx *ctx, const json_t *settings, struct err *err)
 {
     const char *location = jpath_text(settings, "location");
@@ -224,6 +233,11 @@ int settings_check(struct exec_ctx *ctx, const json_t *settings, struct err *err
         return builtin_check(ctx, settings, err);
     if (restic_await_drive(ctx, location, err))
         return err->code;
+    if (settings_is_on_master_only(ctx, settings)) {
+        err_set(err, KPEER_ESTATE, "the repository %s is a directory on the master", location);
+        err_reason(err, REASON_NO_BACKUPS, "");
+        return err_hint(err, "run this command on the master");
+    }
     if (location[0] != '/' || access(TEXTF("%s/config", location), R_OK) == 0)
         return 0;
     err_set(err, KPEER_EIO, "%s holds no repository (%s): is its drive mounted on this host?", location,

@@ -41,6 +41,9 @@ int settings_load_for(struct exec_ctx *ctx, enum backup_pass pass, json_t **out,
 /* Runs restic init. */
 int settings_create(struct exec_ctx *ctx, json_t *settings, struct err *err);
 
+/* Whether a command runs on a worker that cannot see the repository's directory. */
+bool settings_is_on_master_only(const struct exec_ctx *ctx, const json_t *settings);
+
 /* Fails if backups are off, or if the location is a directory that holds no repository. */
 int settings_check(struct exec_ctx *ctx, const json_t *settings, struct err *err);
 

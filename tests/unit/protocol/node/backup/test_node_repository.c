@@ -145,6 +145,20 @@ static const struct operation_plan *start_operation(enum operation_kind kind, ui
     return plan;
 }
 
+static void test_a_member_that_missed_a_backup_asks_the_master(void **state)
+{
+    world->peer[0].node->cfg.backup_ms = 0;
+    world_stop(world, 1);
+    world_run(world, MINUTE_MS);
+    assert_int_equal(start_operation(OPERATION_BACKUP, 0)->state, OPERATION_ENDED);
+    start_operation(OPERATION_POWEROFF, OPTION_DRY_RUN);
+    world_start(world, 1);
+    world_run(world, MINUTE_MS / 4);
+    const struct repository_status status = node_repository(world->peer[1].node);
+    assert_int_equal(status.report_bytes, strlen(report));
+    assert_memory_equal(status.report, report, strlen(report));
+}
+
 static void test_every_member_remembers_damage(void **state)
 {
     assert_string_equal(start_operation(OPERATION_CHECK_BACKUPS, 0)->error, "the repository is damaged: rot");
@@ -324,6 +338,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_master_completes_a_backup_without_the_command, start_cluster,
                                         stop_cluster),
         cmocka_unit_test_setup_teardown(test_every_member_keeps_the_last_report, start_cluster, stop_cluster),
+        cmocka_unit_test_setup_teardown(test_a_member_that_missed_a_backup_asks_the_master, start_cluster,
+                                        stop_cluster),
         cmocka_unit_test_setup_teardown(test_every_member_remembers_damage, start_cluster, stop_cluster),
         cmocka_unit_test_setup_teardown(test_a_new_repository_waits_for_a_new_backup_of_etcd, start_cluster,
                                         stop_cluster),

@@ -280,6 +280,22 @@ static void test_a_silent_nas_is_named_and_gets_no_new_repository(void **state)
     assert_string_equal(get_file("/calls"), "");
 }
 
+static void test_a_worker_is_sent_to_the_master_that_has_the_drive(void **state)
+{
+    static struct executor_staging command;
+
+    load("/media/drive", "");
+    cfg.staging = &command;
+    ctx.kubeconfig = "the master's";
+    assert_int_equal(settings_check(&ctx, settings, &err), KPEER_EIO);
+    assert_non_null(strstr(err.hint, "mount the drive"));
+
+    run_shell("rm etc/kubernetes/admin.conf");
+    assert_int_equal(settings_check(&ctx, settings, &err), KPEER_ESTATE);
+    assert_int_equal(err.reason.kind, REASON_NO_BACKUPS);
+    assert_string_equal(err.hint, "run this command on the master");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -291,6 +307,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_program_with_the_process_id_of_a_lock_gets_no_signal, set_up,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_a_silent_nas_is_named_and_gets_no_new_repository, set_up,
+                                        remove_root),
+        cmocka_unit_test_setup_teardown(test_a_worker_is_sent_to_the_master_that_has_the_drive, set_up,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_commands_run_together, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_commands_have_a_total_limit, set_up, remove_root),
