@@ -116,6 +116,9 @@ static void masters_task_result(struct node *n, const struct running *run, const
         t->rejoin_ms = r->code ? 0 : n->now_ms + REJOIN_MS;
         t->stray_ms = n->now_ms + ((uint64_t)STRAY_MS << (failures < STRAY_SHIFT ? failures : STRAY_SHIFT));
         upkeep_look_soon(n); /* for what is kept of its data */
+        /* A promotion that waited for it fails too. Otherwise it would block the repair of the cause. */
+        if (r->code && t->order.number && !t->news.done)
+            t->news = rpc_done(r->code, r->text, r->hint);
         return;
     }
     if (run->id != t->step)

@@ -27,7 +27,7 @@
 
 struct seen {
     size_t runs[STEP_KIND_COUNT][WORLD_PEERS];
-    int promote_code, backup_code, tidy_code, rejoin_code, down_code;
+    int promote_code, demote_code, backup_code, tidy_code, rejoin_code, down_code;
     struct planes rejoined[WORLD_PEERS]; /* what each host was last told to reconnect to */
     struct planes tidied;                /* who was to stay in etcd at the last STEP_ETCD_TIDY */
     size_t backups_before_promotion;
@@ -88,6 +88,8 @@ static void fill(struct world *w, size_t who, struct step_result *r)
         r->backup = (struct step_backup){WALL_S + w->now_ms / 1000, 5000, {1, 2}};
     if (r->kind == STEP_PROMOTE)
         r->code = s->promote_code;
+    if (r->kind == STEP_DEMOTE && r->code == 0)
+        r->code = s->demote_code;
     if (r->kind == STEP_BACKUP && r->code == 0)
         r->code = s->backup_code;
     if (r->kind == STEP_ETCD_TIDY)
@@ -196,7 +198,7 @@ static void test_one_master_says_nothing_of_this(void **state)
     struct seen s;
     struct world *w = formed(&s, HOSTS, 0);
     world_run(w, 300000);
-    assert_int_equal(s.apart, 0);
+    assert_int_equal(s.apart, 2 * (HOSTS - 1)); /* one RPC_BACKUP_STATUS of each worker, and its reply */
     assert_agreed(w, 1);
     for (size_t i = 0; i < HOSTS; i++)
         assert_null(w->peer[i].disk[STORE_MASTERS]);
@@ -971,6 +973,26 @@ static void test_a_promotion_waits_for_a_demoted_host(void **state)
     world_free(w);
 }
 
+/* A promotion blocks all operations, also the repair that the demotion needs. */
+static void test_a_promotion_ends_if_the_former_control_plane_stays(void **state)
+{
+    struct seen s;
+    struct world *w = formed(&s, HOSTS, 0);
+    size_t master = acting(w);
+    const struct plan *plan = w->peer[master].node->plan;
+
+    for (size_t i = 0; i < HOSTS; i++)
+        if (i != master)
+            masters_keep_plane(w->peer[i].node, NULL);
+    s.demote_code = KPEER_EIO;
+    want(w, master, 3, 0);
+    world_run(w, 20000);
+    assert_int_equal(plan->order.number, 0);
+    assert_non_null(strstr(plan->error, "could not be made a master"));
+    free(w->holders);
+    world_free(w);
+}
+
 /* After a failed promotion, the host's cleanup and the master's next order are due at the same time. */
 static void test_a_new_order_waits_for_a_demoted_host(void **state)
 {
@@ -1254,6 +1276,7 @@ int main(void)
         cmocka_unit_test(test_all_addresses_change_at_once),
         cmocka_unit_test(test_a_promotion_that_fails_is_tried_elsewhere),
         cmocka_unit_test(test_a_promotion_waits_for_a_demoted_host),
+        cmocka_unit_test(test_a_promotion_ends_if_the_former_control_plane_stays),
         cmocka_unit_test(test_a_new_order_waits_for_a_demoted_host),
         cmocka_unit_test(test_a_promotion_that_never_ends_is_given_up),
         cmocka_unit_test(test_a_promotion_that_nobody_wants_any_more_ends),
