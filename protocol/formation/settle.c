@@ -74,6 +74,19 @@ static void update_view(struct formation *f, const struct formation_input *in)
     f->view_count = seen;
 }
 
+/* Otherwise the first peers by id would be proposed again and again, although none of them can create the
+ * cluster. The set stays sorted, because an eligible peer outside it has a higher id than its members. */
+static void include_eligible(const struct formation_input *in, struct electorate *set)
+{
+    for (size_t i = 0; i < in->peer_count; i++) {
+        if (!in->peer[i].in_view || !in->peer[i].eligible)
+            continue;
+        if (electorate_index(set, &in->peer[i].id) < 0)
+            set->member[set->count - 1] = in->peer[i].id;
+        return;
+    }
+}
+
 /* The set that would be proposed now. With `expect` it has exactly that many members: the first by id, so
  * that all who see the same peers choose alike. Returns false when there are too few. */
 static bool choose_set(const struct formation_input *in, struct electorate *set)
@@ -83,6 +96,8 @@ static bool choose_set(const struct formation_input *in, struct electorate *set)
     for (size_t i = 0; i < in->peer_count && set->count < want; i++)
         if (in->peer[i].in_view)
             set->member[set->count++] = in->peer[i].id;
+    if (in->expect)
+        include_eligible(in, set);
     if (in->expect && !FAULT(EXPECT_IGNORED))
         return set->count == in->expect;
     return set->count >= 2 || (set->count == 1 && in->lone);

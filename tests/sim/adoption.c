@@ -56,6 +56,8 @@ void adopted_configure(const struct host *h, struct node_config *cfg)
         return;
     cfg->adoption = h->adopted.plan;
     cfg->role = h->adopted.plan.is_master ? ROLE_MASTER : ROLE_AUTO;
+    if (h->adopted.plan.is_master && !cfg->expect)
+        cfg->expect = 1;
     cfg->name_fixed = true;
     cfg->pinned = true;
     cfg->cni_none = true;

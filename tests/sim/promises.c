@@ -122,6 +122,8 @@ static void check_bound(struct world *w, const struct host *h, const struct elec
     for (size_t i = 0; i < w->voter_count; i++)
         if (was_bound(w->voter[i], set_hash(set)))
             return;
+    if (!expect && w->s->adopted && set->count == 1)
+        return; /* the plan of an adopted master expects one host */
     if (!expect && w->now_ms < h->started_ms + cfg.settle_ms)
         broken(w, 1, "%s proposes a set before it has settled", h->name);
 }

@@ -1,6 +1,8 @@
 """Clusters that the stand-in for kubeadm has made without kpeer: their adoption, and their release."""
 
 import itertools
+import random
+import time
 from collections.abc import Callable
 
 from agent_tests.conditions import listed
@@ -106,6 +108,32 @@ def test_a_node_without_kpeer_is_named_and_kept(trial: Trial) -> None:
     all_ready(lab.hosts)
     wait_until("no Node is named", lambda: not list_unmanaged(worker), 20)
     assert not other.ran("kubeadm reset")
+
+
+def adopt_in_random_order(trial: Trial, draw: random.Random) -> None:
+    """The delays are the user's: none, as under Ansible, or longer than a single host waits for others."""
+    lab = trial.lab(3)
+    hosts = make_cluster(lab)
+    longest = draw.choice((0, 2, 25))
+    jobs = []
+    for host in draw.sample(hosts, len(hosts)):
+        time.sleep(draw.uniform(0, longest) if jobs else 0)
+        jobs.append(host.up(*ADOPT))
+    for job in jobs:
+        job.wait(SECONDS).expect(0)
+    all_ready(hosts)
+    assert not any(host.ran("kubeadm reset") for host in hosts)
+    trial.unharmed()
+    trial.labs.pop().down()
+
+
+@seldom
+def test_twenty_adoptions_in_random_orders(trial: Trial) -> None:
+    seed = trial.options.seed if trial.options.seed is not None else random.randrange(10 ** 6)
+    trial.note(f"--seed {seed}")
+    draw = random.Random(seed)
+    for _ in range(20):
+        adopt_in_random_order(trial, draw)
 
 
 class Site:
