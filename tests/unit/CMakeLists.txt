@@ -239,6 +239,7 @@ foreach(function clock_gettime restic_read space_check syncfs freeze_begin setti
 endforeach()
 
 # A clock that skips.
+target_link_options(test_certificates PRIVATE -Wl,--wrap=clock_gettime)
 target_link_options(test_kube_prove PRIVATE -Wl,--wrap=clock_gettime,--wrap=spawn_pause,--wrap=ioctl)
 
 # All ways in which the root side starts a program or changes a file.

@@ -31,11 +31,18 @@
 #define LOOK_MS    300
 #define NEAR_MS    500 /* starts are known to a clock tick; two clocks tell them */
 
-/* The programs of a control plane that read their certificate only when they start. They run as static pods:
+/* The API server calls itself with a certificate that it creates in memory when it starts, and fails when
+ * that expires (kubernetes#86552). It is valid for a year, and for three years from this version on. */
+#define LONG_LOOPBACK_MINOR 33
+#define MONTH_MS            ((int64_t)30 * 86400 * 1000)
+#define SHORT_RUN_MS        (11 * MONTH_MS)
+#define LONG_RUN_MS         (35 * MONTH_MS)
+
+/* The programs of a control plane that have a certificate from their start. They run as static pods:
  * whichever is ended, the kubelet starts again at once. */
 static const struct reader {
     const char *program, *file;
-    bool old; /* only up to 1.19: later ones read theirs anew */
+    bool is_api_server;
 } readers[] = {
     {"kube-apiserver", "/etc/kubernetes/pki/apiserver.crt", true},
     {"kube-controller-manager", "/etc/kubernetes/controller-manager.conf", false},
@@ -91,9 +98,9 @@ static pid_t find_reader(const struct exec_ctx *ctx, const struct reader *r, con
     return 0;
 }
 
-/* The process that still goes by the file as it was; 0: none does. A file from the future was written before
- * the clock was set back: nothing can be told from it. */
-static pid_t find_stale(const struct exec_ctx *ctx, const struct reader *r, struct stat *own)
+/* The process that must start again; 0: none. A file from the future was written before the clock was set
+ * back: nothing can be told from it. `minor` is that of Kubernetes, or 0 if it is unknown. */
+static pid_t find_stale(const struct exec_ctx *ctx, const struct reader *r, unsigned minor, struct stat *own)
 {
     struct timespec now;
     int64_t began = 0;
@@ -101,26 +108,28 @@ static pid_t find_stale(const struct exec_ctx *ctx, const struct reader *r, stru
         return 0;
     pid_t pid = find_reader(ctx, r, own, &began);
     clock_gettime(CLOCK_REALTIME, &now);
+    if (r->is_api_server && (minor == 0 || minor >= LONG_LOOPBACK_MINOR))
+        return ms_of(&now) - began > LONG_RUN_MS ? pid : 0;
+    if (r->is_api_server && ms_of(&now) - began > SHORT_RUN_MS)
+        return pid;
     int64_t written = ms_of(&own->st_mtim);
-    return pid && began + NEAR_MS < written && written <= ms_of(&now) + NEAR_MS ? pid : 0;
+    return began + NEAR_MS < written && written <= ms_of(&now) + NEAR_MS ? pid : 0;
 }
 
-/* Whether one of them began before its file was last written. `old`: a Kubernetes up to 1.19, whose API
- * server is one of them too. */
-static bool readers_stale(struct exec_ctx *ctx, bool old)
+static bool readers_stale(struct exec_ctx *ctx, unsigned minor)
 {
     struct stat own;
     for (size_t i = 0; i < COUNT_OF(readers); i++)
-        if ((!readers[i].old || old) && find_stale(ctx, &readers[i], &own))
+        if (find_stale(ctx, &readers[i], minor, &own))
             return true;
     return false;
 }
 
-static int restart_reader(struct exec_ctx *ctx, const struct reader *r, struct err *err)
+static int restart_reader(struct exec_ctx *ctx, const struct reader *r, unsigned minor, struct err *err)
 {
     struct stat own;
     int64_t began = 0;
-    pid_t pid = find_stale(ctx, r, &own), now = pid;
+    pid_t pid = find_stale(ctx, r, minor, &own), now = pid;
     if (!pid)
         return 0;
     exec_say(ctx, "certificates", -1, "%s starts again, to read its new certificate", r->program);
@@ -135,12 +144,11 @@ static int restart_reader(struct exec_ctx *ctx, const struct reader *r, struct e
 }
 
 /* Ends those, one after the other, and waits until each is back. KPEER_ETIMEOUT names the one that is not. */
-static int readers_restart(struct exec_ctx *ctx, bool old, struct err *err)
+static int readers_restart(struct exec_ctx *ctx, unsigned minor, struct err *err)
 {
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < COUNT_OF(readers); i++)
-        if (!readers[i].old || old)
-            rc = restart_reader(ctx, &readers[i], err);
+        rc = restart_reader(ctx, &readers[i], minor, err);
     return rc;
 }
 
@@ -231,7 +239,7 @@ int kube_certificates(struct exec_ctx *ctx, const struct step *step, struct step
     follow_look(ctx, add_installed, &f);
     if (plane && !files_exists(ctx, KUBE_CA_KEY) && f.renew_s < f.until_s - URGENT_S)
         f.renew_s = f.until_s - URGENT_S;
-    bool stale = plane && readers_stale(ctx, kubeadm_rules(ctx)->old_certs);
+    bool stale = plane && readers_stale(ctx, kubeadm_rules(ctx)->minor);
     result->certificates.until_s = f.until_s > 0 ? (uint64_t)f.until_s : 0;
     result->certificates.renew_s = stale ? 1 : f.renew_s > 0 ? (uint64_t)f.renew_s : 0;
     aside_look(ctx, result);
@@ -280,11 +288,11 @@ static int follow_admin(struct exec_ctx *ctx, struct err *err)
 
 int kube_renew(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
-    bool old = kubeadm_rules(ctx)->old_certs;
-    int rc = is_plane(ctx) ? renew_plane(ctx, old, err)
+    const struct kubernetes *rules = kubeadm_rules(ctx);
+    int rc = is_plane(ctx) ? renew_plane(ctx, rules->old_certs, err)
                            : err_set(err, KPEER_ESTATE, "this host is not a control plane");
     if (rc == 0 && !ctx->dry_run)
-        rc = readers_restart(ctx, old, err);
+        rc = readers_restart(ctx, rules->minor, err);
     if (rc == 0 && !ctx->dry_run)
         rc = follow_admin(ctx, err);
     return rc == 0 ? kube_certificates(ctx, step, result, err) : rc;

@@ -312,11 +312,53 @@ static void test_readers_start_again(void **state)
     /* The clock was set back since then: nobody is ended again and again until it gets there. */
     const struct timespec ahead[2] = {{.tv_sec = time(NULL) + 3600}, {.tv_sec = time(NULL) + 3600}};
     assert_int_equal(utimensat(AT_FDCWD, in_root("/etc/kubernetes/scheduler.conf"), ahead, 0), 0);
+    assert_int_equal(utimensat(AT_FDCWD, in_root(KUBE_PKI "/apiserver.crt"), ahead, 0), 0);
     assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
     assert_in(result.certificates.renew_s, YEAR / 3 * 2);
     kill(-scheduler, SIGKILL);
     kill(-api, SIGKILL);
     waitpid(scheduler, NULL, 0);
+    waitpid(api, NULL, 0);
+}
+
+static time_t longer_s; /* of the host's uptime */
+
+__typeof__(clock_gettime) fake_clock __asm__("__wrap_clock_gettime"), real_clock
+    __asm__("__real_clock_gettime");
+int fake_clock(clockid_t id, struct timespec *now)
+{
+    int code = real_clock(id, now);
+
+    now->tv_sec += id == CLOCK_BOOTTIME ? longer_s : 0;
+    return code;
+}
+
+static bool is_due_at_once(const char *kubernetes, time_t running_s, time_t file_age_s)
+{
+    const struct timespec written = {.tv_sec = time(NULL) - file_age_s};
+
+    version(kubernetes);
+    longer_s = running_s;
+    ctx = (struct exec_ctx){.cfg = &cfg, .deadline_ms = clock_ms() + 300000, .step_id = 1};
+    assert_int_equal(
+        utimensat(AT_FDCWD, in_root(KUBE_PKI "/apiserver.crt"), (struct timespec[]){written, written}, 0), 0);
+    assert_int_equal(kube_certificates(&ctx, &step, &result, &err), 0);
+    longer_s = 0;
+    return result.certificates.renew_s == 1;
+}
+
+static void test_the_api_server_starts_again_before_its_loopback_certificate_expires(void **state)
+{
+    plane("/etc/kubernetes", 0, YEAR);
+    assert_int_equal(symlink("/bin/sleep", in_root("/sleeper")), 0);
+    pid_t api = keep_running("kube-apiserver");
+    for (uint64_t until_ms = clock_ms() + 60000; !is_due_at_once("v1.32.0", 100 * DAY, 0);)
+        assert_true(clock_ms() < until_ms); /* until it runs */
+    assert_false(is_due_at_once("v1.32.0", 300 * DAY, 2 * YEAR));
+    assert_true(is_due_at_once("v1.32.0", 340 * DAY, 2 * YEAR));
+    assert_false(is_due_at_once("v1.33.0", 2 * YEAR, 0));
+    assert_true(is_due_at_once("v1.33.0", 3 * YEAR - 20 * DAY, 0));
+    kill(-api, SIGKILL);
     waitpid(api, NULL, 0);
 }
 
@@ -343,6 +385,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_an_installed_kubeconfig_follows, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_only_our_master_is_followed, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_readers_start_again, setup, remove_root),
+        cmocka_unit_test_setup_teardown(
+            test_the_api_server_starts_again_before_its_loopback_certificate_expires, setup, remove_root),
     };
     return cmocka_run_group_tests(tests, setup_all, teardown_all);
 }
