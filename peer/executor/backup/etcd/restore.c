@@ -78,17 +78,11 @@ static int run_phases(struct restore *r, const struct plane_phase *phases, size_
 }
 
 /* Who may do what, where the backup is older than the kubeadm at hand. From 1.29 on administrators have their
- * right by a binding, which kubeadm makes with super-admin.conf as it uploads its configuration; from 1.36 on
- * the API server's right to the kubelets is one, too (else `kubectl logs` is forbidden). */
+ * right by a binding, which kubeadm makes with super-admin.conf as it uploads its configuration. */
 static int renew_rights(struct restore *r, struct err *err)
 {
     static const struct plane_phase super = {"kubeconfig", "super-admin", NULL},
                                     upload = {"upload-config", "kubeadm", NULL};
-    json_auto_t *binding =
-        json_pack("{s:s,s:s,s:{s:s},s:{s:s,s:s,s:s},s:[{s:s,s:s,s:s}]}", "apiVersion", API_RBAC "/v1", "kind",
-                  "ClusterRoleBinding", "metadata", "name", "kubeadm:apiserver-kubelet-client", "roleRef",
-                  "apiGroup", API_RBAC, "kind", "ClusterRole", "name", "system:kubelet-api-admin", "subjects",
-                  "apiGroup", API_RBAC, "kind", "User", "name", "kube-apiserver-kubelet-client");
     struct kubeadm k;
     int rc = kubeadm_at_hand(r->ctx, &k, err);
     const struct kubernetes *rules = rc ? NULL : kubernetes_of(k.version);
@@ -96,8 +90,8 @@ static int renew_rights(struct restore *r, struct err *err)
         rc = run_phases(r, &super, 1, err);
     if (rc == 0)
         rc = run_phases(r, &upload, 1, err);
-    if (rc == 0) /* fails where it is there */
-        (void)api_create(r->ctx, API_RETRY, "/apis/" API_RBAC "/v1/clusterrolebindings", binding, NULL);
+    if (rc == 0)
+        plane_bind_kubelet_client(r->ctx);
     return rc;
 }
 

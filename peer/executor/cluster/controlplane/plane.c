@@ -156,6 +156,17 @@ int plane_renew_configs(struct exec_ctx *ctx, const char *step, const char *docu
     return rc;
 }
 
+void plane_bind_kubelet_client(struct exec_ctx *ctx)
+{
+    json_auto_t *binding =
+        json_pack("{s:s,s:s,s:{s:s},s:{s:s,s:s,s:s},s:[{s:s,s:s,s:s}]}", "apiVersion", API_RBAC "/v1", "kind",
+                  "ClusterRoleBinding", "metadata", "name", "kubeadm:apiserver-kubelet-client", "roleRef",
+                  "apiGroup", API_RBAC, "kind", "ClusterRole", "name", "system:kubelet-api-admin", "subjects",
+                  "apiGroup", API_RBAC, "kind", "User", "name", "kube-apiserver-kubelet-client");
+
+    (void)api_create(ctx, API_RETRY, "/apis/" API_RBAC "/v1/clusterrolebindings", binding, NULL);
+}
+
 int plane_run_api(struct exec_ctx *ctx, const char *step, const char *address, const char *document,
                   struct err *err)
 {

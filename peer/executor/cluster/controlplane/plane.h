@@ -89,6 +89,10 @@ extern const struct plane_pod {
 /* New kubeconfigs of the controller manager and the scheduler, which run meanwhile. */
 int plane_renew_configs(struct exec_ctx *ctx, const char *step, const char *document, struct err *err);
 
+/* Creates the binding that lets an API server call the kubelets, unless it exists. With the certificates of
+ * kubeadm 1.33.12, 1.34.8, 1.35.5, 1.36.1 and later, `kubectl logs` is forbidden without it. */
+void plane_bind_kubelet_client(struct exec_ctx *ctx);
+
 /* The API server and then those that need it, in the order of kubeadm's own upgrade: each runs by its
  * manifest before the next one is written. `address` is this host's. */
 int plane_run_api(struct exec_ctx *ctx, const char *step, const char *address, const char *document,

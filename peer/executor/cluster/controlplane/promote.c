@@ -123,6 +123,8 @@ static int add_plane(struct promotion *p, struct err *err)
     custom_end(p->ctx, rc == 0);
     if (rc == 0)
         rc = exec_sync(p->ctx, err);
+    if (rc == 0)
+        plane_bind_kubelet_client(p->ctx);
     /* No taint: whoever ran pods goes on doing so. */
     json_auto_t *label = json_pack("{s:{s:{s:s}}}", "metadata", "labels", ROLE_LABEL, "");
     return rc ? rc : api_patch(p->ctx, API_RETRY, API_NODE(p->step->node_name), label, err);

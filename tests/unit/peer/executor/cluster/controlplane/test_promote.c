@@ -115,6 +115,7 @@ static void test_a_worker_becomes_one_more(void **state)
     assert_true(at("own API server as 192.168.56.12") < at("control-plane controller-manager"));
     assert_true(at("control-plane controller-manager") < at("control-plane scheduler"));
     at("--endpoints=https://192.168.56.11:2379");
+    at("POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings");
     at("--experimental-patches"); /* of Kubernetes 1.20 */
     at("own API server as 192.168.56.12");
     at("PATCH /api/v1/nodes/node2 {\"metadata\":{\"labels\":{\"node-role.kubernetes.io/control-plane\":\"\"");
