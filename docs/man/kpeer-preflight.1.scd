@@ -73,7 +73,9 @@ Each entry below describes the state in which the check passes. kpeer only repor
 	A warning if an installed kubeconfig has an unreachable IP address or port for this cluster. Listed only in that case.
 *apparmor*
 	A warning if _kernel.apparmor_restrict_unprivileged_unconfined_ is 1, as on Ubuntu 26.04. AppArmor may then deny
-	signals between the processes of a pod. Listed only in that case.
+	signals between the processes of a pod, unless containerd is 2.0.15, 2.3.8, 2.4.3 or a later release of these. Also a
+	warning if Linux 6.17 or later runs a containerd from before February 2026, whose profile denies Unix sockets.
+	Listed only in these cases.
 *runtime-version*
 	A warning in three cases: Kubernetes 1.37 runs on containerd 1; the host has containerd 2.4.0, whose ctr cannot mount directories; or
 	_packages.runtime_ has no effect because another runtime is installed. Listed only in those cases.

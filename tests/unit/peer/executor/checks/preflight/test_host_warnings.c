@@ -41,6 +41,35 @@ static const char *run_check(const struct check *check, struct facts facts)
     return w.result.findings[0].next;
 }
 
+static void test_apparmor_knows_the_fixes_of_containerd(void **state)
+{
+    static const struct {
+        const char *runtime, *kernel, *hint;
+    } cases[] = {
+        {"containerd 1.7.24~ds1", "6.17.4-1-pve", "install containerd"},
+        {"containerd 1.6.20~ds1", "7.2.0", "install containerd"},
+        {"containerd 2.2.1", "7.2.0", "install containerd"},
+        {"containerd 1.7.24~ds1", "6.12.57+deb13-amd64", "pod-signals"},
+        {"containerd 1.7.31", "7.2.0", "pod-signals"},
+        {"containerd 2.2.10", "7.2.0", "pod-signals"},
+        {"containerd 2.3.7", "7.2.0", "pod-signals"},
+        {"containerd 2.3.8", "7.2.0", ""},
+        {"containerd 2.4.2", "7.2.0", "pod-signals"},
+        {"containerd 2.5.0", "7.2.0", ""},
+    };
+    struct facts facts = {0};
+
+    world_write(&w, "/sys/module/apparmor/parameters/enabled", "Y\n", 0644);
+    world_write(&w, "/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined", "1\n", 0644);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        mem_clip_text(facts.runtime, sizeof facts.runtime, cases[i].runtime);
+        world_write(&w, "/proc/sys/kernel/osrelease", TEXTF("%s\n", cases[i].kernel), 0644);
+        const char *hint = run_check(&check_apparmor, facts);
+        if (cases[i].hint[0] ? !strstr(hint, cases[i].hint) : hint[0] != '\0')
+            fail_msg("%s on %s: \"%s\"", cases[i].runtime, cases[i].kernel, hint);
+    }
+}
+
 static void test_apparmor(void **state)
 {
     const char *sysctl = "/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined";
@@ -171,6 +200,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_apparmor, begin, end),
+        cmocka_unit_test_setup_teardown(test_apparmor_knows_the_fixes_of_containerd, begin, end),
         cmocka_unit_test_setup_teardown(test_runtime, begin, end),
         cmocka_unit_test_setup_teardown(test_a_mount_that_the_kubelet_cannot_parse, begin, end),
         cmocka_unit_test_setup_teardown(test_an_installed_kubeconfig, begin, end),
