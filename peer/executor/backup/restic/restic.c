@@ -199,7 +199,8 @@ static bool reports_missing_file(const char *errors)
 /* Before 0.17, restic has the same exit status for all of these. */
 static int explain_failure(const struct watch *w, const struct spawn_result *res, struct err *err)
 {
-    if (strstr(res->errout, "<index/") && strstr(res->errout, "invalid data")) {
+    /* restic prints <index/ID>, but from 0.18 on it may do so in JSON, which escapes the brackets. */
+    if (strstr(res->errout, "index/") && strstr(res->errout, "invalid data")) {
         err_set(err, KPEER_EIO, "an index file of the repository is damaged");
         return err_hint(err, "run restic rebuild-index on the repository, then repeat this command");
     }
