@@ -15,15 +15,13 @@
 #define LONGHORN_DRIVER "driver.longhorn.io"
 #define LONGHORN_TARGET "iqn.2019-10.io.longhorn:"
 
-enum helper_id { HELPER_NFS, HELPER_ISCSI, HELPER_RBD, HELPER_GLUSTER, HELPER_COUNT };
+enum helper_id { HELPER_NFS, HELPER_ISCSI, HELPER_COUNT };
 
 static const struct helper {
     const char *type, *program, *package;
 } helpers[HELPER_COUNT] = {
     [HELPER_NFS] = {"nfs", "mount.nfs", "nfs-common"},
     [HELPER_ISCSI] = {"iscsi", "iscsiadm", INITIATOR_PACKAGE},
-    [HELPER_RBD] = {"rbd", "rbd", "ceph-common"},
-    [HELPER_GLUSTER] = {"glusterfs", "mount.glusterfs", "glusterfs-client"},
 };
 
 /* Each member is a pod that waits for a volume of that kind, or NULL. */

@@ -80,11 +80,13 @@ int packages_check_system(const struct exec_ctx *ctx, struct err *err)
 
 const char *distribution_package(const struct exec_ctx *ctx, const char *name)
 {
-    static const char *const names[][2] = {
-        {"conntrack", "conntrack-tools"}, {"iproute2", "iproute"},
-        {"mount", "util-linux"},          {"openssh-client", "openssh-clients"},
-        {"nfs-common", "nfs-utils"},      {"glusterfs-client", "glusterfs-fuse"},
-        {"systemd-timesyncd", "chrony"},  {"xz-utils", "xz"}};
+    static const char *const names[][2] = {{"conntrack", "conntrack-tools"},
+                                           {"iproute2", "iproute"},
+                                           {"mount", "util-linux"},
+                                           {"openssh-client", "openssh-clients"},
+                                           {"nfs-common", "nfs-utils"},
+                                           {"systemd-timesyncd", "chrony"},
+                                           {"xz-utils", "xz"}};
     struct distribution own = distribution_read(ctx);
 
     if (!uses_rpm(ctx))
