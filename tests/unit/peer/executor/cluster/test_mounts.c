@@ -13,6 +13,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <wordexp.h>
 
 #include "peer/base/file.h"
 #include "peer/executor/base/files.h"
@@ -20,6 +21,7 @@
 #include "peer/executor/checks/drift/state.h"
 #include "peer/executor/cluster/controlplane/plane.h"
 #include "peer/executor/cluster/kube.h"
+#include "protocol/base/hint.h"
 #include "tests/unit/temp_root.h"
 
 #define POD_VOLUME "/var/lib/kubelet/pods/1/volumes/kubernetes.io~local-volume/by hand"
@@ -250,11 +252,27 @@ static size_t count_set_aside(void)
     return count;
 }
 
+/* The hint has no room for all paths, and a part of one would delete something else. */
+static void assert_names_whole_paths(const char *hint)
+{
+    struct hint_step step;
+    wordexp_t words;
+
+    assert_true(hint_next(&hint, &step));
+    assert_non_null(step.command);
+    assert_int_equal(wordexp(TEXTF("%.*s", (int)step.command_bytes, step.command), &words, WRDE_NOCMD), 0);
+    assert_int_equal(words.we_wordv[words.we_wordc - 1][0], '/');
+    for (size_t i = 0; i < words.we_wordc; i++)
+        if (strchr(words.we_wordv[i], '/'))
+            assert_int_equal(access(words.we_wordv[i], F_OK), 0);
+    wordfree(&words);
+}
+
 static void test_reset_removes_what_was_set_aside(void **state)
 {
     bind_at("/data", "/var/lib/etcd");
     const struct finding note = put_set_aside();
-    assert_string_equal(strrchr(note.next, '\''), "'`");
+    assert_names_whole_paths(note.next);
     assert_int_equal(reset_host(), 0);
     assert_int_equal(count_set_aside(), 0);
     assert_data_is_kept();

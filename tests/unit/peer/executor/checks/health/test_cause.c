@@ -90,6 +90,18 @@ static void expect(const char *text, const char *next)
         assert_ptr_equal(strstr(result.hint, PROBE_REPAIR), result.hint);
 }
 
+/* The API server checks neither the name of an owner nor that of a mounted ConfigMap. */
+static void test_names_from_the_api_are_quoted(void **state)
+{
+    explain(
+        "cluster-dns",
+        POD("'ownerReferences': [{'kind': 'DaemonSet', 'name': 'a`b'}]}, 'spec': {'volumes': [{'configMap': "
+            "{'name': 'c; $(d)'}}], 'containers': [{'name': 'c', 'ports': [{'containerPort': 53}]}],",
+            CRASHING("Error")),
+        LINE "plugin/forward: not an IP address or file: \"x\"\n");
+    expect("crashes", "edit configmap 'c; $(d)'`; then: " KUBECTL "rollout restart $'daemonset/a\\140b'`");
+}
+
 static void test_dns_server(void **state)
 {
     const char *edit =
@@ -420,6 +432,7 @@ static void test_a_slow_disk_under_etcd(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_names_from_the_api_are_quoted),
         cmocka_unit_test(test_dns_server),
         cmocka_unit_test(test_a_corefile_that_was_not_loaded),
         cmocka_unit_test(test_service_proxy),

@@ -133,7 +133,7 @@ static void test_a_mount_that_the_kubelet_cannot_parse(void **state)
     assert_int_equal(found[0].level, FINDING_RED);
     assert_non_null(strstr(found[0].detail, "the mount /Docker/host has a space"));
     assert_string_equal(found[0].next, "unmount it: `sudo umount /Docker/host`");
-    assert_string_equal(found[1].next, "unmount it");
+    assert_string_equal(found[1].next, "unmount it: `sudo umount '/mnt/it'\\''s'`");
     run.member = true;
     check_mounts.look(&run);
     assert_int_equal(found[2].level, FINDING_WARN);
