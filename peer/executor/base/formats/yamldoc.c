@@ -31,7 +31,7 @@ static int follow_alias(struct reading *r, const yaml_event_t *event)
         return refuse_event(r->doc, event, anchor ? YAMLDOC_TOO_DEEP : "an alias (*name) without an anchor");
     r->bytes += (size_t)value;
     if (!r->out && (r->doc->alias_bytes += (size_t)value) > ALIAS_BYTES_MAX)
-        return refuse_event(r->doc, event, "aliases (*name) expand to more than 16 MiB");
+        return refuse_event(r->doc, event, "aliases (*name) expand to more than 16 MiB in all");
     return value;
 }
 

@@ -193,14 +193,15 @@ static int read_document(struct reader *r, json_t *documents, json_t *all_lines)
     return 1;
 }
 
-/* Without `documents`, only checks the syntax and the limits. *alias_bytes is a running total. */
-static int read_stream(struct reader *r, const char *bytes, size_t n, size_t *alias_bytes, json_t *documents,
-                       json_t *lines)
+/* Without `documents`, only checks the syntax and the limits. *used is a running total. */
+static int read_stream(struct reader *r, const char *bytes, size_t n, struct yamljson_usage *used,
+                       json_t *documents, json_t *lines)
 {
     struct yamldoc doc = {.depth_max = r->is_manifest ? YAMLJSON_MANIFEST_DEPTH : DEPTH_MAX,
                           .values_max = r->is_manifest ? YAMLJSON_MANIFEST_VALUES : NODES_MAX,
                           .refuses_aliases = r->is_plain,
-                          .alias_bytes = *alias_bytes};
+                          .values = used->values,
+                          .alias_bytes = used->alias_bytes};
     int rc = 1, found = 0;
     if ((n > 4 && memcmp(bytes, "%TAG", 4) == 0) || memmem(bytes, n, "\n%TAG", 5)) /* These expand, too. */
         return err_set(r->err, KPEER_EINVAL, "%s: %%TAG directives are not supported", r->name);
@@ -223,7 +224,7 @@ static int read_stream(struct reader *r, const char *bytes, size_t n, size_t *al
         rc = doc.excess
                  ? err_set(r->err, KPEER_EINVAL, "%s:%zu: %s", r->name, r->skipped + at->line + 1, doc.excess)
                  : refuse_syntax(r, &doc.parser, bytes, n);
-    *alias_bytes = doc.alias_bytes;
+    *used = (struct yamljson_usage){doc.values, doc.alias_bytes};
     yaml_parser_delete(&doc.parser);
     return rc;
 }
@@ -233,11 +234,10 @@ static int load_documents(struct reader r, const char *bytes, size_t n, json_t *
 {
     struct err why = {0};
     json_auto_t *all = json_array(), *all_lines = json_array();
-    size_t alias_bytes = 0;
     r.is_typed = lines != NULL;
     r.err = &why;
-    int rc = all ? read_stream(&r, bytes, n, &alias_bytes, NULL, NULL) : KPEER_ENOMEM;
-    rc = rc ? rc : read_stream(&r, bytes, n, &alias_bytes, all, all_lines);
+    int rc = all ? read_stream(&r, bytes, n, &(struct yamljson_usage){0}, NULL, NULL) : KPEER_ENOMEM;
+    rc = rc ? rc : read_stream(&r, bytes, n, &(struct yamljson_usage){0}, all, all_lines);
     if (rc != 0 && err)
         *err = why;
     if (rc == 0)
@@ -248,10 +248,10 @@ static int load_documents(struct reader r, const char *bytes, size_t n, json_t *
 }
 
 int yamljson_measure_manifest(const char *name, size_t skipped, const char *bytes, size_t n,
-                              size_t *alias_bytes, struct err *err)
+                              struct yamljson_usage *used, struct err *err)
 {
     return read_stream(&(struct reader){.name = name, .is_manifest = true, .skipped = skipped, .err = err},
-                       bytes, n, alias_bytes, NULL, NULL);
+                       bytes, n, used, NULL, NULL);
 }
 
 int yamljson_load(const char *name, const char *bytes, size_t n, json_t **documents, json_t **lines,

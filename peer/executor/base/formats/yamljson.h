@@ -26,9 +26,15 @@ int yamljson_load(const char *name, const char *bytes, size_t n, json_t **docume
 int yamljson_load_manifest(const char *name, size_t skipped, const char *bytes, size_t n, json_t **documents,
                            struct err *err);
 
-/* Only checks the syntax and the limits of such a part. *alias_bytes adds up over the parts of a file. */
+/* How much of the limits all parts of one input have used. */
+struct yamljson_usage {
+    size_t values;
+    size_t alias_bytes;
+};
+
+/* Only checks the syntax and the limits of such a part, and adds it to *used. */
 int yamljson_measure_manifest(const char *name, size_t skipped, const char *bytes, size_t n,
-                              size_t *alias_bytes, struct err *err);
+                              struct yamljson_usage *used, struct err *err);
 
 /* As yamljson_load, for a text that may come from another host. It is bounded before anything is built, and
  * aliases are refused, so that a small file cannot become a large one: KPEER_ELIMIT. Without `lines`, the

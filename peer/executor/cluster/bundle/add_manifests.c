@@ -32,9 +32,10 @@ int bundle_add_manifests(struct exec_ctx *ctx, json_t *manifest, json_t *images,
     const char *path = TEXTF("%s/manifests/manifests.yaml", ctx->cfg->state_dir);
     json_auto_t *objects = json_array();
     const json_t *object = NULL, *container = NULL;
+    struct manifests_usage used = {0};
 
     for (size_t i = 0; i < ctx->cfg->manifest_count; i++)
-        if (manifests_read(ctx, ctx->cfg->manifests[i], !manifest, objects, err))
+        if (manifests_read(ctx, ctx->cfg->manifests[i], !manifest, &used, objects, err))
             return err->code;
     if (!manifest || !json_array_size(objects))
         return 0;

@@ -42,6 +42,7 @@ static int list_left(struct exec_ctx *ctx, json_t *stored, const json_t *applied
                      struct err *err)
 {
     json_auto_t *objects = json_array();
+    struct manifests_usage used = {0};
 
     json_each (object, stored) {
         const char *source = jpath_text(object, "source");
@@ -49,7 +50,7 @@ static int list_left(struct exec_ctx *ctx, json_t *stored, const json_t *applied
         if (!*source)
             json_array_append(objects, object);
         else if ((*source != '/' && packages_need_curl(ctx, err)) ||
-                 manifests_read(ctx, source, false, objects, err))
+                 manifests_read(ctx, source, false, &used, objects, err))
             return err->code;
     }
     if (manifests_check(ctx, objects, err))

@@ -16,6 +16,7 @@
 #include <jansson.h>
 
 #include "peer/executor/base/context.h"
+#include "peer/executor/base/formats/yamljson.h"
 
 #define MATCHES(pattern, text) (fnmatch(pattern, text, FNM_EXTMATCH) == 0)
 #define MANIFESTS_PENDING(ctx) TEXTF("%s/" EXECUTOR_MANIFESTS, (ctx)->cfg->state_dir)
@@ -24,10 +25,17 @@
 #define MANIFESTS_DOCUMENT(text)                                                                             \
     "%s%s%s", text_after(text, "---") ? "" : "---\n", text, (text)[strlen(text) - 1] == '\n' ? "" : "\n"
 
+/* The limits hold for all sources together, so their reads share one of these. It starts as zero. */
+struct manifests_usage {
+    size_t paths; /* a file or directory counts each time it is named */
+    size_t text_bytes;
+    struct yamljson_usage yaml;
+};
+
 /* Appends the objects of a path or URL to the array `objects`. With `may_defer`, a source that needs curl or
  * kubectl before it is installed is appended as {source}. KPEER_EINVAL names the file and the line. */
-int manifests_read(struct exec_ctx *ctx, const char *source, bool may_defer, json_t *objects,
-                   struct err *err);
+int manifests_read(struct exec_ctx *ctx, const char *source, bool may_defer, struct manifests_usage *used,
+                   json_t *objects, struct err *err);
 
 /* Checks what manifests_read has returned, prints warnings, and removes Helm's hooks that are not for an
  * installation. Also removes the keys that only it needs: `object`, and the `parts` of a {source}. */

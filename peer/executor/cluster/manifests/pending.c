@@ -72,6 +72,7 @@ int manifests_stage(struct exec_ctx *ctx, const struct step *step, struct step_r
     json_auto_t *before = json_load_file(MANIFESTS_PENDING(ctx), JSON_ALLOW_NUL, NULL);
     json_auto_t *configured = list_sources(ctx), *objects = json_array();
     json_t *flags = is_typed ? configured : json_object_get(before, "flags");
+    struct manifests_usage used = {0};
     const char *source = NULL;
     int code = 0;
 
@@ -83,8 +84,10 @@ int manifests_stage(struct exec_ctx *ctx, const struct step *step, struct step_r
                      source);
             return 0;
         }
-        code = manifests_read(ctx, source, true, objects, err);
+        code = manifests_read(ctx, source, true, &used, objects, err);
     }
+    if (code == KPEER_ECANCELED)
+        return code;
     if (code || manifests_check(ctx, objects, err)) {
         if (!err->hint[0])
             err_hint(err, "correct that, or continue without manifests: `sudo kpeer up --manifests none`");

@@ -1,5 +1,6 @@
 /* Reads the user's manifests. Objects keep their original text, so that kubectl alone interprets them. */
 #include <errno.h>
+#include <fcntl.h>
 #include <sodium.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -11,7 +12,8 @@
 #include "peer/executor/cluster/manifests/manifests.h"
 #include "peer/executor/kube/api/api.h"
 
-#define FILE_MAX  ((size_t)64 << 20)
+#define TEXT_MAX  ((size_t)64 << 20)
+#define PATHS_MAX 10000
 #define DEPTH_MAX 16
 #define KUSTOMIZE_FIELDS                                                                                     \
     "@(apiVersion|kind|?(build)metadata|openapi|name@(Prefix|Suffix|space)|?(common)labels|"                 \
@@ -26,7 +28,28 @@ struct reading {
     json_t *objects;
     const char *root; /* All files below this real path are read; NULL inside a kustomization. */
     bool may_defer;
+    struct manifests_usage *used;
 };
+
+static int check_canceled(struct err *err)
+{
+    return spawn_canceled() ? err_set(err, KPEER_ECANCELED, "stopped on request") : 0;
+}
+
+static int count_path(const struct reading *r, const char *path, struct err *err)
+{
+    if (++r->used->paths > PATHS_MAX)
+        return err_set(
+            err, KPEER_EINVAL,
+            "%s: more than %d files and directories in all; one that is named repeatedly counts each time",
+            path, PATHS_MAX);
+    return check_canceled(err);
+}
+
+static int refuse_size(const char *name, struct err *err)
+{
+    return err_set(err, KPEER_EINVAL, "%s: more than 64 MiB of text in all", name);
+}
 
 /* NOLINTBEGIN(misc-no-recursion): DEPTH_MAX and the YAML reader limit the depth. */
 
@@ -82,13 +105,15 @@ static int add_object(const char *where, json_t *object, const char *text, json_
 }
 
 /* `name` stands for the file in errors. The caller frees *text, also after an error. */
-static int read_text(const char *path, const char *name, char **text, size_t *size, struct err *err)
+static int read_text(const struct reading *r, const char *path, const char *name, char **text, size_t *size,
+                     struct err *err)
 {
     cleanup_free char *bytes = NULL;
     size_t n = 0;
 
-    if (file_read(path, FILE_MAX, &bytes, &n, err))
-        return err->code == KPEER_ELIMIT ? (err->code = KPEER_EINVAL) : err->code;
+    if (file_read(path, TEXT_MAX - r->used->text_bytes, &bytes, &n, err))
+        return err->code == KPEER_ELIMIT ? refuse_size(name, err) : err->code;
+    r->used->text_bytes += n;
     *text = malloc(DECODE_ROOM(n));
     if (!*text)
         return err_set(err, KPEER_ENOMEM, "out of memory");
@@ -99,10 +124,10 @@ static int read_text(const char *path, const char *name, char **text, size_t *si
 }
 
 /* The length of the JSON object at `text`, if it is within the limits, which jansson lacks. Otherwise 0: the
- * YAML reader then reads or refuses the text. */
-static size_t measure_json(const char *text, size_t n)
+ * YAML reader then reads or refuses the text. *total is the running total of values. */
+static size_t measure_json(const char *text, size_t n, size_t *total)
 {
-    size_t depth = 0, values = 0;
+    size_t depth = 0, values = *total;
     bool is_quoted = false;
 
     if (text_after(text, "null") && strchr(TEXT_BLANKS, text[strlen("null")]))
@@ -118,8 +143,10 @@ static size_t measure_json(const char *text, size_t n)
         values += c == '{' || c == '[' || c == ',' || c == ':';
         if (depth > YAMLJSON_MANIFEST_DEPTH || values > YAMLJSON_MANIFEST_VALUES)
             return 0;
-        if ((c == '}' || c == ']') && --depth == 0)
+        if ((c == '}' || c == ']') && --depth == 0) {
+            *total = values;
             return i + 1;
+        }
     }
     return 0;
 }
@@ -134,30 +161,36 @@ static size_t count_lines(const char *text, const char *end)
 }
 
 /* As for kubectl, a document is a JSON object, or ends before a line that starts with three dashes. Without
- * `objects`, only the limits are checked. */
-static int read_documents(const char *name, const char *bytes, size_t size, json_t *objects, struct err *err)
+ * `objects`, only the limits are checked. *used is a running total. */
+static int read_documents(const char *name, const char *bytes, size_t size, struct yamljson_usage *used,
+                          json_t *objects, struct err *err)
 {
     const char *end = bytes;
-    size_t line = 0, alias_bytes = 0;
+    size_t line = 0;
     int code = 0;
 
     for (size_t at = 0, n = 0; !code && at < size; line += count_lines(bytes + at, bytes + at + n), at += n) {
+        if (check_canceled(err))
+            return err->code;
         at += decode_mark_length(bytes + at); /* of files that were concatenated */
         const char *start = bytes + at, *first = start + strspn(start, TEXT_BLANKS);
 
         if (end <= start)
             end = (end = strstr(start, "\n---")) ? end + 1 : bytes + size;
-        n = first < end ? measure_json(first, (size_t)(end - first)) : 0;
+        size_t values = used->values;
+        n = first < end ? measure_json(first, (size_t)(end - first), &values) : 0;
         const size_t flags = JSON_DECODE_ANY | JSON_ALLOW_NUL;
         json_auto_t *documents = n ? json_pack("[o]", json_loadb(first, n, flags, NULL)) : NULL;
         size_t top = line + (documents ? count_lines(start, first) : text_after(start, "---") != NULL) + 1;
 
+        if (documents)
+            used->values = values;
         n = documents ? n + (size_t)(first - start) : (size_t)(end - start);
         cleanup_text char *text = documents || !objects ? NULL : strndup(start, n);
         size_t skip = text_after(start, "---#") ? strlen("---") : 0;
         if (!documents && first < end)
             code = objects ? yamljson_load_manifest(name, line, start + skip, n - skip, &documents, err)
-                           : yamljson_measure_manifest(name, line, start + skip, n - skip, &alias_bytes, err);
+                           : yamljson_measure_manifest(name, line, start + skip, n - skip, used, err);
         json_each_while (document, documents, objects && !code)
             code = add_object(TEXTF("%s:%zu", name, top), document,
                               json_array_size(documents) > 1 ? NULL : text, objects, err);
@@ -165,14 +198,16 @@ static int read_documents(const char *name, const char *bytes, size_t size, json
     return code;
 }
 
-static int read_file(const char *path, const char *name, json_t *objects, struct err *err)
+static int read_file(const struct reading *r, const char *path, const char *name, json_t *objects,
+                     struct err *err)
 {
     cleanup_free char *bytes = NULL;
     size_t size = 0;
 
-    if (read_text(path, name, &bytes, &size, err) || read_documents(name, bytes, size, NULL, err))
+    if (read_text(r, path, name, &bytes, &size, err) ||
+        read_documents(name, bytes, size, &r->used->yaml, NULL, err))
         return err->code;
-    return objects ? read_documents(name, bytes, size, objects, err) : 0;
+    return objects ? read_documents(name, bytes, size, &(struct yamljson_usage){0}, objects, err) : 0;
 }
 
 static int download_url(struct exec_ctx *ctx, const char *url, int fd, struct err *err)
@@ -190,14 +225,22 @@ static int download_url(struct exec_ctx *ctx, const char *url, int fd, struct er
 /* Reads what curl or kubectl prints for a URL or a kustomization. `parts`: its objects that are known. */
 static int read_output(const struct reading *r, const char *source, json_t *parts, struct err *err)
 {
-    cleanup_fd int fd = memfd_create("manifests", MFD_CLOEXEC);
-    int code = fd < 0           ? err_errno(err, errno, "cannot read %s", source)
-               : *source == '/' ? api_kustomize(r->ctx, source, fd, err)
-                                : download_url(r->ctx, source, fd, err);
+    cleanup_fd int fd = memfd_create("manifests", MFD_CLOEXEC | MFD_ALLOW_SEALING);
 
+    /* The file is sparse, and cannot grow: a program that prints without end fails. */
+    if (fd < 0 || ftruncate(fd, 2 * TEXT_MAX) || fcntl(fd, F_ADD_SEALS, F_SEAL_GROW))
+        return err_errno(err, errno, "cannot read %s", source);
+    int code =
+        *source == '/' ? api_kustomize(r->ctx, source, fd, err) : download_url(r->ctx, source, fd, err);
+    off_t printed = lseek(fd, 0, SEEK_CUR);
+
+    if (printed < 0 || ftruncate(fd, printed))
+        return err_errno(err, errno, "cannot read %s", source);
+    if ((size_t)printed > TEXT_MAX)
+        return refuse_size(source, err);
     if (code == KPEER_ENOTFOUND && r->may_defer)
         return json_array_append_new(r->objects, json_pack("{s:s, s:O*}", "source", source, "parts", parts));
-    return code ? code : read_file(TEXTF("/proc/self/fd/%d", fd), source, r->objects, err);
+    return code ? code : read_file(r, TEXTF("/proc/self/fd/%d", fd), source, r->objects, err);
 }
 
 static int read_path(const struct reading *r, const char *path, int depth, struct err *err);
@@ -233,12 +276,14 @@ static int check_names(const struct reading *r, const struct kustomization *k, c
                            "@(patches*|replacements|openapi).pat?(c)h)",
                            field);
     if (name && is_yaml && strpbrk(name, "\n[{") && !MATCHES("*.path", field))
-        return read_documents(TEXTF("%s: %s", k->file, field), name, strlen(name), NULL, err);
+        return read_documents(TEXTF("%s: %s", k->file, field), name, strlen(name), &r->used->yaml, NULL, err);
     if (!name || !(is_resource || is_data || is_yaml) || *name == '/' || strpbrk(name, ":?") ||
         text_after(name, "github.com/"))
         return 0;
     const char *path =
         TEXTF("%s/%s", k->directory, is_data && strchr(name, '=') ? strchr(name, '=') + 1 : name);
+    if (!is_resource && count_path(r, path, err))
+        return err->code;
     cleanup_free char *real = realpath(path, NULL), *home = realpath(k->directory, NULL);
     bool is_directory = access(TEXTF("%s/.", path), F_OK) == 0;
 
@@ -251,8 +296,8 @@ static int check_names(const struct reading *r, const struct kustomization *k, c
     if (!is_directory && home && !text_after(real, TEXTF("%s/", home)))
         return refuse_word(k, name, "kustomize reads no file outside the kustomization's directory", err);
     if (is_resource)
-        return read_path(&(struct reading){r->ctx, k->parts, NULL, true}, path, k->depth + 1, err);
-    return is_yaml && !is_directory ? read_file(path, path, NULL, err) : 0;
+        return read_path(&(struct reading){r->ctx, k->parts, NULL, true, r->used}, path, k->depth + 1, err);
+    return is_yaml && !is_directory ? read_file(r, path, path, NULL, err) : 0;
 }
 
 /* A new host has no kubectl yet, so this function checks what it can without building the kustomization. */
@@ -264,7 +309,9 @@ static int read_kustomization(const struct reading *r, const char *directory, co
     bool is_patched = false;
     size_t n = 0;
 
-    if (read_text(file, file, &text, &n, err) || yamljson_load_manifest(file, 0, text, n, &documents, err))
+    if (read_text(r, file, file, &text, &n, err) ||
+        yamljson_measure_manifest(file, 0, text, n, &r->used->yaml, err) ||
+        yamljson_load_manifest(file, 0, text, n, &documents, err))
         return err->code;
     const struct kustomization k = {directory, file, text, depth, parts};
     json_t *fields = json_array_get(documents, 0);
@@ -290,8 +337,10 @@ static int read_path(const struct reading *r, const char *path, int depth, struc
 
     if (depth > DEPTH_MAX)
         return err_set(err, KPEER_EINVAL, "directories include each other: %s", path);
+    if (count_path(r, path, err))
+        return err->code;
     if (files.error)
-        return read_file(path, path, r->objects, err);
+        return read_file(r, path, path, r->objects, err);
     if (own.count)
         return read_kustomization(r, path, own.of[0].path, depth, err);
     if (!r->root)
@@ -306,10 +355,11 @@ static int read_path(const struct reading *r, const char *path, int depth, struc
 
 /* NOLINTEND(misc-no-recursion) */
 
-int manifests_read(struct exec_ctx *ctx, const char *source, bool may_defer, json_t *objects, struct err *err)
+int manifests_read(struct exec_ctx *ctx, const char *source, bool may_defer, struct manifests_usage *used,
+                   json_t *objects, struct err *err)
 {
     cleanup_free char *root = realpath(source, NULL);
-    const struct reading r = {ctx, objects, root, may_defer};
+    const struct reading r = {ctx, objects, root, may_defer, used};
     size_t before = json_array_size(objects);
 
     if (strcmp(source, "none") == 0)

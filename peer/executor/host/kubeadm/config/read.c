@@ -34,6 +34,7 @@ struct reading {
     json_t *custom;
     json_t *places; /* {PATH OF A FIELD: "FILE:LINE"} */
     size_t patch_bytes;
+    struct yamljson_usage patch_usage;
     bool has_patches, is_empty; /* the file */
 };
 
@@ -168,6 +169,8 @@ static int read_patch(struct reading *r, const char *name, struct err *err)
     int rc = files_read(r->ctx, file, CUSTOM_TEXT_MAX, &text, &n, err);
     if (rc == 0 && (r->patch_bytes += n) > CUSTOM_TEXT_MAX)
         rc = err_set(err, KPEER_ELIMIT, CUSTOM_PATCHES " exceeds %d KiB", CUSTOM_TEXT_MAX / 1024);
+    if (rc == 0)
+        rc = yamljson_measure_manifest(file, 0, text, n, &r->patch_usage, err);
     if (rc == 0)
         rc = yamljson_load(file, text, n, &documents, &lines, err);
     return rc ? rc : add_patch(r, file, name, documents, lines, err);

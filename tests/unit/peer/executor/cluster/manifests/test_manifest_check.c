@@ -141,6 +141,70 @@ static void test_limits(void **state)
     expect_in("kustomization.yaml", "patches: [{path: a.yaml}]", KPEER_EINVAL, "a.yaml:8: aliases");
 }
 
+/* Each file is within the limit on aliases. */
+static void test_aliases_count_in_all_sources(void **state)
+{
+    char text[2 * WIDE_BYTES];
+
+    text_format(text, sizeof text, MAP "a: &a x%0*d\nb: &b [*a", WIDE_BYTES, 0);
+    for (int i = 1; i < 100; i++)
+        text_append(text, sizeof text, ", ", "*a");
+    text_append(text, sizeof text, "", "]\nc: [*b, *b, *b, *b, *b, *b, *b, *b, *b]\n");
+    accept_text(text, "read 1 object ");
+
+    put_file("/other.yaml", text, S_IRWXU);
+    mem_copy_text(cfg.manifests[cfg.manifest_count++], EXECUTOR_PATH_BYTES, in_root("/other.yaml"));
+    refuse_text(text, "other.yaml:6: aliases (*name) expand to more than 16 MiB in all");
+    expect_in("b.yaml", text, KPEER_EINVAL, "b.yaml:6: aliases");
+    expect_in("kustomization.yaml", "resources: [a.yaml, a.yaml]", KPEER_EINVAL, "a.yaml:6: aliases");
+}
+
+static void test_values_and_text_count_in_all_files(void **state)
+{
+    enum { VALUES = 1100000, COMMENT_BYTES = 33 << 20 };
+    cleanup_free char *text = calloc(1, COMMENT_BYTES + 1);
+    char *end = stpcpy(text, "{\"a\":[");
+
+    for (int i = 0; i < VALUES; i++)
+        end = stpcpy(end, "0,");
+    strcpy(end, "0]}");
+    put_file("/site/a.json", text, S_IRWXU);
+    expect_in("kustomization.yaml", "crds: [a.json, a.json]", KPEER_EINVAL, "a.json:1: too many values");
+
+    memset(text, '#', COMMENT_BYTES);
+    put_file("/site/a.json", text, S_IRWXU);
+    expect_in("kustomization.yaml", "crds: [a.json, a.json]", KPEER_EINVAL,
+              "more than 64 MiB of text in all");
+}
+
+static void test_output_without_end(void **state)
+{
+    put_file("/no-kubectl", "#!/bin/sh\nexec yes '# more'\n", S_IRWXU);
+    expect_in("kustomization.yaml", "resources: []", KPEER_EINVAL, "more than 64 MiB of text in all");
+}
+
+/* Eight levels name their base four times each. */
+static void test_a_repeated_base_counts_each_time(void **state)
+{
+    enum { LEVELS = 8 };
+
+    for (int i = 0; i < LEVELS; i++)
+        put_file(
+            TEXTF("/level%d/kustomization.yaml", i),
+            TEXTF("resources: [../level%d, ../level%d, ../level%d, ../level%d]", i + 1, i + 1, i + 1, i + 1),
+            S_IRWXU);
+    put_file(TEXTF("/level%d/kustomization.yaml", LEVELS), "resources: []", S_IRWXU);
+    expect_in("kustomization.yaml", "resources: [../level0]", KPEER_EINVAL,
+              "more than 10000 files and directories");
+}
+
+static void test_reading_stops_on_request(void **state)
+{
+    spawn_cancel();
+    expect_in("a.yaml", MAP, KPEER_ECANCELED, "stopped on request");
+    spawn_uncancel();
+}
+
 static void test_kustomizations_without_kubectl(void **state)
 {
     static const char *const cases[][2] = {
@@ -205,6 +269,11 @@ int main(void)
         cmocka_unit_test(test_an_alias_is_its_latest_anchor),
         cmocka_unit_test_setup_teardown(test_what_is_known_to_fail, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_limits, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_aliases_count_in_all_sources, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_values_and_text_count_in_all_files, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_output_without_end, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_repeated_base_counts_each_time, setup, remove_root),
+        cmocka_unit_test_setup_teardown(test_reading_stops_on_request, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_kustomizations_without_kubectl, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_hooks_and_the_default_namespace, setup, remove_root),
         cmocka_unit_test_setup_teardown(test_pod_networks, setup, remove_root),

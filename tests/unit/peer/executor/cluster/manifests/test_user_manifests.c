@@ -71,7 +71,8 @@ static void test_files_as_people_save_them(void **state)
         file_put(in_root("/site/4.yaml"), utf16, sizeof utf16 - 1, S_IRWXU, (uid_t)-1, (gid_t)-1, &err), 0);
     put_text("/site/.git/x.yaml", "[");
     put_text("/site/1.yaml~", "[");
-    assert_int_equal(manifests_read(&ctx, cfg.manifests[0], false, objects, &err), 0);
+    assert_int_equal(
+        manifests_read(&ctx, cfg.manifests[0], false, &(struct manifests_usage){0}, objects, &err), 0);
     assert_int_equal(json_array_size(objects), 5);
     for (int i = 0; i < 5; i++)
         assert_int_equal(*jpath_text(objects, TEXTF("%d.name", i)), 'a' + i);
@@ -264,13 +265,20 @@ static void test_a_base_is_not_applied_beside_its_overlays(void **state)
     put_text("/site/base/a.yaml", OBJECT("K", "a"));
     put_text("/site/base/kustomization.yaml", "resources: [a.yaml]");
     put_text("/site/overlays/prod/kustomization.yaml", "resources: [../../base]");
-    assert_int_equal(manifests_read(&ctx, cfg.manifests[0], true, objects, &err), KPEER_EINVAL);
+    assert_int_equal(
+        manifests_read(&ctx, cfg.manifests[0], true, &(struct manifests_usage){0}, objects, &err),
+        KPEER_EINVAL);
     assert_has(err.text, "/site/base would be applied twice");
     put_text("/site/overlays/prod/kustomization.yaml", "bases: [../../base]");
-    assert_int_equal(manifests_read(&ctx, cfg.manifests[0], true, objects, &err), KPEER_EINVAL);
-    assert_int_equal(manifests_read(&ctx, TEXTF("%s/site/overlays", root), true, objects, &err), 0);
+    assert_int_equal(
+        manifests_read(&ctx, cfg.manifests[0], true, &(struct manifests_usage){0}, objects, &err),
+        KPEER_EINVAL);
+    assert_int_equal(manifests_read(&ctx, TEXTF("%s/site/overlays", root), true, &(struct manifests_usage){0},
+                                    objects, &err),
+                     0);
     put_text("/site/kustomization.yaml", "resources: [overlays/prod]");
-    assert_int_equal(manifests_read(&ctx, cfg.manifests[0], true, objects, &err), 0);
+    assert_int_equal(
+        manifests_read(&ctx, cfg.manifests[0], true, &(struct manifests_usage){0}, objects, &err), 0);
 }
 
 static void test_nothing_stays_pending_if_the_agent_finishes_while_up_reads(void **state)
