@@ -65,6 +65,9 @@ majority is more than half of several masters, or the only master with at least 
 
 # DISASTER RECOVERY
 
+The command checks the header of _file_, and then copies the file to _STATE\_DIR/backups_, which needs room for it plus
+64 MiB. It removes that copy after a dry run, or if you stop the command before the restore begins.
+
 If all hosts are lost, run the command with _file_ on a new host on which no agent is running. It prompts for the
 file's code (see *kpeer-backup*(1)), or reads the code from standard input. It then recreates the cluster with its CA,
 networks, Kubernetes version and all objects. The Nodes of the lost hosts are deleted. Afterwards, add the other hosts

@@ -1,16 +1,12 @@
-#include <errno.h>
-#include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
-#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/base/timestamp.h"
+#include "peer/command/backup/restore_file.h"
 #include "peer/command/base/awaited.h"
 #include "peer/base/backup_lock.h"
 #include "peer/command/backup/backup_repository.h"
@@ -33,7 +29,6 @@
 #define CHECK_MS   300000
 #define RESTORE_MS 1800000
 #define STATUS_MS  5000
-#define OFF_MADE   16 /* in a sealed backup: peer/executor/cluster/archive/sealed.c */
 
 /* A file that the user named. */
 struct source {
@@ -44,56 +39,16 @@ struct source {
     char fetched[32];                        /* its time, if it is from the repository */
 };
 
-static void kept_path(const struct call *call, const char *digest, char out[static CONFIG_PATH_BYTES + 100])
+static int copy_in(const struct call *call, const char *path, struct source *s, struct err *err)
 {
-    snprintf(out, CONFIG_PATH_BYTES + 100, "%s/backups/1-%s", call->cfg.state_dir, digest);
-}
+    struct restore_file file = {0};
 
-/* All of it, behind the lock. */
-static int copy_bytes(int in, int out, struct source *s)
-{
-    uint8_t hash[32], made[8] = {0};
-    off_t start = lseek(in, 0, SEEK_CUR);
-
-    if (pread(in, made, sizeof made, start + OFF_MADE) == (ssize_t)sizeof made)
-        for (size_t i = 0; i < sizeof made; i++)
-            s->made_s = s->made_s << 8 | made[i];
-    if (file_copy(in, out, INT64_MAX, hash) < 0)
-        return -1;
-    mem_hex(s->digest, hash, sizeof hash);
-    return fsync(out);
-}
-
-/* What the user names is put among this host's backups, as the oldest: its own head says how old it is. */
-static int copy_in(const struct call *call, const char *from, struct source *s, struct err *err)
-{
-    char folder[CONFIG_PATH_BYTES + 16], fresh[CONFIG_PATH_BYTES + 40], to[CONFIG_PATH_BYTES + 100];
-    struct stat st;
-
-    snprintf(folder, sizeof folder, "%s/backups", call->cfg.state_dir);
-    snprintf(fresh, sizeof fresh, "%s/incoming-XXXXXX", folder);
-    cleanup_fd int in = open(from, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (in < 0 || fstat(in, &st))
-        return err_errno(err, errno, "%s", from);
-    if (!S_ISREG(st.st_mode))
-        return err_set(err, KPEER_EINVAL, "%s is not a file", from);
-    int code = file_make_dirs(folder, 0700, err);
-    if (code)
-        return code;
-    if (read(in, s->lock, sizeof s->lock) < (ssize_t)sizeof s->lock || !backup_lock_of(s->lock))
-        memset(s->lock, 0, sizeof s->lock);
-    if (!backup_lock_of(s->lock) && lseek(in, 0, SEEK_SET))
-        return err_errno(err, errno, "%s", from);
-    cleanup_fd int out = mkostemp(fresh, O_CLOEXEC);
-    if (out < 0)
-        return err_errno(err, errno, "%s", fresh);
-    code = copy_bytes(in, out, s) ? err_errno(err, errno, "%s", fresh) : 0;
-    kept_path(call, s->digest, to);
-    if (!code && rename(fresh, to))
-        code = err_errno(err, errno, "%s", to);
-    if (code)
-        unlink(fresh);
-    return code;
+    if (restore_file_copy(call->cfg.state_dir, path, *s->fetched, &file, err))
+        return err->code;
+    memcpy(s->digest, file.digest, sizeof s->digest);
+    memcpy(s->lock, file.lock, sizeof s->lock);
+    s->made_s = file.made_s;
+    return 0;
 }
 
 /* If the password was changed after the backup, the user is asked for the earlier one. */
@@ -105,9 +60,8 @@ static int fetch_source(const struct call *call, const char *made, struct source
     fputs("Fetching the backup from the repository.\n", stderr);
     if (backup_repository_ask(call, json_pack("{s:s,s:s}", "query", "cluster", "made", made), &answer, err))
         return err->code;
-    int code = copy_in(call, jpath_text(answer, "file"), s, err);
-    unlink(jpath_text(answer, "file"));
     mem_clip_text(s->fetched, sizeof s->fetched, jpath_text(answer, "made"));
+    int code = copy_in(call, jpath_text(answer, "file"), s, err);
     if (!code && backup_lock_open(s->lock, jpath_text(answer, "password"), key, NULL) == 0)
         mem_hex(s->key, key, sizeof key);
     sodium_memzero(key, sizeof key);
@@ -223,9 +177,12 @@ static int ask_user(const struct call *call, int64_t made_s, const char *questio
           stderr);
     if (call->cfg.dry_run)
         return 0;
-    return command_confirm(
-        call, question, "nothing was changed",
-        command_flag(call, "to") ? "add --yes" : "to skip the question: `sudo kpeer restore --yes`", err);
+    const char *hint =
+        command_flag(call, "to") ? "add --yes" : "to skip the question: `sudo kpeer restore --yes`";
+    if (command_confirm(call, question, "nothing was changed", hint, err))
+        return err->code;
+    restore_file_keep();
+    return 0;
 }
 
 /* The cluster is gone with all its hosts. */
@@ -472,7 +429,6 @@ int cmd_restore(struct call *call, struct err *err)
     to = to && backup_name_parse(to, name) ? name : to;
     const char *file = call->arg_count ? call->args[0] : to == name ? NULL : to;
     struct source s = {.digest = ""};
-    char kept[CONFIG_PATH_BYTES + 100];
     bool runs = true;
 
     if (to && call->arg_count) {
@@ -484,6 +440,7 @@ int cmd_restore(struct call *call, struct err *err)
         return err->code;
     if (command_flag(call, "bundle") && sources_use_bundle(call, command_flag(call, "bundle"), err))
         return err->code;
+    restore_file_catch_signals();
     int code = file ? copy_in(call, file, &s, err) : 0;
     if (!code && (file ? !to && backup_lock_of(s.lock) : call->cfg.executor.backup_repository[0] != '\0'))
         code = look_at_agent(call, &runs, &(struct situation){0}, err);
@@ -495,10 +452,10 @@ int cmd_restore(struct call *call, struct err *err)
         code = to && runs ? restore_running(call, to, &s, err)
                : runs     ? take_over(call, &s, err)
                           : found_anew(call, &s, err);
-    kept_path(call, s.digest, kept);
-    /* After ^C, a rollback continues and may still need the copy. */
-    if ((file || *s.fetched) && *s.digest && (call->cfg.dry_run || (to ? !command_stopped() : code != 0)))
-        unlink(kept);
+    /* After ^C, a rollback that has begun continues, and may still need the copy. */
+    bool is_needed = to ? command_stopped() && restore_file_is_kept() : code == 0;
+    if (call->cfg.dry_run || !is_needed)
+        restore_file_remove();
     sodium_memzero(&s, sizeof s);
     return code;
 }

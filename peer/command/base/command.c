@@ -55,6 +55,8 @@ int command_confirm(const struct call *call, const char *question, const char *d
 {
     char line[16] = "";
 
+    if (command_stopped())
+        return err_set(err, KPEER_ECANCELED, "%s", declined);
     if (command_flag(call, "yes"))
         return 0;
     if (!isatty(STDIN_FILENO)) {

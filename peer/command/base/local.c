@@ -96,6 +96,11 @@ int local_run(const struct config *cfg, struct step *step, const struct local_op
     sigaction(SIGINT, &on_int, NULL);
     sigaction(SIGTERM, &on_term, NULL);
     executor_link_close(fd, pid);
+    /* A step can finish before it sees the request. The signal then stops the command, as it would have a
+     * moment later. A command with its own handler learns of every signal. */
+    bool has_handler = (interrupted == SIGINT ? on_int : on_term).sa_handler != SIG_DFL;
+    if (interrupted && (has_handler || (code == 0 && res->code == 0)))
+        raise(interrupted);
     return code;
 }
 

@@ -77,6 +77,7 @@ int cmd_bundle(struct call *call, struct err *err)
     if (call->cfg.dry_run)
         return err_set(err, KPEER_EINVAL, "bundle has no dry run: unset dry_run");
     mem_clip_text(work, sizeof call->cfg.state_dir, TEXTF("%s/kpeer-bundle.XXXXXX", parent));
+    command_stop_by_signals();               /* the directory is removed after ^C too */
     if (!mkdtemp(work) || chmod(work, 0755)) /* apt downloads as its own user */
         return err_errno(err, errno, "cannot create a directory in %s", parent);
     int code = create_bundle(call, &res, err);
