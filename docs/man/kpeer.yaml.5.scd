@@ -10,6 +10,8 @@ _/etc/kpeer/kpeer.yaml_ is optional. Every *kpeer* command except *completion* a
 *kpeer config print* shows the effective settings, and *kpeer config validate* checks a file, including conflicts
 between settings.
 
+A file that is named by *--config* may be a pipe with a writer, as in *kpeer config validate --config /dev/stdin*.
+
 The file is one YAML map of at most 64 KiB, without anchors, aliases, tags or further documents. kpeer reports unknown or duplicate
 keys, wrong types and invalid values with their file, line and column.
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <strings.h>
 #include <unistd.h>
 
@@ -44,18 +45,24 @@ static int load_file(struct config *cfg, const char *path, bool named, struct er
 {
     cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
     cleanup_free char *text = NULL;
+    struct stat st;
     ssize_t n;
 
     if (fd < 0 && errno == ENOENT && !named)
         return 0;
-    if (fd < 0)
+    /* Opening a pipe does not wait for a writer, but reading waits until one that exists has finished. */
+    if (fd < 0 || fstat(fd, &st) || fcntl(fd, F_SETFL, 0))
         return err_errno(err, errno, "configuration %s", path);
+    if (S_ISFIFO(st.st_mode) && !named)
+        return err_set(err, KPEER_EINVAL, "configuration %s is a pipe: replace it with a regular file", path);
     text = malloc(CONFIG_FILE_BYTES + 1);
     if (!text)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     n = file_read_up_to(fd, text, CONFIG_FILE_BYTES + 1);
     if (n < 0)
         return err_errno(err, errno, "configuration %s", path);
+    if (S_ISFIFO(st.st_mode) && n == 0)
+        return err_set(err, KPEER_EINVAL, "configuration %s is a pipe that no program has written to", path);
     mem_copy_text(cfg->file, sizeof cfg->file, path);
     return config_parse_yaml(cfg, path, text, (size_t)n, err);
 }
