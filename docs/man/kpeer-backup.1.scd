@@ -8,7 +8,7 @@ kpeer-backup - back up the cluster now
 
 *kpeer backup* [*--passphrase*] [_file_] [_flags_]
 
-*kpeer backup* [*--init*] [*--check*] [*--adopt*] [_flags_]
+*kpeer backup* [*--init*] [*--check*] [*--adopt*] [*--show-password*] [_flags_]
 
 *kpeer backup* *--list* [_backup_ | _namespace_/_claim_] [_flags_]
 
@@ -18,9 +18,12 @@ Saves etcd's data, the cluster's CA keys and its configuration. If the master is
 from the backup; see *kpeer-restore*(1).
 
 If the setting _backup.repository_ is set and you give no _file_, the command then stores that backup in the
-repository, together with the data of kpeer's volumes. The first run shows the repository's password, which is shown
-only once. Without that setting, a cluster of several hosts stores the volumes in its built-in repository. Container
-images are not backed up.
+repository, together with the data of kpeer's volumes. Without that setting, a cluster of several hosts stores the volumes
+in its built-in repository. Container images are not backed up.
+
+The first run prints the repository's password. That counts as shown only on a terminal. A pipe or a file gets the
+password once, and the next run on a terminal prints it again. *kpeer status* warns until a backup has been taken after
+the password was shown, either on a terminal or by *--show-password*.
 
 If the backup of the cluster fails, the command still stores the volumes, and then fails. While a large volume is being
 uploaded, the command stores a backup of everything else about once per _backup.interval_.
@@ -53,7 +56,7 @@ With *-o json* it prints one object with _made_, _age\_s_, _bytes_, _digest_ and
 _code_. On a member other than the master, it prints a _message_.
 
 The field _repository_ has _location_, _made_, _error_, _claims_, _checked_, _damage_, _settings\_warning_ and
-_inherited_ (the backups that *--adopt* would take over). The first time, it also has _password_. Each claim has
+_inherited_ (the backups that *--adopt* would take over). If the password is printed, it also has _password_. Each claim has
 _claim_, _made_, _bytes_, _pause_ms_, _warning_ (why its backup may be inconsistent) and _error_. The field _builtin_
 is null for _backup.repository_; otherwise its _hosts_ are those that have the last backup.
 
@@ -152,6 +155,10 @@ free space would fall below one of the kubelet's default eviction thresholds (15
 *--passphrase*
 	Protect _file_ with your own passphrase instead of a code. It is prompted for or read from standard input, and must
 	be as strong as a group key's (*kpeer-key*(1)).
+
+*--show-password*
+	Print the repository's password, or with *-o json* an object with _password_. This does not take a backup. It needs
+	root, on a host that can get the admin kubeconfig.
 
 For global flags, see *kpeer*(1).
 

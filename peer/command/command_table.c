@@ -221,6 +221,7 @@ const struct command command_table[] = {
          {"list", NULL, "list the backups; with BACKUP its claims, with NAMESPACE/CLAIM its backups"},
          {"check", NULL, "read all data of the repository, and report damage"},
          {"adopt", NULL, "after a recovery: let the original cluster's backups expire"},
+         {"show-password", NULL, "print the repository's password"},
          {"init", NULL, "create the repository again, or on this host's own disk"}),
      .max_args = 1,
      .about = "Saves etcd's data, the cluster's CA keys and its configuration, as the master does every "

@@ -1,5 +1,6 @@
 #include "peer/command/backup/backup_repository.h"
 
+#include <errno.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -194,26 +195,61 @@ void backup_repository_hold(const struct call *call, const char *made, bool held
 
 /* ---- kpeer backup ---- */
 
-/* A host that gets no admin kubeconfig shows nothing, and `status` keeps asking for it. */
+/* `mark` is a flag of peer/executor/backup/restic/settings.h. If it is not stored, the password is printed
+ * again. */
+static void mark_password(const struct call *call, const char *mark)
+{
+    json_auto_t *answer = NULL;
+
+    (void)backup_repository_ask(call, json_pack("{s:s,s:s}", "query", "password", "mark", mark), &answer,
+                                &(struct err){0});
+}
+
+/* A pipe or a log gets the password once, and that does not count as shown. A host that gets no admin
+ * kubeconfig shows nothing, and `status` keeps asking for it. */
 static int show_password(struct operating *op, struct err *err)
 {
-    json_auto_t *answer = NULL, *noted = NULL;
-    struct err ignored = {0};
+    FILE *to = writer_is_data(&op->call->out) ? stderr : op->call->out.to;
+    bool is_terminal = isatty(fileno(to));
+    json_auto_t *answer = NULL;
 
     (void)err;
-    (void)backup_repository_ask(op->call, json_pack("{s:s}", "query", "password"), &answer, &ignored);
-    if (!*jpath_text(answer, "password"))
+    (void)backup_repository_ask(op->call, json_pack("{s:s}", "query", "password"), &answer, &(struct err){0});
+    if (!*jpath_text(answer, "password") || jpath_flag(answer, "shown"))
         return 0;
-    json_object_update(op->ctx, answer);
-    FILE *to = writer_is_data(&op->call->out) ? stderr : op->call->out.to;
+    if (!is_terminal && jpath_flag(answer, "printed"))
+        return 0;
+    json_object_set(op->ctx, "password", json_object_get(answer, "password"));
     fprintf(
         to,
         "\nThis is the repository's password. Without it, nothing can be restored when the hosts are lost.\n"
-        "Store it away from them. It is shown only once:\n\n  %s\n\n",
+        "Store it away from them:\n\n  %s\n\nTo see it again: sudo kpeer backup --show-password\n\n",
         jpath_text(answer, "password"));
     if (fflush(to) == 0)
-        (void)backup_repository_ask(op->call, json_pack("{s:s,s:b}", "query", "password", "shown", true),
-                                    &noted, &ignored);
+        mark_password(op->call, is_terminal ? "shown" : "printed");
+    return 0;
+}
+
+int backup_repository_show_password(struct call *call, struct err *err)
+{
+    json_auto_t *answer = NULL, *status = NULL;
+
+    if (operate_need_root(call, err) || command_ask(call, "status", NULL, ANSWER_MS, &status, err) ||
+        backup_repository_ask(call, json_pack("{s:s}", "query", "password"), &answer, err))
+        return err->code;
+    const char *password = jpath_text(answer, "password");
+    if (!*password) {
+        err_set(err, KPEER_ENOTFOUND, "this cluster has no backup repository with a password yet");
+        return err_hint(err, "`sudo kpeer config set backup.repository=LOCATION`, then: `sudo kpeer backup`");
+    }
+    if (writer_is_data(&call->out)) {
+        if (writer_value_new(&call->out, json_pack("{s:s}", "password", password), err))
+            return err->code;
+    } else if (fprintf(call->out.to, "%s\n", password) < 0 || fflush(call->out.to)) {
+        return err_errno(err, errno, "cannot print the password");
+    }
+    if (!jpath_flag(answer, "shown"))
+        mark_password(call, "shown");
     return 0;
 }
 

@@ -34,6 +34,7 @@ const char *backup_repository_place(char out[static ERR_TEXT_BYTES], const json_
 
 int backup_repository_check(struct call *call, struct err *err);
 int backup_repository_adopt(struct call *call, struct err *err);
+int backup_repository_show_password(struct call *call, struct err *err);
 int backup_repository_list(struct call *call, struct err *err);
 
 /* "2 claims have no backup yet: a/b, a/c"; `group` is an entry of the status' claims_without_backup. */

@@ -171,12 +171,15 @@ int cmd_backup(struct call *call, struct err *err)
     struct words w = {.lock = BACKUP_UNLOCKED};
     json_auto_t *answer = NULL;
     int code = 0;
+    int modes = (file || command_flag(call, "list") || command_flag(call, "init")) +
+                !!command_flag(call, "check") + !!command_flag(call, "adopt") +
+                !!command_flag(call, "show-password");
 
-    if ((file && command_flag(call, "init")) ||
-        (file || command_flag(call, "list") || command_flag(call, "init")) + !!command_flag(call, "check") +
-                !!command_flag(call, "adopt") >
-            1)
-        return err_set(err, KPEER_EINVAL, "give only one of a file, --list, --init, --check and --adopt");
+    if (modes > 1 || (file && command_flag(call, "init")))
+        return err_set(err, KPEER_EINVAL,
+                       "give only one of a file, --list, --init, --check, --adopt and --show-password");
+    if (command_flag(call, "show-password"))
+        return backup_repository_show_password(call, err);
     if (command_flag(call, "list"))
         return backup_repository_list(call, err);
     if (command_flag(call, "check"))

@@ -1,13 +1,15 @@
 """A command on a host's terminal, whose questions are answered as they come."""
 
+import json
 import os
 import pty
 import re
 import select
 import subprocess
 import time
+from typing import Any
 
-from .lab import SLACK, Done
+from .lab import SLACK, Done, Host
 
 
 def converse(host, line, answers, seconds=60):
@@ -39,3 +41,11 @@ def converse(host, line, answers, seconds=60):
         os.close(mine)
     assert not left, f"{host.name}: {line} never asked {left[0][0]!r}: {said[-3000:]}"
     return Done((f"{host.name}:", *words), job.returncode, said.replace("\r\n", "\n"), "", time.monotonic() - began)
+
+
+def run_watched(host: Host, line: str, seconds: int) -> Any:
+    """The JSON of a command whose standard error a person sees."""
+    converse(host, f"{line} >/run/watched.json", [], seconds).expect(0)
+    report = json.loads(host.get("/run/watched.json"))
+    host.remove("/run/watched.json")
+    return report

@@ -16,6 +16,7 @@ from harness.agree import all_ready, master_of
 from harness.cluster import operation_of
 from harness.lab import Done, Host, wait_until
 from harness.outside import Outside
+from harness.terminal import run_watched
 from harness.volumes import remove_deleted_claims, rows_in_state
 from harness.workload import DATABASES, NAMESPACE, PROGRAM, BUILT, Object, Workload, load_images
 
@@ -49,7 +50,7 @@ def form(lab: Any, location: str = DIRECTORY, credentials: str = "", more: str =
 
 
 def back_up(host: Host, *flags: str) -> Object:
-    report = host.kpeer("backup", "-o", "json", *flags, seconds=SECONDS).expect(0).json()["repository"]
+    report = run_watched(host, " ".join(("kpeer backup -o json", *flags)), SECONDS)["repository"]
     assert all(each["made"] == report["made"] and not each["warning"] for each in report["claims"]), report
     return report
 

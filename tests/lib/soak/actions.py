@@ -14,6 +14,7 @@ from harness.lost_host import follow_why
 from harness.operations import install
 from harness.probe import Probe
 from harness.released import LATEST, released
+from harness.terminal import run_watched
 from harness.user import User
 from harness.workload import Object
 from lifecycle_tests import addons, upgrade
@@ -131,12 +132,14 @@ def back_up(life: Life) -> None:
     """A backup may expire, but not the last one of a claim."""
     is_first = life.has_repository and not life.password
     if is_first:
-        life.fault = None  # the password is shown only once
+        life.fault = None  # the first backup shows the password
     saved = {name for backup in life.backups.values() for name in backup.claims}
     claims = {name: dataclasses.replace(claim, writes=frozenset(acknowledged_writes(life, name)))
               for name, claim in life.claims.items()}
-    flags = ["--init"] if is_first else []
-    report = life.run(life.pick(), "kpeer", "backup", "-o", "json", *flags).json()["repository"]
+    if is_first:
+        report = run_watched(life.pick(), "kpeer backup -o json --init", SECONDS)["repository"]
+    else:
+        report = life.run(life.pick(), "kpeer", "backup", "-o", "json").json()["repository"]
     assert not (life.has_repository and life.is_current) or report["password_shown"], report
     life.password = report.get("password", life.password)
     if not life.restored:  # else a host was wiped, before or after its part

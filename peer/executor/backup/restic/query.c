@@ -68,16 +68,21 @@ int repository_install_restic(struct exec_ctx *ctx, const struct step *step, str
     return code;
 }
 
-/* Answers the password until the command reports that it has shown it. */
+/* Answers the password, and whether it was printed or shown (settings.h). With `mark`, sets that flag. */
 static int query_password(struct query *q, struct err *err)
 {
-    if (jpath_flag(q->request, "shown")) {
-        json_object_set_new(q->settings, "shown", json_true());
+    const char *mark = jpath_text(q->request, "mark");
+
+    if (*mark) {
+        json_object_set_new(q->settings, mark, json_true());
         return settings_store(q->ctx, q->settings, err);
     }
-    bool has_repository = *jpath_text(q->settings, "location") || *jpath_text(q->settings, "opened");
-    if (has_repository && !jpath_flag(q->settings, "shown"))
-        json_object_set(q->answer, "password", json_object_get(q->settings, "password"));
+    if (!*jpath_text(q->settings, "location") && !*jpath_text(q->settings, "opened"))
+        return 0;
+    json_object_update_new(q->answer,
+                           json_pack("{s:O*,s:b,s:b}", "password", json_object_get(q->settings, "password"),
+                                     "printed", jpath_flag(q->settings, "printed"), "shown",
+                                     jpath_flag(q->settings, "shown")));
     return 0;
 }
 

@@ -10,6 +10,7 @@
  *   hosts                    {password, key_id}: a second key, for the other hosts
  *   opened                   the location that has both keys
  *   shown                    the user has the password
+ *   printed                  it was written into a pipe or a file, which no user may have read
  *   pruned                   when and by which policy old backups were last deleted
  *
  * The kubelets of `readers` may read the order: the location, its credentials, the second key, `server` (the
