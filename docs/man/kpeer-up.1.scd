@@ -252,8 +252,9 @@ plugin has appeared five minutes after the last object was applied.
 
 # LIMITS OF YAML FILES
 
-- A manifest or kustomization: 64 MiB, 200 levels of nesting, 2 million values in a document, aliases that expand to 16 MiB.
-- _kubeadm.yaml_, and all patches together: 128 KiB, 40 levels, 50,000 values, aliases that expand to 16 MiB.
+- All manifests and kustomizations together: 64 MiB, 10,000 files and directories, 200 levels of nesting, 2 million
+  values, aliases that expand to 16 MiB. A file counts each time it is named. The output of a kustomization counts too.
+- _kubeadm.yaml_, and all patches together: 128 KiB, 40 levels, 50,000 values in a file, aliases that expand to 16 MiB.
 - _kpeer.yaml_: 64 KiB, no aliases.
 - Flannel's manifest, kubeconfigs and other files: 1 MiB, 40 levels, 50,000 values, no aliases.
 
@@ -271,6 +272,9 @@ by ^C.
 
 _/etc/systemd/system/kpeer.service_, _/etc/systemd/system/kpeer.service.d/up.conf_
 	The unit, or the drop-in for an existing unit. For its log, run *journalctl -u kpeer*.
+
+_/etc/systemd/system/kpeer.service.d/up.env_
+	The flags and variables that are secret: the *notify* settings, and URLs with a login or a query. Only root can read it.
 
 _/var/lib/kpeer/agent.log_
 	The agent's log without systemd. At 16 MB it is rotated to _agent.log.1_.

@@ -2,6 +2,7 @@
 
 #include "peer/agent/agent.h"
 #include "peer/command/base/command.h"
+#include "peer/command/base/daemon.h"
 #include "peer/command/up/rehearsal.h"
 #include "peer/config/config_check.h"
 #include "peer/base/log.h"
@@ -10,6 +11,7 @@
 int cmd_agent(struct call *call, struct err *err)
 {
     const char *fd = command_flag(call, "ready-fd");
+    struct err why = {0};
     int code;
 
     if (fd) {
@@ -20,6 +22,8 @@ int cmd_agent(struct call *call, struct err *err)
             return err_set(err, KPEER_EINVAL, "--ready-fd: \"%.20s\" is not a file descriptor", fd);
         notify_use_pipe((int)n);
     }
+    if (daemon_hide_secrets(&call->cfg, &why))
+        log_warn("cannot move the secrets out of " DAEMON_UNIT ": %s", why.text);
     if (rehearsal_own(&call->cfg))
         log_info("an agent is running on this host: this dry run uses port %u", call->cfg.port);
     if (call->cfg.trust == TRUST_SUBNET)

@@ -13,8 +13,10 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/command/base/unit_text.h"
 #include "peer/config/config_load.h"
 #include "peer/control/notify.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/base/spawn.h"
 #include "protocol/base/mem.h"
 
@@ -22,7 +24,7 @@
 #define UNIT_PATH   "/etc/systemd/system/" DAEMON_UNIT
 #define DROPIN_PATH UNIT_PATH ".d/up.conf"
 #define UNIT_BYTES  ((size_t)1024 * 1024)
-#define MARK        "# Written by `kpeer up`, removed by `kpeer leave`.\n"
+#define MARK        UNIT_TEXT_MARK
 
 static const char *config_file(const struct call *call)
 {
@@ -219,20 +221,6 @@ static int run_systemctl(const struct config *cfg, struct err *err, const char *
     return err_set(err, KPEER_EIO, "systemctl %s %s failed (status %d)", verb, unit ? unit : "", status);
 }
 
-/* One argument in systemd's quoting. */
-static void put_quoted(FILE *to, const char *text)
-{
-    fputc('"', to);
-    for (; *text; text++) {
-        if (*text == '"' || *text == '\\')
-            fputc('\\', to);
-        if (*text == '%' || *text == '$')
-            fputc(*text, to);
-        fputc(*text, to);
-    }
-    fputc('"', to);
-}
-
 /* What the environment says of a key, as NAME=VALUE; NULL: nothing. */
 static const char *env_entry(char *const *env, const struct config_key *key)
 {
@@ -242,35 +230,19 @@ static const char *env_entry(char *const *env, const struct config_key *key)
     config_env_name(key, name);
     n = strlen(name);
     for (; *env; env++)
-        if (strncmp(*env, name, n) == 0 && (*env)[n] == '=' && !strpbrk(*env, "\n\r\"\\"))
+        if (strncmp(*env, name, n) == 0 && (*env)[n] == '=')
             return *env;
     return NULL;
 }
 
-/* Environment= lines take no $ doubling. */
 static void put_environment(FILE *to, char *const *env)
 {
     for (size_t i = 0; i < config_schema_count; i++) {
         const char *entry = env_entry(env, &config_schema[i]);
 
-        if (!entry)
-            continue;
-        fputs("Environment=\"", to);
-        for (; *entry; entry++)
-            fprintf(to, "%s%c", *entry == '%' ? "%" : "", *entry);
-        fputs("\"\n", to);
+        if (entry)
+            unit_text_put_variable(to, entry);
     }
-}
-
-static void put_start(FILE *to, char *const *argv)
-{
-    fputs("ExecStart=", to);
-    for (char *const *a = argv; *a; a++) {
-        if (a != argv)
-            fputc(' ', to);
-        put_quoted(to, *a);
-    }
-    fputc('\n', to);
 }
 
 int daemon_unit_text(const struct call *call, const char *program, char *const *env, bool dropin, char **out,
@@ -290,7 +262,7 @@ int daemon_unit_text(const struct call *call, const char *program, char *const *
     else
         fprintf(to, "%.*s", (int)(start - daemon_unit), daemon_unit);
     put_environment(to, env);
-    put_start(to, a.argv);
+    unit_text_put_start(to, a.argv);
     if (!dropin)
         fputs(strchr(start, '\n') + 1, to);
     if (fclose(to)) {
@@ -339,8 +311,48 @@ static int remove_dropin(struct err *err)
 {
     int code = remove_ours(DROPIN_PATH, err);
 
+    if (!code)
+        code = remove_ours(UNIT_TEXT_SECRETS_PATH, err);
     rmdir(UNIT_PATH ".d"); /* others may have theirs in it */
     return code;
+}
+
+static int write_secrets(const char *secrets, struct err *err)
+{
+    if (file_make_parents(UNIT_TEXT_SECRETS_PATH, err))
+        return err->code;
+    return file_put_text(UNIT_TEXT_SECRETS_PATH, secrets, 0600, err);
+}
+
+/* Writes the unit or its drop-in, and its secrets to a file of their own. */
+static int write_unit(const char *path, const char *text, struct err *err)
+{
+    cleanup_free char *public_text = NULL;
+    cleanup_text char *secrets = NULL;
+
+    if (unit_text_split_secrets(text, &public_text, &secrets, err))
+        return err->code;
+    if (secrets ? write_secrets(secrets, err) : remove_ours(UNIT_TEXT_SECRETS_PATH, err))
+        return err->code;
+    if (file_make_parents(path, err))
+        return err->code;
+    return file_put_text(path, secrets ? public_text : text, 0644, err);
+}
+
+int daemon_hide_secrets(const struct config *cfg, struct err *err)
+{
+    const char *path = is_ours(DROPIN_PATH) ? DROPIN_PATH : UNIT_PATH;
+    cleanup_text char *text = daemon_has_systemd(cfg) && is_ours(path) ? file_text(path, UNIT_BYTES) : NULL;
+    cleanup_free char *public_text = NULL;
+    cleanup_text char *secrets = NULL;
+
+    if (text && unit_text_split_secrets(text, &public_text, &secrets, err))
+        return err->code;
+    if (!secrets)
+        return 0;
+    if (write_secrets(secrets, err) || file_put_text(path, public_text, 0644, err))
+        return err->code;
+    return run_systemctl(cfg, err, "daemon-reload", NULL, NULL);
 }
 
 /* A unit that is there, a package's or the administrator's, is used as it is; what `up` was told is put
@@ -356,12 +368,10 @@ static int make_unit(const struct call *call, struct err *err)
 
     if (!code)
         code = daemon_unit_text(call, program, environ, theirs, &text, err);
-    if (!code && dropin && mkdir(UNIT_PATH ".d", 0755) && errno != EEXIST)
-        code = err_errno(err, errno, "unit %s", UNIT_PATH ".d");
     if (!code)
-        code = dropin ? file_put_text(DROPIN_PATH, text, 0644, err) : remove_dropin(err);
+        code = dropin ? write_unit(DROPIN_PATH, text, err) : remove_dropin(err);
     if (!code && !theirs)
-        code = file_put_text(UNIT_PATH, text, 0644, err);
+        code = write_unit(UNIT_PATH, text, err);
     return !code && packaged ? remove_ours(UNIT_PATH, err) : code;
 }
 
@@ -413,20 +423,17 @@ bool daemon_runs(const struct config *cfg)
     return has_unit(cfg) && run_systemctl(cfg, NULL, "is-active", "--quiet", DAEMON_UNIT) == 0;
 }
 
-static bool file_has_text(const char *path, const char *text)
+static bool file_has_value(const char *path, const char *value)
 {
     cleanup_free char *unit = file_text(path, UNIT_BYTES);
 
-    return unit && strstr(unit, text);
+    return unit && unit_text_has_value(unit, value);
 }
 
-/* Whether `up` was told this file or folder: a flag and a variable both end so in the unit. */
+/* Whether `up` was told this file or folder, by a flag or a variable. */
 static bool unit_names(const char *path)
 {
-    char text[PATH_MAX + 8];
-
-    text_format(text, sizeof text, "=%s\"", path);
-    return file_has_text(UNIT_PATH, text) || file_has_text(DROPIN_PATH, text);
+    return file_has_value(UNIT_PATH, path) || file_has_value(DROPIN_PATH, path);
 }
 
 bool daemon_owns(const struct config *cfg)

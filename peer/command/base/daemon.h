@@ -38,6 +38,9 @@ int daemon_start(const struct call *call, char *how, size_t how_bytes, struct er
  * one. */
 bool daemon_owns(const struct config *cfg);
 
+/* Moves the secrets out of a unit that kpeer 0.8.0 or earlier has written, where all users can read them. */
+int daemon_hide_secrets(const struct config *cfg, struct err *err);
+
 /* Stops and disables the unit, and removes what `up` wrote of it; nothing where there is no systemd. */
 int daemon_remove(const struct config *cfg, struct err *err);
 
