@@ -9,10 +9,14 @@
 
 #include "peer/base/file.h"
 #include "peer/base/space.h"
-#include "peer/executor/cluster/archive/sealed.h"
 #include "protocol/base/mem.h"
 
 #define SPARE_BYTES ((uint64_t)64 << 20)
+
+/* The start of a sealed backup: peer/executor/cluster/archive/sealed.c. The executor checks the rest. */
+#define MAGIC       "KPEERBAK"
+#define MADE_OFFSET 16
+#define MADE_BYTES  8
 
 static char copy_path[PATH_MAX];
 static volatile sig_atomic_t removes_copy;
@@ -39,16 +43,19 @@ void restore_file_catch_signals(void)
 /* Reads the lock and the head, and leaves `fd` at the start of the sealed backup. */
 static int read_head(int fd, struct restore_file *out, struct err *err)
 {
-    struct sealed_head head = {0};
+    uint8_t head[MADE_OFFSET + MADE_BYTES];
 
     if (file_read_up_to(fd, out->lock, sizeof out->lock) != (ssize_t)sizeof out->lock ||
         !backup_lock_of(out->lock))
         memset(out->lock, 0, sizeof out->lock);
     off_t start = backup_lock_of(out->lock) ? BACKUP_LOCK_BYTES : 0;
-    if (sealed_read_head_at(fd, start, &head, err))
-        return err->code;
-    out->made_s = head.made_s;
-    return lseek(fd, start, SEEK_SET) < 0 ? err_errno(err, errno, "cannot read the backup") : 0;
+    ssize_t bytes = pread(fd, head, sizeof head, start);
+    if (bytes < 0 || lseek(fd, start, SEEK_SET) < 0)
+        return err_errno(err, errno, "cannot read it");
+    if (bytes < (ssize_t)sizeof head || memcmp(head, MAGIC, strlen(MAGIC)) != 0)
+        return err_set(err, KPEER_EINVAL, "this is not a backup made by kpeer");
+    out->made_s = mem_get_be(head + MADE_OFFSET, MADE_BYTES);
+    return 0;
 }
 
 /* The copy has no name until it is complete, so no ending leaves a part of it. */

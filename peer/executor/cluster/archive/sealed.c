@@ -185,11 +185,10 @@ static int parse_fixed(const uint8_t *at, size_t n, struct sealed_head *head, si
 }
 
 /* `bytes` has room for the largest head. */
-static int read_head(int fd, off_t start, uint8_t *bytes, size_t *bytes_n, struct sealed_head *head,
-                     struct err *err)
+static int read_head(int fd, uint8_t *bytes, size_t *bytes_n, struct sealed_head *head, struct err *err)
 {
     size_t list_n = 0;
-    ssize_t n = lseek(fd, start, SEEK_SET) < 0 ? -1 : file_read_up_to(fd, bytes, FIXED_BYTES);
+    ssize_t n = lseek(fd, 0, SEEK_SET) ? -1 : file_read_up_to(fd, bytes, FIXED_BYTES);
     int rc = n < 0 ? err_errno(err, errno, "cannot read the backup")
                    : parse_fixed(bytes, (size_t)n, head, &list_n, err);
     if (rc)
@@ -202,16 +201,11 @@ static int read_head(int fd, off_t start, uint8_t *bytes, size_t *bytes_n, struc
                : 0;
 }
 
-int sealed_read_head_at(int fd, off_t start, struct sealed_head *head, struct err *err)
+int sealed_read_head(int fd, struct sealed_head *head, struct err *err)
 {
     uint8_t bytes[FIXED_BYTES + SHARES_LIST_MAX];
     size_t n = 0;
-    return read_head(fd, start, bytes, &n, head, err);
-}
-
-int sealed_read_head(int fd, struct sealed_head *head, struct err *err)
-{
-    return sealed_read_head_at(fd, 0, head, err);
+    return read_head(fd, bytes, &n, head, err);
 }
 
 /* Where the parts begin and end in what was opened so far. */
@@ -296,7 +290,7 @@ int sealed_read(int fd, const uint8_t key[static SHARES_KEY_BYTES], struct seale
     if (!s)
         return err_set(err, KPEER_ENOMEM, "out of memory");
     s->fd = fd;
-    int rc = read_head(fd, 0, s->head, &s->head_bytes, head, err);
+    int rc = read_head(fd, s->head, &s->head_bytes, head, err);
     if (rc == 0 && (file_read_up_to(fd, salt, sizeof salt) != (ssize_t)sizeof salt ||
                     crypto_secretstream_xchacha20poly1305_init_pull(&s->state, salt, key)))
         rc = refuse_damaged(err);

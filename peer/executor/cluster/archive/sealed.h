@@ -5,7 +5,7 @@
  * It begins with what anybody may read (struct sealed_head), which is authenticated with the rest. After that
  * come pieces of 64 kB, each sealed for its place, the last one marked as such: a file that is damaged, cut
  * or joined together is told from a whole one. Parts with names that a reader does not know are passed over,
- * so that later versions may add some. Used by this folder, and by `kpeer restore` for the head.
+ * so that later versions may add some. Used by this folder.
  */
 #ifndef KPEER_SEALED_H
 #define KPEER_SEALED_H
@@ -13,7 +13,6 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <sys/types.h>
 
 #include "protocol/base/err.h"
 #include "protocol/trust/shares.h"
@@ -43,8 +42,6 @@ void sealed_free(struct sealed *s);
 
 /* The head alone, of which nothing is proven. KPEER_EINVAL: no backup; KPEER_EVERSION: of a newer kpeer. */
 int sealed_read_head(int fd, struct sealed_head *head, struct err *err);
-/* The same for a backup that begins at the offset `start`. */
-int sealed_read_head_at(int fd, off_t start, struct sealed_head *head, struct err *err);
 
 /* Reads all of it from the beginning. `part` is told each part's name and size and says where it goes: a
  * descriptor, or negative, to pass it over. 0: it was whole; anything else: what was written is worth
