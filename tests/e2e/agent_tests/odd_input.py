@@ -1,5 +1,6 @@
 """Values with shell syntax, wrong files, Ctrl-C, and secrets in the wrong place."""
 
+import json
 import os
 import pathlib
 import random
@@ -9,7 +10,7 @@ import signal
 import stat
 
 from harness.lab import Done, Host, wait_until
-from harness.run import Trial
+from harness.run import Trial, seldom
 from harness.terminal import converse, run_watched
 
 from .membership import UNIT, give_systemd
@@ -30,9 +31,9 @@ def draw_value(chance: random.Random, number: int) -> str:
     return f"a{''.join(pieces)}z{number}"
 
 
-def assert_words(host: Host, done: Done, pattern: str, *words: str) -> None:
-    found = re.search(pattern, done.text, re.M)
-    assert found, done
+def assert_words(host: Host, printed: Done | str, pattern: str, *words: str) -> None:
+    found = re.search(pattern, printed if isinstance(printed, str) else printed.text, re.M)
+    assert found, printed
     read = host.run("bash", "-c", SHELL + found[1]).expect(0).out
     assert read.split("\0")[:-1] == list(words), (found[1], read)
 
@@ -64,6 +65,13 @@ def test_a_shell_reads_printed_commands_back(trial: Trial) -> None:
     path = f"/srv/{''.join(values[:3])}"
     assert_words(host, host.kpeer("backup", path, seconds=120).expect(0), r"^  (sudo kpeer restore .*)",
                  "sudo", "kpeer", "restore", path)
+
+    host.configure(f"backup: {{repository: {json.dumps(f'/srv/{values[4]}.repository')}}}\n")
+    host.kpeer("up", seconds=120).expect(0)
+    host.kpeer("config", "set", "backup.repository=/srv/other").expect(0)
+    hints = "\n".join(each["next"] for each in host.status()["setting_conflicts"])
+    assert_words(host, hints, r"(sudo kpeer config set backup.repository=.*)",
+                 "sudo", "kpeer", "config", "set", f"backup.repository=/srv/{values[4]}.repository")
 
 
 def list_backups(host: Host) -> list[pathlib.Path]:
@@ -104,6 +112,7 @@ def test_a_pipe_as_the_configuration(trial: Trial) -> None:
     host.sh("mv /srv/pipe /etc/kpeer/kpeer.yaml && kpeer config validate").expect(2, "is a pipe")
 
 
+@seldom
 def test_the_password_counts_as_shown_only_to_a_person(trial: Trial) -> None:
     host = lone_master(trial)
     host.kpeer("backup", "--show-password").expect(1, "no backup repository")

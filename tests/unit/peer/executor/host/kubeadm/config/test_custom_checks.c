@@ -10,6 +10,7 @@
 #include "peer/config/config_check.h"
 #include "peer/config/config_kubeadm.h"
 #include "peer/config/config_load.h"
+#include "peer/base/text.h"
 #include "peer/executor/base/formats/yamljson.h"
 #include "peer/executor/host/kubeadm/config/mask.h"
 #include "peer/executor/host/kubeadm/config/needs.h"
@@ -344,6 +345,24 @@ static void test_a_member_keeps_the_values_that_it_joined_with(void **state)
     assert_string_equal(load_settings("", PODS)->pod_cidr, "10.244.0.0/16");
 }
 
+/* The aliases of each patch expand to 10 MB. */
+static void test_aliases_count_in_all_patches(void **state)
+{
+    enum { WIDE_BYTES = 10000, REPEATS = 32 };
+    char text[2 * WIDE_BYTES];
+
+    text_format(text, sizeof text, "a: &a x%0*d\nb: &b [*a", WIDE_BYTES, 0);
+    for (int i = 1; i < REPEATS; i++)
+        text_append(text, sizeof text, ", ", "*a");
+    text_append(text, sizeof text, "", "]\nc: [*b");
+    for (int i = 1; i < REPEATS; i++)
+        text_append(text, sizeof text, ", ", "*b");
+    text_append(text, sizeof text, "", "]\n");
+    write_file(CUSTOM_PATCHES "/etcd1.yaml", text);
+    write_file(CUSTOM_PATCHES "/etcd2.yaml", text);
+    assert_read((struct custom_source){0}, &(struct example){CLUSTER, REFUSED, "etcd2.yaml:3: aliases"});
+}
+
 #define ROOT_TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -355,6 +374,7 @@ int main(void)
         ROOT_TEST(test_an_old_kubeadm_with_containerd),
         ROOT_TEST(test_errors_of_the_programs),
         ROOT_TEST(test_tags),
+        ROOT_TEST(test_aliases_count_in_all_patches),
         ROOT_TEST(test_images_of_etcd_and_coredns),
         ROOT_TEST(test_unset_settings_take_the_files_values),
         ROOT_TEST(test_a_member_keeps_the_values_that_it_joined_with),
