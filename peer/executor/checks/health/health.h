@@ -124,6 +124,9 @@ void health_apps(struct health *h);
 /* Checks that pod addresses are free, and sets changed_s, which starts the new-pod test. */
 void health_new_pods(struct health *h);
 
+/* Restores the NAT rules of the pods' hostPorts, or reports that they are missing. */
+void health_host_ports(struct health *h);
+
 /* Labels the Node for the NetworkPolicy controller, and warns about policies that are not enforced. */
 void health_policy(struct health *h);
 

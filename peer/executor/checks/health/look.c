@@ -66,6 +66,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
         health_node(&h, runs);
     if (proven && runs) {
         health_pods(&h);
+        health_host_ports(&h);
         health_controllers(&h);
         health_apps(&h);
         health_new_pods(&h);
