@@ -89,8 +89,8 @@ it uses that VPN as its *--interface*.
 
 If this host runs the portable program, *--invite* also prints an installation command for hosts that have curl or
 wget but no kpeer. That command downloads the program from this host, verifies its hash, installs it as
-_/usr/local/bin/kpeer_ and joins. While the code is valid, this host serves the program on a TCP port between 30000
-and 32767.
+_/usr/local/bin/kpeer_ and joins. While the code is valid, this host serves the program on a TCP port between 32730
+and 32745.
 
 ## Output
 

@@ -288,6 +288,7 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 *members_only*
 	Whether only members and Nodes can reach etcd, the kubelet and the pod tunnel: _true_, _false_ or _auto_. With _auto_, the restriction is on in a new
 	cluster, and an existing cluster stays as it is. _true_ also restricts the ufw and firewalld rules that an older kpeer has added.
+	The same rules apply the host's firewall to Services, and on a public address to the API.
 	Default: _auto_.
 	Scope: _cluster_. Example: _members_only: true_.
 

@@ -16,6 +16,7 @@
 #include "peer/agent/http_server.h"
 #include "protocol/base/address.h"
 #include "protocol/base/err.h"
+#include "protocol/base/ports.h"
 
 #define PROGRAM_CLIENTS_MAX 4
 #define PROGRAM_CALLERS_MAX 64
@@ -23,9 +24,6 @@
 #define PROGRAM_TIME_MS     120000
 #define PROGRAM_NETS_MAX    4
 #define PROGRAM_HASH_TEXT   65
-/* Ports of Kubernetes' NodePorts: kpeer opens a host's firewall for them. */
-#define PROGRAM_PORT_FIRST 30000
-#define PROGRAM_PORT_LAST  32767
 
 struct program_server;
 

@@ -1,6 +1,7 @@
 /* What the acting master wants to know of a host for the sake of applications: which ports the host uses, and
  * that it has volumes ready. */
 
+#include "peer/executor/apps/loadbalancer/filtering.h"
 #include "peer/executor/apps/loadbalancer/ports.h"
 #include "peer/executor/apps/storage/host_volumes.h"
 #include "peer/executor/backup/restic/repository.h"
@@ -35,7 +36,8 @@ int host_apps(struct exec_ctx *ctx, const struct step *step, struct step_result 
         rc = volume_note_decode(parts.volumes, parts.volumes_bytes, &from_api, err);
     if (rc != 0)
         return rc;
-    host_report_ports(ctx, &order.ports, &report);
+    if (filtering_admits_ports(ctx, &order.ports))
+        host_report_ports(ctx, &order.ports, &report);
     host_volumes_sync(ctx, &order, &from_api, &report, &found);
     if (found.node[0] && !found.problem[0])
         repository_remove_scratch(ctx);

@@ -1,6 +1,7 @@
 """Generated rule sets for the real ufw, iptables and firewalld. Packets decide whether kpeer is right.
 
-A second host, the twin, has the same rules and no kpeer. It shows what the user's own rules allow."""
+A second host, the twin, has the same rules and no kpeer. It shows what the user's own rules allow. At its address
+OPEN_LAST it also accepts whatever no rule denies, as kpeer does for a load balancer on a private network."""
 
 import dataclasses
 import fcntl
@@ -15,7 +16,7 @@ from collections.abc import Iterator
 from harness.firewall_hosts import FirewallLab
 from harness.lab import STATE, Host, network, wait_until
 from harness.outside import Outside
-from harness.packets import NODE_PORTS, POD_PORT, SERVICE, Listeners, Port, Probe, Sender
+from harness.packets import BALANCED, NODE_PORTS, POD_PORT, SERVICE, Listeners, Port, Probe, Sender, create_balancer
 from harness.public import STRANGER, add_stranger, namespace_of, public_address, public_address6
 from harness.rule_sets import ADMIN, Firewall, Firewalld, Iptables, RuleSet, Ufw
 from harness.run import Trial, seldom
@@ -23,9 +24,11 @@ from harness.run import Trial, seldom
 API, KPEER, HEALTH = ("tcp", 6443), ("tcp", 7373), ("tcp", 10256)
 FOR_MEMBERS = {("tcp", 2379), ("tcp", 10250), ("udp", 8472)}
 OPENED = {API, KPEER, *NODE_PORTS}
-PORTS = {("tcp", 22), ("tcp", 80), HEALTH, *FOR_MEMBERS, *OPENED}
-PORTS6 = PORTS - NODE_PORTS - {KPEER}
+PORTS = {("tcp", 22), ("tcp", 80), HEALTH, *FOR_MEMBERS, *OPENED, *BALANCED}
+PORTS6 = PORTS - NODE_PORTS - BALANCED - {KPEER}
 NAMED = {"the API": {API}, "kpeer (7373)": {KPEER}, "health check": {HEALTH}, "node ports": NODE_PORTS}
+OPEN_LAST = "192.168.56.200"
+SLOW = 300  # seconds: kpeer calls firewall-cmd for each rule, and all of these tests may run at once
 LOCK = "/run/kpeer-members.lock"
 
 
@@ -55,6 +58,7 @@ class Scene:
         for routed in ("10.244.0.0/16", SERVICE):
             Outside(self.lab).run("ip", "route", "add", routed, "via", self.host.address).expect(0)
         public, private = [public_address(host) for host in self.lab.hosts], [host.address for host in self.lab.hosts]
+        self.twin.run("ip", "address", "add", f"{OPEN_LAST}/24", "dev", "eth1").expect(0)
         self.neighbour = Sender("a neighbour", switch)
         self.paths = [Path(Sender("a stranger", outside, STRANGER), *public),
                       Path(Sender("the administrator", outside, ADMIN), *public),
@@ -64,7 +68,7 @@ class Scene:
 
     def find_faults(self, listeners: Listeners, printed: str, may_block: bool) -> list[str]:
         routed = {Probe(self.neighbour, address, ("tcp", POD_PORT)) for address in (self.pod, SERVICE)}
-        probes = set(routed)
+        probes = routed | {Probe(self.neighbour, OPEN_LAST, port, True) for port in BALANCED}
         for path in self.paths:
             probes |= path.probes(path.address, False) | path.probes(path.address, True)
             probes |= path.probes(path.twin_address, True)
@@ -82,8 +86,16 @@ class Scene:
         ports = path.ports(reached, path.address, False)
         direct = path.ports(reached, path.address, True)
         allowed = path.ports(reached, path.twin_address, True) - FOR_MEMBERS
-        opened = OPENED if path.address == self.cluster_address else set()
-        if ports != direct:
+        opened: set[Port] = set()
+        balanced: set[Port] = set()
+        if path.address == self.cluster_address and path.is_public:
+            opened = {KPEER}
+        elif path.address == self.cluster_address:
+            opened, balanced = OPENED | BALANCED, set(BALANCED)
+            undenied = path.ports(reached, OPEN_LAST, True)
+            if ports & BALANCED != undenied:
+                yield f"of the load balancer's ports, the user's rules do not deny {sorted(undenied)}"
+        if ports - balanced != direct - balanced or direct & balanced != allowed & balanced:
             yield f"the firewall itself admits {sorted(direct)}"
         if ports - opened != allowed - opened or not allowed <= ports:
             yield f"the user's rules allow {sorted(allowed)}"
@@ -109,14 +121,17 @@ class Scene:
         first = self.firewall.draw(dice, True)
         for host in self.lab.hosts:
             self.firewall.start(host, first)
+        self.firewall.open_last(self.twin, OPEN_LAST)
         before = self.firewall.snapshot(self.host)
         self.cluster_address = public_address(self.host) if interface == "eth2" else self.host.address
-        printed = self.lab.form("--expect", "1", "--interface", interface, hosts=[self.host])[0].text
+        printed = self.lab.form("--expect", "1", "--interface", interface, hosts=[self.host], seconds=SLOW)[0].text
+        assert create_balancer(self.host) == self.cluster_address
         with Listeners() as listeners:
             for host in self.lab.hosts:
                 listeners.listen(namespace_of(host), PORTS)
                 listeners.listen(namespace_of(host), PORTS6, socket.AF_INET6)
             self.pod = listeners.add_pod(self.host)
+            listeners.add_balancer(self.host, self.pod, self.cluster_address)
             self.check(listeners, printed, first)
             for _ in range(later_sets):
                 later = self.firewall.draw(dice, False)
@@ -126,7 +141,7 @@ class Scene:
                 self.check(listeners, read_note(self.host), first, later)
                 for host in self.lab.hosts:
                     self.firewall.revert(host)
-        self.host.kpeer("leave", "--force", seconds=120).expect(0)
+        self.host.kpeer("leave", "--force", seconds=SLOW).expect(0)
         assert self.firewall.snapshot(self.host) == before
         assert "kpeer" not in self.host.sh("iptables-save; ip6tables-save; nft list tables").expect(0).out.lower()
 
@@ -143,8 +158,11 @@ def compare_with_note(address: str, ports: set[Port], printed: str, is_clusters:
     statement = re.search(rf"on the public address {re.escape(address)}, anyone can reach (.*); only members", printed)
     if not statement:
         claims_none = f"kpeer has opened no port on the public address {address}\n" in printed
-        if is_clusters or not claims_none or not names_test:
+        claims_own = f"on the public address {address}, kpeer has opened only the ports for new hosts" in printed
+        if not (claims_own if is_clusters else claims_none) or not names_test:
             yield "kpeer has not said what is open"
+        if is_clusters and not re.search(r"to open the API: `sudo .*6443.*\n.*to open a Service", printed):
+            yield "kpeer has not said how to open a port"
         return
     named = set().union(*(each for words, each in NAMED.items() if words in statement[1]))
     if "unless your own rules block them" in statement[1]:

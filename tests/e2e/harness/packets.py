@@ -4,6 +4,7 @@ firewall's rejection can look like a closed port."""
 import contextlib
 import dataclasses
 import errno
+import json
 import select
 import socket
 import subprocess
@@ -11,12 +12,15 @@ import time
 import uuid
 from collections.abc import Iterable
 
-from .lab import Host
+from .lab import Host, wait_until
 from .public import namespace_of, open_socket
 
 Port = tuple[str, int]  # ("tcp", 80)
 
 NODE_PORTS: frozenset[Port] = frozenset({("tcp", 30080), ("tcp", 30443), ("tcp", 32000), ("udp", 30053)})
+# The ports of a LoadBalancer Service. The database's has externalTrafficPolicy: Local, so kube-proxy sets no mark.
+FIRST_APP, DATABASE = ("tcp", 8080), ("tcp", 5432)
+BALANCED: frozenset[Port] = frozenset({FIRST_APP, DATABASE, ("udp", 5300)})
 POD_PORT = 8080
 SERVICE = "10.96.7.7"
 WAIT_SECONDS = 0.4  # The kernel handles a packet while it is sent; only address resolution takes time.
@@ -99,6 +103,15 @@ class Listeners(contextlib.ExitStack):
         self.listen(namespace, [("tcp", POD_PORT), ("udp", POD_PORT)])
         return pod
 
+    @staticmethod
+    def add_balancer(host: Host, pod: str, address: str) -> None:
+        """What kube-proxy does once the Service of create_balancer has this address."""
+        rules = []
+        for protocol, port in BALANCED:
+            target = f"DNAT --to-destination {pod}:{POD_PORT}" if (protocol, port) == DATABASE else "KUBE-SEP"
+            rules.append(f"iptables -t nat -A KUBE-SERVICES -d {address} -p {protocol} --dport {port} -j {target}")
+        host.run("sh", "-ec", "\n".join(rules)).expect(0)
+
     def received(self) -> set[bytes]:
         found = set()
         for each in self.datagrams:
@@ -125,6 +138,21 @@ class Listeners(contextlib.ExitStack):
             received = self.received()
             return ({probe for probe, each in connections.items() if is_connected(each)}
                     | {probe for probe, token in datagrams.items() if token in received})
+
+
+def create_balancer(master: Host) -> str:
+    """A LoadBalancer Service with the ports BALANCED. Returns the first address that kpeer gives it."""
+    ports = [{"name": f"port-{port}", "protocol": protocol.upper(), "port": port} for protocol, port in BALANCED]
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "balanced"},
+               "spec": {"type": "LoadBalancer", "ports": ports}}
+    master.sh("kubectl --kubeconfig /etc/kubernetes/admin.conf apply -f -", text=json.dumps(service)).expect(0)
+
+    def read_address() -> str:
+        status = json.loads(master.kubectl("get", "service", "balanced", "-o", "json").expect(0).out).get("status", {})
+        return next((each["ip"] for each in status.get("loadBalancer", {}).get("ingress", [])), "")
+
+    wait_until("the Service has an address", read_address, 60)
+    return read_address()
 
 
 def open_sender(probe: Probe) -> socket.socket:

@@ -12,8 +12,9 @@ from .public import STRANGER, public_address
 
 ADMIN = "198.51.100.130"
 SOURCES = (STRANGER, ADMIN, "198.51.100.128/25", "198.51.100.0/24", "192.168.56.0/24", "192.0.2.0/24")
-PORTS = ("80", "6443", "7373", "10250", "2379", "30080", "30080", "30443", "32000", "30053")
-RANGES = ("30000:32767", "30000:30100", "1024:65535", "31000:33000")
+PORTS = ("80", "6443", "6443", "7373", "10250", "2379", "30080", "30080", "30443", "32000", "30053", "5432", "5432",
+         "8080", "5300")
+RANGES = ("30000:32767", "30000:30100", "1024:65535", "31000:33000", "5000:6500")
 COMMENTS = ("http to ingress", "allow from 10.0.0.0/8 on 30443", "-j DROP", 'say \\"hi\\" -j ACCEPT', "udp")
 
 
@@ -54,6 +55,12 @@ class Ufw:
     def start(host: Host, rules: RuleSet) -> None:
         host.run("sh", "-ec", f"ufw --force reset; sed -i 's/^DEFAULT_INPUT_POLICY.*/DEFAULT_INPUT_POLICY=\"DROP\"/' "
                  f"/etc/default/ufw; ufw allow 22/tcp\n{rules.text(host)}\nufw --force enable").expect(0)
+
+    @staticmethod
+    def open_last(host: Host, address: str) -> None:
+        """Accepts whatever no rule has denied at this address. Later sets come before that too."""
+        rule = f"ufw-after-input -d {address} -j ACCEPT"
+        host.sh(f"iptables -I {rule} && sed -i 's/^COMMIT/-I {rule}\\n&/' /etc/ufw/after.rules").expect(0)
 
     def change(self, host: Host, rules: RuleSet) -> None:
         host.run("sh", "-ec", f"tar cf /run/first.tar {self.FILES}\n{rules.text(host)}").expect(0)
@@ -134,6 +141,12 @@ class Iptables:
             mkdir -p /etc/iptables; iptables-save -t filter >{self.SAVED}""").expect(0)
 
     @staticmethod
+    def open_last(host: Host, address: str) -> None:
+        policy, *rules = host.sh("iptables -S INPUT").expect(0).out.splitlines()
+        position = len(rules) + 1 if policy.endswith("DROP") else len(rules)
+        host.sh(f"iptables -I INPUT {position} -d {address} -j ACCEPT").expect(0)
+
+    @staticmethod
     def change(host: Host, rules: RuleSet) -> None:
         """Members stay connected, whatever the new rules are."""
         host.run("sh", "-ec", f"iptables-save -t filter >/run/first.rules\n{rules.text(host)}\n"
@@ -187,6 +200,14 @@ class Firewalld:
         else:
             host.run("firewall-cmd", "--reload").expect(0)
         host.run("sh", "-ec", f"{rules.text(host)}\nfirewall-cmd --reload").expect(0)
+
+    @staticmethod
+    def open_last(host: Host, address: str) -> None:
+        zones = host.run("firewall-cmd", "--get-active-zones").expect(0).out
+        bound = re.search(r"^(\w+).*\n(?:  .*\n)*?  sources:.*192\.168\.56\.0/24", zones, re.MULTILINE)
+        rule = f"rule priority=32767 family=ipv4 destination address={address} accept"
+        command = f"firewall-cmd --zone={bound[1] if bound else 'public'} --add-rich-rule='{rule}'"
+        host.sh(f"{command} && {command} --permanent").expect(0)
 
     @staticmethod
     def change(host: Host, rules: RuleSet) -> None:

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/apps/loadbalancer/filtering.h"
 #include "peer/executor/apps/loadbalancer/floating.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/host/kubeadm/kubeadm.h"
@@ -125,6 +126,7 @@ static bool refresh_copy(void *arg, bool changed)
     if (is_master && publish_settings(f, &object) != 0)
         return false;
     f->has_published = is_master;
+    filtering_note_pool(f->ctx, jpath_text(object, "metadata.annotations." FLOATING_POOL));
     f->is_empty = !has_addresses(jpath_at(object, "metadata.annotations"));
     if (f->is_empty)
         (void)file_remove(exec_at(f->ctx, COPY), NULL);

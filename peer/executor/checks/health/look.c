@@ -18,6 +18,7 @@
 #include "peer/executor/host/images/loaded/salvage.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/host/kubeadm/config/custom.h"
+#include "peer/executor/apps/loadbalancer/filtering.h"
 #include "peer/executor/apps/loadbalancer/floating.h"
 #include "peer/executor/host/network/dns.h"
 #include "peer/executor/checks/preflight/host.h"
@@ -60,6 +61,8 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     json_auto_t *canary = h.pods ? api_read(ctx, CANARY) : NULL;
     h.canary = canary;
     members_only_follow(ctx, step->node_name, canary);
+    if (h.pods)
+        filtering_follow(ctx);
     if (runs)
         health_etcd(&h);
     if (proven && certified)

@@ -116,16 +116,23 @@ static int open_firewalls(struct check_run *s, json_t *changes, struct err *err)
     return code;
 }
 
-/* The copy of the rules for node ports is renewed too. */
+/* Merges `changes`, which may be NULL, and what kpeer has opened into the stored state. That also renews the
+ * copy of the user's rules. */
+static int record_opened(struct exec_ctx *ctx, json_t *changes, struct err *err)
+{
+    json_auto_t *state = firewall_state_read(ctx);
+
+    (void)json_object_update(state, changes);
+    json_t *opened = firewall_describe_opened(ctx, state);
+    (void)json_object_update(opened, changes);
+    return members_only_update(ctx, opened, err);
+}
+
 static int open_and_record(struct check_run *s, json_t *changes, struct err *err)
 {
     int code = open_firewalls(s, changes, err);
 
-    if (code)
-        return code;
-    json_t *opened = json_pack("{s:s}", "opened", firewall_find_opened(s->ctx));
-    (void)json_object_update(opened, changes);
-    return members_only_update(s->ctx, opened, err);
+    return code ? code : record_opened(s->ctx, changes, err);
 }
 
 static int fix_firewall(struct check_run *s, struct err *err)
@@ -193,12 +200,12 @@ int host_fit_firewall(struct exec_ctx *ctx, const struct step *step, struct step
                        (plugin && !jpath_is(state, "plugin", plugin)) ||
                        !jpath_is(state, "interface", step->interface) ||
                        !jpath_is(state, "network", jpath_text(place, "network"));
-    json_t *members = json_pack("{s:s%,s:s}", "members", step->blob,
-                                strnlen((const char *)step->blob, step->blob_bytes), "pods", step->pod_cidr);
+    json_auto_t *members =
+        json_pack("{s:s%,s:s}", "members", step->blob, strnlen((const char *)step->blob, step->blob_bytes),
+                  "pods", step->pod_cidr);
     json_object_set_new(members, "services", json_string(step->service_cidr));
-    json_object_set_new(members, "opened", json_string(firewall_find_opened(ctx)));
     (void)json_object_update(members, has_changed ? NULL : place);
-    int code = members_only_update(ctx, members, err);
+    int code = record_opened(ctx, members, err);
     json_object_set_new(place, "narrow", json_boolean(is_narrow));
     json_object_set_new(place, "searching", json_false());
     json_object_set_new(place, "plugin", json_string(plugin));
@@ -206,7 +213,7 @@ int host_fit_firewall(struct exec_ctx *ctx, const struct step *step, struct step
         __attribute__((unused)) cleanup_fd int lock = firewall_lock(ctx, "firewall");
         bool may_open = step->force && !ctx->cfg->tell_firewall && !check_ignored(ctx->cfg, &check_firewall);
 
-        code = may_open ? open_and_record(&s, place, err) : members_only_update(ctx, json_incref(place), err);
+        code = may_open ? open_and_record(&s, place, err) : record_opened(ctx, place, err);
     }
     if (s.member && ctx->cfg->members_only == POLICY_SETTING_ON && !firewall_is_closed(ctx, state))
         text_format(result->text, sizeof result->text, "waiting for a master to list the Nodes");

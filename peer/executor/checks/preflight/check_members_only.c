@@ -32,7 +32,7 @@ static void look_members_only(struct check_run *s)
                    OPEN ", unless a firewall blocks them");
     if (jpath_text(state, "copy_error")[0])
         check_tell(s, FINDING_WARN, "to admit a client: `sudo kpeer config set members_only_except=ADDRESS`",
-                   "node ports are closed outside the cluster's network, because kpeer cannot copy the "
+                   "Services are closed outside the cluster's private network, because kpeer cannot copy the "
                    "firewall's rules: %s",
                    jpath_text(state, "copy_error"));
     for (struct text_lines l = {.rest = jpath_text(state, "exposure")}; text_next_line(&l);)

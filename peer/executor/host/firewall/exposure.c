@@ -7,12 +7,15 @@
 #include "peer/base/text.h"
 #include "peer/executor/host/firewall/firewall_rules.h"
 #include "peer/executor/host/firewall/input_copy.h"
+#include "peer/executor/host/firewall/nftables.h"
 #include "peer/executor/host/firewall/parse_firewall.h"
 #include "peer/executor/host/network/cni.h"
 #include "protocol/base/hint.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/ports.h"
 
 enum { RUN_MS = 20000, GLOBAL_MASK = 0xe0, GLOBAL_PREFIX = 0x20 };
+enum { API_PORT = 6443, FIRST_APP_PORT = 8080 };
 
 /* How much of the incoming traffic the user's rules can block. */
 enum filter { FILTER_NONE, FILTER_SOME, FILTER_BY_DEFAULT };
@@ -120,12 +123,9 @@ static void rate_firewall(struct exec_ctx *ctx, const struct exposure_facts *fac
     a->filter = stricter_of(copied, a->uncopied);
 }
 
-/* Without a firewall of its own choice, kpeer leaves node ports open on the cluster's network. */
 static bool bypasses_firewall(const struct exposure_facts *facts, const struct public_address *a)
 {
-    if (a->is_ipv6 || a->filter == FILTER_NONE)
-        return false;
-    return !facts->has_copy || (a->is_clusters && !jpath_text(facts->state, "opened")[0]);
+    return !a->is_ipv6 && a->filter != FILTER_NONE && !facts->has_copy;
 }
 
 /* kpeer itself, BGP and the Services use only IPv4. */
@@ -147,18 +147,63 @@ static void list_open_ports(const struct exec_ctx *ctx, const struct exposure_fa
         text_append(out, TEXT_LINE_BYTES, ", ", "unless your own rules block them");
 }
 
+/* Whether strangers reach the API and the Services through rules that kpeer has added. */
+static bool has_opened_to_all(const struct exposure_facts *facts, const struct public_address *a)
+{
+    return jpath_is(facts->state, "opened", "everywhere") || (a->is_clusters && !facts->is_closed);
+}
+
+static void append_opening(char out[static TEXT_LINE_BYTES], const struct exposure_facts *facts,
+                           const char *what, unsigned port)
+{
+    const char *zone = jpath_text(facts->state, "zone");
+    const char *option = zone[0] ? TEXTF(" --zone=%s", HINT_WORD(zone)) : "";
+    struct parse_chain input;
+
+    if (facts->iptables && parse_iptables_shut(facts->iptables, &input, 1) && !input.forwards) {
+        if (firewall_leads_to(&input, "ufw"))
+            text_append(out, TEXT_LINE_BYTES, "\n", "to open %s: `sudo ufw allow %u/tcp`", what, port);
+        else
+            text_append(out, TEXT_LINE_BYTES, "\n",
+                        "to open %s: `sudo iptables -I INPUT -p tcp --dport %u -j ACCEPT`; add it to your "
+                        "saved rules too",
+                        what, port);
+    }
+    if (nftables_has_firewalld(facts->chains))
+        text_append(out, TEXT_LINE_BYTES, "\n",
+                    "to open %s: `sudo firewall-cmd%s --add-port=%u/tcp`; repeat it with --permanent", what,
+                    HINT_SYNTAX(option), port);
+}
+
+/* For the cluster's address behind a firewall that blocks by default. */
+static void describe_guard(const struct exec_ctx *ctx, const struct exposure_facts *facts,
+                           const struct public_address *a, char out[static TEXT_LINE_BYTES])
+{
+    if (jpath_text(facts->state, "opened")[0])
+        text_append(out, TEXT_LINE_BYTES, "\n",
+                    "on the public address %s, kpeer has opened only the ports for new hosts (%u, TCP %u-%u) "
+                    "to anyone; the API and Services follow your firewall's rules",
+                    a->text, ctx->cfg->port, PROGRAM_PORT_FIRST, PROGRAM_PORT_LAST);
+    else
+        text_append(out, TEXT_LINE_BYTES, "\n", "kpeer has opened no port on the public address %s", a->text);
+    append_opening(out, facts, "the API", API_PORT);
+    append_opening(out, facts, TEXTF("a Service, such as one on port %d", FIRST_APP_PORT), FIRST_APP_PORT);
+}
+
 static void describe_address(const struct exec_ctx *ctx, const struct exposure_facts *facts,
                              const struct public_address *a, char out[static TEXT_LINE_BYTES])
 {
-    bool has_opened = a->is_clusters || jpath_is(facts->state, "opened", "everywhere");
+    const char *services = a->is_clusters ? "node ports and load balancers" : "node ports";
     char ports[TEXT_LINE_BYTES] = "";
 
     list_open_ports(ctx, facts, a, ports);
-    if (a->filter != FILTER_BY_DEFAULT || has_opened)
+    if (a->filter != FILTER_BY_DEFAULT || has_opened_to_all(facts, a))
         text_append(out, TEXT_LINE_BYTES, "\n", "on the public address %s, anyone can reach %s; %s", a->text,
                     ports,
                     facts->is_closed ? exposure_members_only(ctx, facts->state)
                                      : "etcd, the kubelet and the pod tunnel are open too");
+    else if (a->is_clusters)
+        describe_guard(ctx, facts, a, out);
     else if (!a->is_ipv6 && jpath_flag(facts->state, "searching"))
         text_append(out, TEXT_LINE_BYTES, "\n",
                     "kpeer has opened only its own port (%u) on the public address %s, until the cluster's "
@@ -168,13 +213,13 @@ static void describe_address(const struct exec_ctx *ctx, const struct exposure_f
         text_append(out, TEXT_LINE_BYTES, "\n", "kpeer has opened no port on the public address %s", a->text);
     if (bypasses_firewall(facts, a))
         text_append(out, TEXT_LINE_BYTES, "\n",
-                    "on the public address %s, node ports bypass your firewall's rules for incoming traffic",
-                    a->text);
+                    "on the public address %s, %s bypass your firewall's rules for incoming traffic", a->text,
+                    services);
     else if (!a->is_ipv6 && a->uncopied != FILTER_NONE)
         text_append(out, TEXT_LINE_BYTES, "\n",
-                    "on the public address %s, node ports bypass the rules that neither `iptables -S` "
+                    "on the public address %s, %s bypass the rules that neither `iptables -S` "
                     "nor firewalld shows",
-                    a->text);
+                    a->text, services);
 }
 
 json_t *exposure_describe(struct exec_ctx *ctx, const struct exposure_facts *facts)

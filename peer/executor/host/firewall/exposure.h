@@ -14,7 +14,7 @@ struct exposure_facts {
     const char *iptables; /* what `iptables-save -t filter` prints; NULL: nothing */
     const json_t *chains; /* from nftables_list_chains */
     bool is_closed;       /* members_only is in force */
-    bool has_copy;        /* node ports follow the user's rules (input_copy.h) */
+    bool has_copy;        /* Services follow the user's rules (input_copy.h) */
 };
 
 /* A JSON string with one statement on each line. It is empty if the host has no public address. */

@@ -6,6 +6,7 @@
 #include "peer/base/jpath.h"
 #include "peer/base/text.h"
 #include "peer/executor/host/firewall/firewall_rules.h"
+#include "peer/executor/host/firewall/input_scope.h"
 #include "peer/executor/host/firewall/parse_firewall.h"
 #include "peer/executor/host/network/cni.h"
 #include "protocol/base/mem.h"
@@ -185,6 +186,44 @@ static bool has_port(const char *line, const struct parse_rule *rule, const stru
 {
     return (strcmp(need->protocol, "tcp") == 0 ? rule->tcp : rule->udp) &&
            parse_names_ports(line, whole ? need->from : need->to, whole ? need->to : need->from);
+}
+
+/* Finds a rule that kpeer has added for these ports on this network, and has not removed. */
+static bool find_own_rule(const struct exec_ctx *ctx, const char *network, const struct firewall_need *need,
+                          struct journal_deed *out)
+{
+    struct parse_rule rule;
+
+    for (size_t at = SIZE_MAX; journal_previous_deed(ctx->journal, DEED_RULE, &at, out);) {
+        if (firewall_is_pruned(out) || strcmp(out->before, "absent") != 0)
+            continue;
+        parse_rule(out->name, &rule);
+        if (strcmp(rule.destination, network) == 0 && has_port(out->name, &rule, need, true))
+            return true;
+    }
+    return false;
+}
+
+json_t *firewall_describe_opened(const struct exec_ctx *ctx, const json_t *state)
+{
+    struct firewall_need needs[FIREWALL_NEEDS_MAX];
+    size_t count = firewall_is_public(state) ? firewall_needs(ctx, state, true, needs) : 0;
+    json_t *guarded = json_array();
+    char zone[JOURNAL_DEED_BYTES] = "";
+    struct journal_deed d;
+
+    for (const struct firewall_need *need = needs; need < needs + count; need++) {
+        if (!find_own_rule(ctx, jpath_text(state, "network"), need, &d))
+            continue;
+        const char *option = strstr(d.name, "--zone=");
+        if (option) {
+            option += strlen("--zone=");
+            (void)text_next_word(&option, " ", zone, sizeof zone);
+        }
+        if (!need->for_discovery && !need->for_members)
+            json_array_append_new(guarded, input_scope_new_ports(need->protocol, need->from, need->to));
+    }
+    return json_pack("{s:s,s:o,s:s}", "opened", firewall_find_opened(ctx), "guarded", guarded, "zone", zone);
 }
 
 static bool contains(const char *network, const struct address *address)

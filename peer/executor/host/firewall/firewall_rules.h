@@ -44,6 +44,9 @@ bool firewall_uses_ipip(const struct exec_ctx *ctx);
 /* The value for "opened" in the state, from the journal. */
 const char *firewall_find_opened(const struct exec_ctx *ctx);
 
+/* The values for "opened", "guarded" and "zone" in that state. The caller releases the object. */
+json_t *firewall_describe_opened(const struct exec_ctx *ctx, const json_t *state);
+
 /* The value for "plugin" in the state, from the CNI file. NULL: the host joined with an older kpeer. */
 const char *firewall_find_plugin(const struct check_run *s, const json_t *state);
 

@@ -43,6 +43,13 @@ bool firewall_is_closed(const struct exec_ctx *ctx, const json_t *state)
            (jpath_text(state, "nodes")[0] || jpath_flag(state, "provisional"));
 }
 
+bool firewall_is_public(const json_t *state)
+{
+    struct address own;
+
+    return address_parse(jpath_text(state, "address"), &own) == 0 && address_is_public(&own);
+}
+
 int firewall_lock(const struct exec_ctx *ctx, const char *name)
 {
     int fd = open(exec_at(ctx, TEXTF("/run/kpeer-%s.lock", name)), O_RDONLY | O_CREAT | O_CLOEXEC, S_IRUSR);

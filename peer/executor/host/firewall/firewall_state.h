@@ -11,6 +11,9 @@
  *   provisional                   it is closed until it knows whether its cluster is
  *   opened                        where kpeer has added rules to the user's firewall: "network", or
  *                                 "everywhere" if an older kpeer's are left. Empty: nowhere
+ *   guarded                       the ports that those rules open on a public network (input_scope.h)
+ *   zone                          the zone of firewalld that has those rules
+ *   balanced, floating            the ports of LoadBalancer Services, and the text of load_balancer_ips
  *   filtered                      whether iptables or firewalld can block incoming traffic
  *   exposure                      for `kpeer up` and preflight: what the public addresses offer (exposure.h)
  *   error, copy_error             why the rules, or the copy of the user's (input_copy.h), were not loaded
@@ -39,6 +42,9 @@ int firewall_state_write(const struct exec_ctx *ctx, const json_t *state, struct
 /* Whether the settings turn members_only off, and whether it is in force on this host. */
 bool firewall_stays_open(const struct executor_config *cfg);
 bool firewall_is_closed(const struct exec_ctx *ctx, const json_t *state);
+
+/* Whether this host's address in the cluster is a public one. */
+bool firewall_is_public(const json_t *state);
 
 /* Waits for the lock `name`, which lasts until the descriptor is closed. */
 int firewall_lock(const struct exec_ctx *ctx, const char *name);

@@ -130,18 +130,20 @@ static int write_boot_file(struct exec_ctx *ctx, struct members_rules r, struct 
     return code;
 }
 
-/* Without a copy, node ports are closed outside the cluster's network. `why` gets the reason. */
+/* Without a copy, Services are closed outside the cluster's private network. `why` gets the reason. */
 static int load_ipv4(struct exec_ctx *ctx, const struct exposure_facts *facts, bool *has_copied,
                      struct err *why, struct err *err)
 {
     struct members_rules r = {.ctx = ctx, .state = facts->state};
+    cleanup_scope struct input_scope scope = {0};
     bool has_changed = false;
     int code = 0;
 
+    input_scope_init(&scope, facts->state);
     if (input_copy_can_drop(facts->iptables))
         r.iptables = facts->iptables;
     if (nftables_has_firewalld(facts->chains))
-        code = nftables_copy_firewalld(ctx, facts->chains, has_copied, why);
+        code = nftables_copy_firewalld(ctx, facts->chains, &scope, has_copied, why);
     else
         code = nftables_remove_copy(ctx, facts->chains, why);
     if (facts->has_copy) {

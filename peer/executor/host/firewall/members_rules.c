@@ -1,6 +1,7 @@
 /*
  *   KPEER-INPUT, KPEER-FORWARD   select the packets that only members may send
- *   KPEER-NODE-PORT              does so for a packet that the user's rules would have dropped
+ *   KPEER-MARKED                 continues with KPEER-NODE-PORT if the mark is that of input_copy.h
+ *   KPEER-NODE-PORT              selects among the packets that the user's rules would have dropped
  *   KPEER-TO-CLUSTER             continues with KPEER-PODS if the destination is a pod or a member
  *   KPEER-PODS                   admits pods, and continues with KPEER-MEMBERS
  *   KPEER-MEMBERS                admits members, and drops the rest
@@ -17,10 +18,10 @@
 #include "peer/executor/host/firewall/input_copy.h"
 #include "peer/executor/host/network/cni.h"
 #include "protocol/base/mem.h"
+#include "protocol/base/ports.h"
 
 #define PRINT(out, ...) (void)fprintf(out, __VA_ARGS__)
 #define MARKED          "-m mark --mark %#x/%#x"
-#define TO_NODE_PORT    "-m conntrack --ctstate NEW --ctorigdstport %u:%u"
 
 enum { GENEVE_PORT = 6081, KUBE_PROXY_MARK = 0x4000 };
 
@@ -37,21 +38,13 @@ static const char *find_network(const struct members_rules *r, const char *key)
     return is_of_family(r, network) ? network : NULL;
 }
 
-/* Texts from the agent and the API become rules only as addresses. */
 static void print_members(FILE *out, const struct members_rules *r)
 {
-    static const char *const lists[] = {"address", "members", "nodes"};
-    json_auto_t *members = json_object();
-    char word[ADDRESS_TEXT_BYTES];
-    struct address address;
+    json_auto_t *members = input_scope_list_members(r->state, r->is_ipv6);
 
-    for (size_t i = 0; i < COUNT_OF(lists); i++)
-        for (const char *at = jpath_text(r->state, lists[i]); text_next_word(&at, " ", word, sizeof word);)
-            if (address_parse(word, &address) == 0 && is_of_family(r, word))
-                json_object_set_new(members, word, json_true());
-    json_each_key (member, members) {
-        PRINT(out, "-A KPEER-TO-CLUSTER -d %s -g KPEER-PODS\n", member);
-        PRINT(out, "-A KPEER-MEMBERS -s %s -j RETURN\n", member);
+    json_each (member, members) {
+        PRINT(out, "-A KPEER-TO-CLUSTER -d %s -g KPEER-PODS\n", json_string_value(member));
+        PRINT(out, "-A KPEER-MEMBERS -s %s -j RETURN\n", json_string_value(member));
     }
     for (size_t i = 0; i < r->ctx->cfg->allowed_count; i++)
         if (is_of_family(r, r->ctx->cfg->allowed[i]))
@@ -73,29 +66,69 @@ static void print_pods(FILE *out, const struct members_rules *r)
     PRINT(out, "-A KPEER-PODS -g KPEER-MEMBERS\n");
 }
 
-/* A marked packet is for a node port if kube-proxy has marked it too, or has redirected it into the cluster.
- * Others, such as those for a port that Docker publishes, pass. On the cluster's network, the user's rules
- * count only for the protocols that kpeer has opened there. On a packet for any other port, the mark is
- * another program's. */
+static void print_marked_ports(FILE *out, const json_t *list)
+{
+    json_each (ports, list)
+        PRINT(out, "-A KPEER-MARKED -p %s -m conntrack --ctorigdstport %s -g KPEER-NODE-PORT\n",
+              jpath_text(ports, "protocol"), INPUT_SCOPE_PORTS(ports));
+}
+
+/* On a packet outside the scope, the mark is another program's. */
+static void print_marked(FILE *out, const struct input_scope *scope)
+{
+    const char *marked = TEXTF(MARKED " -m conntrack --ctstate NEW", INPUT_COPY_MARK, INPUT_COPY_MARK);
+
+    PRINT(out, "-A KPEER-INPUT %s -j KPEER-MARKED\n", marked);
+    PRINT(out, "-A KPEER-FORWARD %s -j KPEER-MARKED\n", marked);
+    PRINT(out, "-A KPEER-MARKED -m conntrack --ctorigdstport %u:%u -g KPEER-NODE-PORT\n", NODE_PORT_FIRST,
+          NODE_PORT_LAST);
+    print_marked_ports(out, scope->guarded);
+    print_marked_ports(out, scope->balanced);
+    json_each (address, scope->floating)
+        PRINT(out, "-A KPEER-MARKED -m conntrack --ctorigdst %s -g KPEER-NODE-PORT\n",
+              json_string_value(address));
+}
+
+/* kpeer's rules open no SCTP port, so the user's rules do not count for that protocol where kpeer has opened
+ * node ports. */
+static void print_private_network(FILE *out, const struct members_rules *r, const char *network)
+{
+    if (r->node_ports == MEMBERS_NODE_PORTS_NETWORK)
+        PRINT(out, "-A KPEER-NODE-PORT -m conntrack --ctorigdst %s -j RETURN\n", network);
+    else if (jpath_text(r->state, "opened")[0])
+        PRINT(out, "-A KPEER-NODE-PORT -p sctp -m conntrack --ctorigdst %s -j RETURN\n", network);
+}
+
+/* The firewall itself judges a packet for a program on this host, but kpeer's own rules there admit anyone. A
+ * new host downloads kpeer before it is a member. */
+static void print_guarded(FILE *out, const struct input_scope *scope)
+{
+    if (!json_array_size(scope->guarded))
+        return;
+    PRINT(out, "-A KPEER-NODE-PORT -p tcp --dport %u:%u -j RETURN\n", PROGRAM_PORT_FIRST, PROGRAM_PORT_LAST);
+    json_each (ports, scope->guarded)
+        PRINT(out, "-A KPEER-NODE-PORT -d %s -p %s --dport %s -g KPEER-PODS\n", scope->network,
+              jpath_text(ports, "protocol"), INPUT_SCOPE_PORTS(ports));
+}
+
+/* A marked packet is for a Service if kube-proxy has marked it too, or has redirected it into the cluster.
+ * Others, such as those for a port that Docker publishes, pass. */
 static void print_node_ports(FILE *out, const struct members_rules *r)
 {
-    const char *network = find_network(r, "network");
-    const char *denied =
-        TEXTF(MARKED " " TO_NODE_PORT, INPUT_COPY_MARK, INPUT_COPY_MARK, NODE_PORT_FIRST, NODE_PORT_LAST);
-    bool has_opened = r->node_ports == MEMBERS_NODE_PORTS_COPIED && jpath_text(r->state, "opened")[0];
+    cleanup_scope struct input_scope scope = {0};
 
-    if (r->node_ports == MEMBERS_NODE_PORTS_OPEN || !network)
+    if (r->node_ports == MEMBERS_NODE_PORTS_OPEN || !find_network(r, "network"))
         return;
+    input_scope_init(&scope, r->state);
     if (r->node_ports == MEMBERS_NODE_PORTS_NETWORK || r->iptables)
-        input_copy_iptables(out, r->node_ports == MEMBERS_NODE_PORTS_COPIED ? r->iptables : NULL);
-    PRINT(out, "-A KPEER-INPUT %s " MARKED " -j KPEER-NODE-PORT\n", denied, KUBE_PROXY_MARK, KUBE_PROXY_MARK);
-    PRINT(out, "-A KPEER-INPUT %s -j MARK --xor-mark %#x\n", denied, INPUT_COPY_MARK);
-    PRINT(out, "-A KPEER-FORWARD %s -g KPEER-NODE-PORT\n", denied);
+        input_copy_iptables(out, r->node_ports == MEMBERS_NODE_PORTS_COPIED ? r->iptables : NULL, &scope);
+    print_marked(out, &scope);
     PRINT(out, "-A KPEER-NODE-PORT -j MARK --xor-mark %#x\n", INPUT_COPY_MARK);
-    PRINT(out, "-A KPEER-NODE-PORT %s-m conntrack --ctorigdst %s -j RETURN\n", has_opened ? "-p sctp " : "",
-          network);
+    if (!scope.is_public)
+        print_private_network(out, r, scope.network);
     PRINT(out, "-A KPEER-NODE-PORT " MARKED " -g KPEER-PODS\n", KUBE_PROXY_MARK, KUBE_PROXY_MARK);
-    PRINT(out, "-A KPEER-NODE-PORT -g KPEER-TO-CLUSTER\n");
+    PRINT(out, "-A KPEER-NODE-PORT -m addrtype ! --dst-type LOCAL -g KPEER-TO-CLUSTER\n");
+    print_guarded(out, &scope);
 }
 
 /* Flannel forwards and masquerades whatever is routed to it, so another member would take that for a pod's
@@ -168,8 +201,8 @@ static void print_ports(FILE *out, const struct members_rules *r)
 
 char *members_rules_render(const struct members_rules *r, char hash[static MEMBERS_RULES_HASH_BYTES])
 {
-    static const char *const chains[] = {"PREROUTING", "INPUT", "FORWARD", "NODE-PORT",
-                                         "TO-CLUSTER", "PODS",  "MEMBERS"};
+    static const char *const chains[] = {"PREROUTING", "INPUT",      "FORWARD", "MARKED",
+                                         "NODE-PORT",  "TO-CLUSTER", "PODS",    "MEMBERS"};
     uint8_t digest[MEMBERS_RULES_HASH_BYTES / 2];
     char *text = NULL;
     size_t size = 0;

@@ -12,11 +12,11 @@
 #define MEMBERS_RULES_JUMPS                                                                                  \
     "-I INPUT -j KPEER-INPUT\n-I FORWARD -j KPEER-FORWARD\n-A PREROUTING -j KPEER-PREROUTING\n"
 
-/* Who reaches node ports, besides the members. */
+/* Who reaches node ports and the other ports in input_scope.h, besides the members. */
 enum members_node_ports {
     MEMBERS_NODE_PORTS_OPEN,    /* anyone: there is no firewall */
     MEMBERS_NODE_PORTS_COPIED,  /* those whom the copies of the user's rules admit (input_copy.h) */
-    MEMBERS_NODE_PORTS_NETWORK, /* anyone at the addresses in the cluster's network, and nobody at others */
+    MEMBERS_NODE_PORTS_NETWORK, /* anyone in the cluster's network if that is private, otherwise nobody */
 };
 
 struct members_rules {

@@ -94,7 +94,8 @@ static int replace_table(struct exec_ctx *ctx, const json_t *objects, struct err
 }
 
 /* The name of an empty chain has a hash of the other objects, by which the kernel's copy is recognized. */
-int nftables_copy_firewalld(struct exec_ctx *ctx, const json_t *chains, bool *has_changed, struct err *err)
+int nftables_copy_firewalld(struct exec_ctx *ctx, const json_t *chains, const struct input_scope *scope,
+                            bool *has_changed, struct err *err)
 {
     uint8_t hash[crypto_generichash_BYTES_MIN];
     char hex[2 * sizeof hash + 1];
@@ -102,7 +103,7 @@ int nftables_copy_firewalld(struct exec_ctx *ctx, const json_t *chains, bool *ha
 
     if (!listing)
         return KPEER_EIO;
-    json_auto_t *objects = input_copy_nft(listing, TABLE);
+    json_auto_t *objects = input_copy_nft(listing, TABLE, scope);
     cleanup_free char *text = json_dumps(objects, JSON_COMPACT);
     if (!text)
         return err_set(err, KPEER_EIO, "firewalld's table has no input chain");

@@ -105,6 +105,36 @@ static bool target_drops(const char *text, const char *target, unsigned *jumps)
     return false;
 }
 
+/* Unlike target_drops, this takes a chain that returns some packets for one that does not drop all. */
+static bool drops_rest(const char *saved, const struct parse_jump *rule,
+                       unsigned *jumps) /* NOLINT(misc-no-recursion) */
+{
+    struct parse_jump inner;
+
+    if (!target_of_all(rule->conditions) || *jumps == 0)
+        return false;
+    if (strcmp(rule->target, "DROP") == 0 || strcmp(rule->target, "REJECT") == 0)
+        return true;
+    (*jumps)--;
+    for (struct text_lines l = {.rest = saved}; text_next_line(&l);) {
+        if (!rule_of(l.line, rule->target) || !parse_jump(l.line, &inner))
+            continue;
+        if (drops_rest(saved, &inner, jumps))
+            return true;
+        if (inner.is_goto || strcmp(inner.target, "RETURN") == 0)
+            return false;
+    }
+    return false;
+}
+
+bool parse_drops_rest(const char *saved, const char *line)
+{
+    unsigned jumps = JUMPS_MAX;
+    struct parse_jump rule;
+
+    return parse_jump(line, &rule) && drops_rest(saved, &rule, &jumps);
+}
+
 /* Reads one chain of the table "filter". */
 static bool read_chain(const char *text, const char *name, bool has_pod_rules, struct parse_chain *c)
 {

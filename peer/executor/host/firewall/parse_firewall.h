@@ -54,6 +54,10 @@ struct parse_jump {
 /* False if the line is no rule. */
 bool parse_jump(const char *line, struct parse_jump *out);
 
+/* Whether this rule of the table "filter" in `saved` has no condition, and denies or calls a chain that
+ * returns no packet. */
+bool parse_drops_rest(const char *saved, const char *line);
+
 #define PARSE_ANY "0.0.0.0/0"
 
 /* One rule of ufw, firewalld or iptables. It is only used to avoid adding a rule that is wider than one of
