@@ -39,6 +39,8 @@ The steps are:
 . kpeer's probe pods get the new pause image. If cri-tools, the CNI plugins or a sandbox image are outdated, kpeer
   updates them without a drain. It does so even if there is no newer Kubernetes.
 . kpeer upgrades Flannel and the NetworkPolicy controller. See ADD-ONS.
+. Each host of kpeer 0.8.0 or earlier gets reserved memory and the other defaults of a new host, unless it is adopted.
+  That restarts its kubelet and containerd, but no pod. See kpeer's docs/resources.md.
 
 Each host checks its free disk space after the download, and again before its drain. If the kubelet has deleted any of
 the downloaded images, the host downloads them again. Workers also do this before a master is drained, because
@@ -143,7 +145,7 @@ off until you turn them on:
 - By 0.3.0 or earlier: weekly and monthly backups (_backup.keep_weekly_, _backup.keep_monthly_), if the repository
   has stored a policy without them.
 - By 0.2.0 or earlier: CoreDNS on each host.
-- By 0.1.0: early replacement of pods (_failover_), NetworkPolicy (_network_policy_) and graceful node shutdown. If the
+- By 0.1.0: early replacement of pods (_failover_) and NetworkPolicy (_network_policy_). If the
   kubelets have self-signed certificates, metrics-server needs its flag _kubelet-insecure-tls_.
 
 After an upgrade from one of the first releases, you may have to take these steps:

@@ -20,7 +20,8 @@ kpeer-volumes - list, move, restore, reassign or delete volumes
 
 # DESCRIPTION
 
-Lists the volumes in _/var/lib/kpeer-volumes_ on all hosts, with their claim, used space, state and last backup. It
+Lists the volumes in _/var/lib/kpeer-volumes_ on all hosts, with their claim, used space, state, last backup and
+requested size. It
 needs root. Each host reports its own volumes, so the command works on any host, even while the master is down. If no
 agent is running on this host, it lists only this host's volumes.
 
@@ -192,7 +193,8 @@ For global flags, see *kpeer*(1).
 
 With *-o json* the list is an object with three arrays.
 
-*volumes* has _host_, _name_, _claim_, _state_, _used_bytes_, _used_is_complete_, _reclaim_policy_, _path_, _backup_
+*volumes* has _host_, _name_, _claim_, _state_, _requested_bytes_ (or null), _used_bytes_,
+_used_is_complete_, _reclaim_policy_, _path_, _backup_
 (as a claim in *kpeer-backup*(1)), _deleted_, _expires_, _is_newer_ (the claim had moved there after a
 backup that was restored) and _commands_ (_give_, _remove_ and _restore_). A field that
 does not apply is null, and so is a command that could lose data that a claim needs.

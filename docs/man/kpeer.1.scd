@@ -86,6 +86,8 @@ A cluster is created in these steps (see also *kpeer-protocol*(7)):
 	print a shell completion script
 *kpeer-agent*(1)
 	run the agent in the foreground
+*kpeer-hook*(1)
+	run by systemd when the kubelet starts or stops
 *kpeer-version*(1)
 	print the versions of kpeer and its libraries
 

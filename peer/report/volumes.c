@@ -54,6 +54,7 @@ static bool follow_binding(struct volume *v, const char *host, const struct volu
     if (is_here && (api->flags & VOLUME_BOUND)) {
         v->flags |= VOLUME_BOUND | (api->flags & VOLUME_RETAIN);
         v->deleted_s = 0;
+        v->requested_bytes = api->requested_bytes;
     } else if (v->flags & VOLUME_MISSING) {
         return false;
     } else if (is_here ? (api->flags & VOLUME_RELEASED) != 0 : api && (was_in_use || !v->claim[0])) {
@@ -69,10 +70,11 @@ static bool follow_binding(struct volume *v, const char *host, const struct volu
 static json_t *describe_volume(const char *host, const struct volume *v, uint32_t keep_s)
 {
     const char *policy = (v->flags & (VOLUME_BOUND | VOLUME_RETAIN)) == VOLUME_BOUND ? "Delete" : "Retain";
-    return json_pack("{s:s,s:s+,s:s?,s:s,s:I,s:b,s:s?,s:s++,s:s?,s:s?,s:b,s:n}", "host", host, "name",
+    json_t *requested = v->requested_bytes ? json_integer((json_int_t)v->requested_bytes) : json_null();
+    return json_pack("{s:s,s:s+,s:s?,s:s,s:o,s:I,s:b,s:s?,s:s++,s:s?,s:s?,s:b,s:n}", "host", host, "name",
                      "local-", v->id, "claim", v->claim[0] ? v->claim : NULL, "state", state_on_record(v),
-                     "used_bytes", (json_int_t)v->used_bytes, "used_is_complete",
-                     !(v->flags & VOLUME_PARTIAL), "reclaim_policy",
+                     "requested_bytes", requested, "used_bytes", (json_int_t)v->used_bytes,
+                     "used_is_complete", !(v->flags & VOLUME_PARTIAL), "reclaim_policy",
                      v->flags & (VOLUME_BOUND | VOLUME_OWED) ? policy : NULL, "path", VOLUMES_DIR, "/", v->id,
                      "deleted", v->deleted_s ? BACKUP_NAME(v->deleted_s) : NULL, "expires",
                      v->deleted_s ? BACKUP_NAME(v->deleted_s + keep_s) : NULL, "is_newer",

@@ -92,8 +92,10 @@ static const struct schema_field binding_fields[] = {
     SCHEMA_FIELD(volume, node, .valid = volume_is_word),
     SCHEMA_FIELD(volume, flags),
     SCHEMA_FIELD(volume, since_s),
+    SCHEMA_FIELD(volume, requested_bytes, .max = INT64_MAX),
 };
-static const struct schema binding_schema = SCHEMA(volume, binding_fields, .fields_max = FIELDS_MAX);
+static const struct schema binding_schema =
+    SCHEMA(volume, binding_fields, .fields_min = 5, .fields_max = FIELDS_MAX);
 
 static void put_volumes(struct pack_writer *w, const struct schema *schema, const struct volume_list *list)
 {

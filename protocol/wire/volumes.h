@@ -50,8 +50,9 @@ struct volume {
     char node[STEP_NAME_BYTES];         /* in records: where the data was written; may be empty */
     char cluster[VOLUME_CLUSTER_BYTES]; /* likewise: a digest of the cluster's CA */
     uint32_t flags;
-    uint64_t used_bytes; /* for `kpeer volumes` */
-    uint64_t deleted_s;  /* Unix time since which a deleted claim's data is kept; else 0 */
+    uint64_t used_bytes;      /* for `kpeer volumes` */
+    uint64_t requested_bytes; /* in bindings: the size of its claim; 0: unknown */
+    uint64_t deleted_s;       /* Unix time since which a deleted claim's data is kept; else 0 */
     /* When its PersistentVolume was created, which each move or restore repeats. May be 0. */
     uint64_t since_s;
     /* In orders: another host has had the live copy since this time. Else 0. */

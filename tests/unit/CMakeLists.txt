@@ -132,6 +132,11 @@ target_sources(test_users PRIVATE objects.c)
 target_link_libraries(test_users PRIVATE fake_api)
 target_link_options(test_users PRIVATE -Wl,--wrap=etcd_call)
 
+target_link_options(test_consumers PRIVATE -Wl,--wrap=statvfs,--wrap=tree_size,--wrap=api_read)
+target_link_options(test_kubelet_defaults PRIVATE -Wl,--wrap=statvfs)
+target_link_libraries(test_host_defaults PRIVATE fake_api)
+target_link_options(test_host_defaults PRIVATE -Wl,--wrap=host_sync_layers,--wrap=node_restart_kubelet)
+
 target_link_libraries(test_addons PRIVATE fake_api)
 target_link_options(test_addons PRIVATE -Wl,--wrap=waiting_pause,--wrap=kubeadm_at_hand,--wrap=kubeadm_images,--wrap=policy_kernel_missing)
 

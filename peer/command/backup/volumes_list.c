@@ -17,7 +17,7 @@
 #define RESERVE_MS 90000
 #define POLL_MS    1000
 
-enum column { HOST, NAME, CLAIM, USED, STATE, BACKUP, POLICY, PATH, EXPIRES, COLUMNS };
+enum column { HOST, NAME, CLAIM, USED, STATE, BACKUP, REQUESTED, POLICY, PATH, EXPIRES, COLUMNS };
 
 #define DELETED_SHOWN 5 /* claims whose restore is advised */
 
@@ -91,12 +91,14 @@ static enum writer_tint tint_of(const json_t *volume)
 
 static int print_table(const struct call *call, const json_t *volumes, struct err *err)
 {
-    static const char *const fields[COLUMNS] = {"host", "name",           "claim", "",       "state",
-                                                "",     "reclaim_policy", "path",  "expires"};
+    static const char *const fields[COLUMNS] = {"host", "name", "claim",          "",     "state",
+                                                "",     "",     "reclaim_policy", "path", "expires"};
     const struct writer_column columns[COLUMNS] = {
-        {"HOST", false},  {"VOLUME", false}, {"CLAIM", false},
-        {"USED", false},  {"STATE", false},  {"BACKUP", false},
-        {"POLICY", true}, {"PATH", true},    {"EXPIRES", !jpath_find(volumes, "state", "deleted")}};
+        {"HOST", false},      {"VOLUME", false},
+        {"CLAIM", false},     {"USED", false},
+        {"STATE", false},     {"BACKUP", false},
+        {"REQUESTED", false}, {"POLICY", true},
+        {"PATH", true},       {"EXPIRES", !jpath_find(volumes, "state", "deleted")}};
     size_t rows = json_array_size(volumes);
     cleanup_free struct writer_cell *cells = calloc(rows * COLUMNS + 1, sizeof *cells);
     if (!cells)
@@ -109,6 +111,8 @@ static int print_table(const struct call *call, const json_t *volumes, struct er
             writer_safe(row[k].text, sizeof row[k].text, text[0] ? text : "-");
         }
         format_used(volume, row[USED].text, sizeof row[USED].text);
+        if (jpath_number(volume, "requested_bytes"))
+            text_size(row[REQUESTED].text, (double)jpath_number(volume, "requested_bytes"));
         if (has_claim(volume))
             mem_clip_words(row[BACKUP].text, sizeof row[BACKUP].text,
                            backup_repository_age((char[64]){0}, json_object_get(volume, "backup")));

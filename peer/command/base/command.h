@@ -181,6 +181,7 @@ int cmd_up(struct call *call, struct err *err);
 int cmd_users_list(struct call *call, struct err *err);
 void cmd_users_review(struct call *call); /* after a restore: lists them on standard error */
 int cmd_verify(struct call *call, struct err *err);
+int cmd_hook(struct call *call, struct err *err);
 int cmd_version(struct call *call, struct err *err);
 int cmd_why(struct call *call, struct err *err);
 

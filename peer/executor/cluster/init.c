@@ -20,9 +20,9 @@
 #include "peer/executor/cluster/kube.h"
 #include "peer/executor/host/kubeadm/kubeadm.h"
 #include "peer/executor/host/kubeadm/leftovers.h"
+#include "peer/executor/host/node/kubelet_hooks.h"
 #include "peer/executor/host/node/node_settings.h"
 #include "peer/executor/host/network/service_route.h"
-#include "peer/executor/host/kubeadm/shutdown.h"
 #include "peer/executor/cluster/token.h"
 #include "peer/executor/base/patience.h"
 #include "protocol/base/kubernetes.h"
@@ -129,7 +129,6 @@ int kube_init_document(struct exec_ctx *ctx, const struct step *step, char **out
         .cgroup_driver = driver,
         .skips_pull = step->force,
         .runs_pods = ctx->cfg->alone,
-        .graceful_shutdown = shutdown_is_graceful(ctx, k.api),
     };
     rc = documents_init(&d, out, &n, err);
     sodium_memzero(token, sizeof token);
@@ -176,7 +175,7 @@ int kube_init_with(struct exec_ctx *ctx, const struct step *step, json_t *custom
     if (rc == 0)
         rc = cni_prepare(ctx, err);
     if (rc == 0)
-        rc = shutdown_allow_delay(ctx, err);
+        rc = kubelet_hooks_add_defaults(ctx, err);
     if (rc == 0)
         rc = service_route_set(ctx, step->service_cidr, step->address, err);
     if (rc == 0)
@@ -217,8 +216,8 @@ static int run_join(struct exec_ctx *ctx, const struct document_join *d, struct 
         rc = members_only_begin(ctx, err);
     if (rc == 0)
         rc = cni_prepare(ctx, err);
-    if (rc == 0)
-        rc = shutdown_allow_delay(ctx, err);
+    if (rc == 0 && ctx->kind == STEP_JOIN) /* the pods of a Node that is being repaired might no longer fit */
+        rc = kubelet_hooks_add_defaults(ctx, err);
     if (rc == 0)
         rc = kubeadm_run_document(ctx, (const char *const[]){"join", NULL}, "join", document,
                                   (const char *const[]){ctx->cfg->ignore_count ? ignore : NULL, NULL}, err);

@@ -31,6 +31,7 @@
 #include "peer/executor/host/images/loaded/salvage.h"
 #include "peer/executor/checks/drift/programs.h"
 #include "peer/executor/host/node/maintenance.h"
+#include "peer/executor/host/node/kubelet_hooks.h"
 #include "peer/executor/host/node/original.h"
 #include "peer/executor/host/certificates/renewal.h"
 #include "peer/executor/host/network/service_route.h"
@@ -60,6 +61,8 @@ static const char *const config_files[] = {
     KUBE_MEMBERS_RULES,
     KUBE_MEMBERS_RULES6,
     SERVICE_ROUTE_UNIT,
+    KUBELET_START_HOOK,
+    KUBELET_STOP_HOOK,
 };
 
 /* Runs a tool whose failure does not end the reset. */
@@ -286,6 +289,7 @@ static void remove_files(struct exec_ctx *ctx, bool etcd_is_ours)
         directories_clear(ctx, DIRECTORIES_ETCD);
     if (ctx->dry_run)
         return;
+    kubelet_hooks_remove_scope_order(ctx);
     original_remove_unit(ctx);
     maintenance_forget(ctx);
     aside_remove_all(ctx);

@@ -21,3 +21,10 @@ double quantity_parse(const char *text)
             return number * units[i].factor;
     return 0;
 }
+
+uint64_t quantity_parse_bytes(const char *text)
+{
+    double bytes = quantity_parse(text);
+
+    return bytes < (double)INT64_MAX ? (uint64_t)bytes : INT64_MAX;
+}

@@ -232,6 +232,19 @@ static bool can_align(const struct step_context *c)
     return c->host->checked.can_align;
 }
 
+/* A host with an older kpeer gets the defaults at a later upgrade. */
+static int report_defaults(const struct step_context *c, const struct rpc_reply *reply, struct err *err)
+{
+    (void)err;
+    if (reply->code)
+        return reply->code == KPEER_EVERSION ? 0 : reply->code;
+    if (reply->text[0]) {
+        operation_add_notes(c, reply->text, strlen(reply->text));
+        operation_say(c->n, c->host, reply->text);
+    }
+    return 0;
+}
+
 /* ---- the add-ons ---- */
 
 static bool has_outdated_addons(const struct step_context *c)
@@ -292,6 +305,8 @@ static const struct operation_step steps[] = {
     {FOR_ALL, TASK_ADDONS_FETCH, "downloading the add-ons", .applies = has_outdated_addons},
     {FOR_CLUSTER, TASK_ADDONS_ROLL, "upgrading the add-ons", "the add-ons are upgraded",
      .applies = has_outdated_addons, .next = begin_rollout},
+
+    {FOR_EACH, TASK_HOST_DEFAULTS, .judge = report_defaults},
 };
 
 static const struct operation_step cleanup[] = {

@@ -11,6 +11,7 @@ from .full import CACHE
 from .lab import Skip, write_program
 
 LATEST = "d95c2a7b"  # 0.8.0
+WITH_GRACEFUL_SHUTDOWN = "d95c2a7b"  # 0.8.0, the last one whose hosts reserve no memory
 BEFORE_ADOPTION = "1b93bf03"  # 0.7.0, for the one test of an agent that is too old
 FIRST_WITH_VOLUMES = "977af51a"  # 0.1.0, for the one test of a cluster that an old release created
 KUBELET_KEEP = "/etc/kubernetes/manifests/.kubelet-keep"  # of the package; 0.1.0 takes it for a cluster

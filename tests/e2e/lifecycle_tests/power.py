@@ -70,10 +70,6 @@ def form(trial):
     lab = trial.full(3)
     for host in lab.hosts:
         host.configure(SETTINGS.replace("pods_on_masters: true\n", ""))
-        host.run("systemctl", "unmask", "systemd-logind").expect(0)
-        host.put("/usr/lib/systemd/logind.conf.d/unattended-upgrades-logind-maxdelay.conf",
-                 "[Login]\nInhibitDelayMaxSec=30\n")  # as in Debian's package
-        host.run("systemctl", "start", "systemd-logind").expect(0)
     lab.form("--expect", "3", seconds=FORM_SECONDS)
     master = master_of(lab.hosts)
     return lab, master, [host for host in lab.hosts if host is not master]
@@ -140,7 +136,6 @@ def test_poweroff(trial):
     trial.note(f"poweroff took {took:.0f} s")
 
     wait_until("the pod runs", lambda: first.pods("sh"), 60)
-    assert "kubelet" in first.run("systemd-inhibit", "--list").out
     first.run("systemctl", "poweroff")
     wait_until("it halts", lambda: halted(lab), 200)
     start_host(lab, first.name)

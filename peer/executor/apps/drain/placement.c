@@ -171,6 +171,15 @@ static void add_pod(json_t *sums, const json_t *pod)
     merge_amounts(sums, jpath_at(pod, "spec.overhead"), MERGE_SUM);
 }
 
+double placement_sum_requests(const json_t *pods, const char *resource)
+{
+    json_auto_t *sums = json_object();
+
+    json_each (pod, pods)
+        add_pod(sums, pod);
+    return json_real_value(json_object_get(sums, resource));
+}
+
 static int check_resources(const json_t *pod, const json_t *pods, const json_t *node, struct err *err)
 {
     json_auto_t *own = json_object();

@@ -11,4 +11,7 @@
  * them. KPEER_EREFUSED names the rule that it would break. */
 int placement_check(const json_t *pod, const json_t *pods, const json_t *nodes, struct err *err);
 
+/* What the array `pods` requests of a resource such as "memory", as the scheduler counts it. */
+double placement_sum_requests(const json_t *pods, const char *resource);
+
 #endif

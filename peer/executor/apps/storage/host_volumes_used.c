@@ -8,6 +8,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/host/kubeadm/kubeadm.h"
 #include "peer/executor/kube/api/api.h"
+#include "peer/executor/kube/quantity.h"
 #include "protocol/base/mem.h"
 
 #define ASK_MS     8000
@@ -53,10 +54,14 @@ static void add_bindings(const struct exec_ctx *ctx, struct volume_note *found)
     brief.deadline_ms = clock_ms() + ASK_MS;
     if (!files_exists(ctx, KUBE_ADMIN) || api_list(&brief, API_ONCE, APPS_VOLUMES_PATH, objects, NULL) != 0)
         return;
+    json_auto_t *claims = json_array();
+    (void)api_list(&brief, API_ONCE, "/api/v1/persistentvolumeclaims", claims, NULL);
     json_each (object, objects) {
         struct volume v;
         if (!volume_read(object, &v))
             continue;
+        const json_t *claim = jpath_find(claims, "spec.volumeName", apps_name(object));
+        v.requested_bytes = quantity_parse_bytes(jpath_text(claim, "spec.resources.requests.storage"));
         if (volume_is_word(volume_host_of(object)))
             mem_clip_text(v.node, sizeof v.node, volume_host_of(object));
         if (!volume_add(&found->bindings, &v))

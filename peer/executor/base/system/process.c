@@ -1,5 +1,6 @@
 #include "peer/executor/base/system/process.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 
 #define STATUS_BYTES 8192
 #define START_FIELD  22 /* proc(5) */
+#define DELETED      " (deleted)"
 
 static bool shares_directory(const char *process, const char *directory)
 {
@@ -51,4 +53,16 @@ time_t process_started(const struct exec_ctx *ctx, const char *program)
     if (!at)
         return 0;
     return time(NULL) - ((time_t)clock_ms() - strtoll(at, NULL, 10) * 1000 / sysconf(_SC_CLK_TCK)) / 1000;
+}
+
+int process_own_path(char out[static PATH_MAX], struct err *err)
+{
+    ssize_t n = readlink("/proc/self/exe", out, PATH_MAX - 1);
+    if (n <= 0)
+        return err_errno(err, errno, "cannot find kpeer's own program");
+    out[n] = '\0';
+    char *end = strstr(out, DELETED);
+    if (end && end[strlen(DELETED)] == '\0')
+        *end = '\0';
+    return 0;
 }

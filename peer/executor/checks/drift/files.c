@@ -69,7 +69,7 @@ static const struct tracked {
     {UNITS "/kubelet.service.d", "10-kubeadm.conf", "kubelet", NEEDED},
     {OWN_UNITS, "kubelet.service", "kubelet", 0},
     {OWN_UNITS "/kubelet.service.d", "20-kpeer-host.conf", "kubelet", NEEDED | RELOADED},
-    {OWN_UNITS "/kubelet.service.d", "!(20-kpeer-endpoint|20-kpeer-members).conf", "kubelet", 0},
+    {OWN_UNITS "/kubelet.service.d", "!(20-kpeer-@(endpoint|members|defaults|shutdown)).conf", "kubelet", 0},
     {UNITS, "containerd.service", "containerd", NEEDED},
     {OWN_UNITS "/containerd.service.d", "*.conf", "containerd", 0},
     {"/etc/containerd", "config.toml", "containerd", NEEDED},

@@ -8,8 +8,10 @@
 #include "peer/executor/checks/drift/set_aside.h"
 #include "peer/executor/checks/drift/state.h"
 #include "peer/executor/checks/drift/objects.h"
+#include "peer/executor/host/etcd/disk_priority.h"
 #include "peer/executor/host/etcd/quota.h"
 #include "peer/executor/checks/health/cause.h"
+#include "peer/executor/checks/health/claim_sizes.h"
 #include "peer/executor/checks/health/cluster.h"
 #include "peer/executor/checks/health/disk.h"
 #include "peer/executor/checks/health/probes.h"
@@ -63,8 +65,10 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     members_only_follow(ctx, step->node_name, canary);
     if (h.pods)
         filtering_follow(ctx);
-    if (runs)
+    if (runs) {
         health_etcd(&h);
+        disk_priority_raise_etcd(ctx);
+    }
     if (proven && certified)
         health_node(&h, runs);
     if (proven && runs) {
@@ -107,9 +111,11 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     set_aside_check(ctx, result);
     if (h.pods)
         unmanaged_check(&h);
+    disk_check(ctx, &result->health.disk);
+    if (h.pods)
+        claim_sizes_check(ctx, &result->health.disk, time(NULL), result);
     health_soften_ignored(ctx, result);
     add_hand_edits(ctx, result);
-    disk_check(ctx, &result->health.disk);
     drift_save_proven(ctx, result, proven);
     explain_name_edit(ctx, result);
     result->health.needs_turn = h.stale_pod && !result->text[0];

@@ -10,6 +10,7 @@
 #include "peer/base/jpath.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/system/unit_command.h"
+#include "peer/executor/checks/health/consumers.h"
 #include "peer/executor/checks/health/health.h"
 #include "peer/executor/checks/preflight/host.h"
 #include "protocol/base/mem.h"
@@ -21,7 +22,8 @@
 #define MINUTE_S       60
 #define HOUR_S         3600
 #define DEFAULT_KEPT_S 300
-#define LAG_S          30 /* the kubelet measures every 10 s, and updates its Node every 10 s */
+#define KILL_SHOWN_S   600 /* a container that keeps crashing restarts every 5 minutes */
+#define LAG_S          30  /* the kubelet measures every 10 s, and updates its Node every 10 s */
 
 static const struct pressure {
     const char *condition;
@@ -128,9 +130,21 @@ static void forget_freed(const struct exec_ctx *ctx)
         (void)unlink(FILES_STATE(ctx, FREED_NOTE));
 }
 
+static struct consumer find_consumer(struct health *h, enum probe_id id, const json_t *condition, time_t now)
+{
+    /* The kubelet evicts before it updates its Node. */
+    time_t since = now - parse_age(jpath_text(condition, "lastTransitionTime"), now) - LAG_S;
+
+    if (id == PROBE_MEMORY)
+        return consumers_of_memory(h->ctx, h->pods, since);
+    if (id == PROBE_DISK)
+        return consumers_of_disk(h->ctx, h->pods, since);
+    return (struct consumer){.text = ""};
+}
+
 /* False: the disk is still full, or the kubelet has kept the condition for so long that it must think so. */
 static bool report_freed_disk(struct health *h, const json_t *condition,
-                              const struct eviction_settings *settings, time_t now)
+                              const struct eviction_settings *settings, const char *cause, time_t now)
 {
     if (!has_free_space(h->ctx, settings)) {
         forget_freed(h->ctx);
@@ -144,8 +158,8 @@ static bool report_freed_disk(struct health *h, const json_t *condition,
         h, PROBE_DISK,
         "wait: the Node then takes new pods again; or to end it now: `sudo systemctl restart kubelet`",
         "the disk has enough free space again, but the kubelet keeps DiskPressure for %ld min "
-        "(evictionPressureTransitionPeriod): about %ld min left",
-        round_up_to_minutes(settings->kept_s), left_s > 0 ? round_up_to_minutes(left_s) : 1);
+        "(evictionPressureTransitionPeriod): about %ld min left%s",
+        round_up_to_minutes(settings->kept_s), left_s > 0 ? round_up_to_minutes(left_s) : 1, cause);
     return true;
 }
 
@@ -153,13 +167,24 @@ static void report_pressure(struct health *h, const struct pressure *pressure, c
                             time_t now)
 {
     const struct eviction_settings settings = read_settings(h->ctx);
+    const struct consumer consumer = find_consumer(h, pressure->id, condition, now);
+    const char *cause = consumer.text[0] ? TEXTF("; %s", consumer.text) : "";
 
-    if (pressure->id == PROBE_DISK && report_freed_disk(h, condition, &settings, now))
+    if (pressure->id == PROBE_DISK && report_freed_disk(h, condition, &settings, cause, now))
         return;
-    health_fail(h, pressure->id, NULL,
-                "the kubelet reports that %s, and evicts pods; it keeps %s for %ld min after the shortage "
-                "has ended (evictionPressureTransitionPeriod)",
-                pressure->shortage, pressure->condition, round_up_to_minutes(settings.kept_s));
+    health_fail(h, pressure->id, consumer.next,
+                "the kubelet reports that %s, and evicts pods%s; the kubelet keeps %s for %ld min after the "
+                "shortage has ended (evictionPressureTransitionPeriod)",
+                pressure->shortage, cause, pressure->condition, round_up_to_minutes(settings.kept_s));
+}
+
+/* The kernel can be faster than the kubelet, which then never reports MemoryPressure. */
+static void report_killed_pod(struct health *h, time_t now)
+{
+    const struct consumer killed = consumers_find_killed(h->pods, now - KILL_SHOWN_S);
+
+    if (killed.text[0] && h->ctx->kind == STEP_HEALTH)
+        probe_add(h->result, probe_finding(PROBE_POD_MEMORY, FINDING_WARN, killed.text, killed.next));
 }
 
 void health_pressure(struct health *h, const json_t *node, time_t now)
@@ -172,5 +197,7 @@ void health_pressure(struct health *h, const json_t *node, time_t now)
             report_pressure(h, pressure, condition, now);
         else if (pressure->id == PROBE_DISK)
             forget_freed(h->ctx);
+        else if (pressure->id == PROBE_MEMORY)
+            report_killed_pod(h, now);
     }
 }

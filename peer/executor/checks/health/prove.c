@@ -12,6 +12,7 @@
 #include "peer/executor/host/node/maintenance.h"
 #include "peer/executor/host/node/node_name.h"
 #include "peer/executor/host/node/node_settings.h"
+#include "peer/executor/host/node/kubelet_hooks.h"
 #include "peer/executor/host/node/original.h"
 
 #define LOOK_MS       500
@@ -299,6 +300,7 @@ int prove_node(struct exec_ctx *ctx, const struct step *step, struct step_result
     }
     if (!ctx->cfg->is_adopted || files_lexists(ctx, ORIGINAL_UNIT))
         original_bind_kubelet(ctx, step->address);
+    kubelet_hooks_keep(ctx);
     if (strcmp(result->health.pod_address, step->address) == 0)
         exec_say(ctx, "prove", 100, "Node %s has joined, and has no pod network yet", step->node_name);
     else

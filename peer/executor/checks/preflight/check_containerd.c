@@ -31,6 +31,9 @@
 #define START_MS  120000
 #define CHECK_MS  200
 
+static const struct version first_with_pull_sync = {.major = 1, .minor = 7, .patch = 14};
+static const struct version first_with_transfer_sync = {.major = 2, .minor = 4, .patch = 4};
+
 static bool has_file(const struct containerd_config *c, const char *path)
 {
     for (size_t i = 0; i < c->count; i++) {
@@ -172,6 +175,9 @@ int runtime_read_containerd(struct check_run *s, struct containerd_config *c, st
     c->replaces =
         sscanf(s->facts->runtime, "containerd %3u.%3u.%3u", &major, &minor, &patch) >= 2 && major < 2;
     c->defaults_config_path = major == 2 && minor == 2 && patch < 2;
+    const struct version version = {.major = major, .minor = minor, .patch = patch};
+    c->can_sync_pulls = version_compare(&version, &first_with_pull_sync) >= 0;
+    c->can_sync_transfers = version_compare(&version, &first_with_transfer_sync) >= 0;
     return code;
 }
 
@@ -185,7 +191,8 @@ static int read_all(struct check_run *s, struct containerd_config *c, char **pau
     *wish = (struct containerd_wish){.systemd = unit_systemd(s->ctx),
                                      .pause = *pause,
                                      .cni_bins = cni_bins(s->ctx),
-                                     .other_default_bins = has_other_default_bins(s->ctx)};
+                                     .other_default_bins = has_other_default_bins(s->ctx),
+                                     .syncs_layers = !s->member};
     return code;
 }
 
@@ -270,6 +277,8 @@ static void tell_faults(struct check_run *s, const struct containerd_faults *f,
         check_tell_red(s, true, next, "containerd does not look for network plugins in " CNI_BINS);
     else if (f->pause && !s->member) /* a Node runs pods with any pause image */
         check_tell(s, FINDING_WARN, next, "containerd's pause image is not %.50s", wish->pause);
+    else if (f->unsynced && runtime_check_restart(s, UNIT, &(struct err){0}) == 0)
+        check_tell(s, FINDING_WARN, next, "containerd does not sync the image layers that it pulls");
     else if (!s->member && unit_restart_due(s->ctx, UNIT))
         check_tell(s, FINDING_WARN, next, "containerd was not restarted after its configuration was changed");
     else
@@ -362,7 +371,7 @@ const struct check check_containerd = {
     .fix = fix_containerd,
 };
 
-/* ---- the sandbox image of a Node, for an upgrade ---- */
+/* ---- the settings of a Node, for an upgrade ---- */
 
 void host_sandbox_read(struct exec_ctx *ctx, struct host_sandbox *out)
 {
@@ -409,6 +418,30 @@ int host_sandbox_set(struct exec_ctx *ctx, const char *image, struct err *err)
         code = containerd_set_sandbox(&c, image, err);
     if (code == 0)
         code = replace_changed(&s, &c, err);
+    return code ? code : await_cri(ctx, err);
+}
+
+int host_sync_layers(struct exec_ctx *ctx, struct err *err)
+{
+    cleanup_containerd struct containerd_config c = {.count = 0};
+    struct facts facts;
+    struct check_run s = check_begin(ctx, STEP_ROLE_WORKER, &facts, NULL);
+    struct err why = {0};
+    int code = host_facts(ctx, &facts, err);
+
+    if (code || !runtime_is_containerd(&s) || check_ignored(ctx->cfg, &check_containerd))
+        return code;
+    /* The check of containerd reports files that are not understood. */
+    if (runtime_read_containerd(&s, &c, &why) || containerd_sync_layers(&c, &why) || !has_changes(&c))
+        return 0;
+    if (runtime_restart_kills_containers(ctx)) {
+        exec_say(
+            ctx, "upgrade", -1,
+            "image layers stay unsynced: without KillMode=process, restarting containerd stops all pods");
+        return 0;
+    }
+    exec_say(ctx, "upgrade", -1, "restarting containerd, so that it syncs image layers; pods keep running");
+    code = replace_changed(&s, &c, err);
     return code ? code : await_cri(ctx, err);
 }
 

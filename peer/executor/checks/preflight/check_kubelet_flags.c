@@ -16,6 +16,7 @@
 #include "peer/executor/checks/preflight/check.h"
 #include "peer/executor/checks/preflight/host.h"
 #include "peer/executor/host/kubeadm/kubeadm.h"
+#include "peer/executor/host/node/kubelet_hooks.h"
 #include "peer/executor/kube/last_words.h"
 #include "protocol/base/mem.h"
 
@@ -33,6 +34,7 @@ static void read_flags(const struct exec_ctx *ctx, bool member, struct unit_comm
     for (size_t i = 0; i < c->count; i++) {
         bool drop = !member && strcmp(c->words[i].file, UNIT_KUBEADM_FLAGS) == 0;
 
+        drop = drop || strcmp(c->words[i].file, KUBELET_HOOK_FLAGS) == 0;
         for (size_t k = 0; k < COUNT_OF(known); k++)
             drop = drop || strncmp(c->words[i].text, known[k], strlen(known[k])) == 0;
         if (!drop)

@@ -74,6 +74,9 @@ void host_sandbox_read(struct exec_ctx *ctx, struct host_sandbox *out);
  * not start, the old files are restored. */
 int host_sandbox_set(struct exec_ctx *ctx, const char *image, struct err *err);
 
+/* The same for the settings with which containerd syncs image layers, if it lacks them. */
+int host_sync_layers(struct exec_ctx *ctx, struct err *err);
+
 /* Whether the setting `registries` is set, or has left something on this host. */
 bool host_has_registries(const struct exec_ctx *ctx);
 

@@ -133,6 +133,9 @@ int plane_reconfigure_proxy(struct exec_ctx *ctx, const struct step *step, const
  * gets the old one back if it fails. */
 int node_reconfigure_kubelet(struct exec_ctx *ctx, struct err *err);
 
+/* Restarts the kubelet, and waits until it has kept running for some seconds. */
+int node_restart_kubelet(struct exec_ctx *ctx, struct err *err);
+
 /* Takes away all of it but what the Node needs. etcd's data is put aside (etcd/aside.h). */
 int plane_take_away(struct exec_ctx *ctx, struct err *err);
 

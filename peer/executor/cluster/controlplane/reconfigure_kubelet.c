@@ -15,7 +15,7 @@
 #define STABLE_MS      8000 /* it responds before it has checked all of its configuration */
 #define LOOK_MS        500
 
-static int restart_and_await(struct exec_ctx *ctx, struct err *err)
+int node_restart_kubelet(struct exec_ctx *ctx, struct err *err)
 {
     struct waiting wait = waiting_quietly(START_MS, LOOK_MS, NULL);
     uint64_t stable_ms = UINT64_MAX;
@@ -51,11 +51,11 @@ int node_reconfigure_kubelet(struct exec_ctx *ctx, struct err *err)
         return rc;
     rc = files_put(ctx, KUBELET_CONFIG ".kpeer-old", before, 0644, err); /* it may have hand edits */
     if (rc == 0)
-        rc = restart_and_await(ctx, err);
+        rc = node_restart_kubelet(ctx, err);
     if (rc == 0 || rc == KPEER_ECANCELED)
         return rc;
     exec_say(ctx, "config", -1, "rolling back");
-    if (files_put(ctx, KUBELET_CONFIG, before, 0644, &why) != 0 || restart_and_await(ctx, &why) != 0) {
+    if (files_put(ctx, KUBELET_CONFIG, before, 0644, &why) != 0 || node_restart_kubelet(ctx, &why) != 0) {
         err_hint(err, "on that host: `sudo kpeer why`");
         err_reason(err, REASON_NOT_UNDONE, "");
         return err_wrap(err, "the rollback failed (%.160s)", why.text);

@@ -72,7 +72,7 @@ static int switch_off(struct exec_ctx *ctx, struct err *err)
                          err);
 }
 
-/* The kubelet's own shutdown would mark the pods as failed, and their replacements could start elsewhere. */
+/* A running kubelet would start the containers again. */
 static int stop_pods(struct exec_ctx *ctx, enum power_stage last, struct err *err)
 {
     int rc = power_check_tools(ctx, err);

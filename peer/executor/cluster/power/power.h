@@ -3,6 +3,7 @@
  *
  *   host.c        the step, and what a host does to itself
  *   containers.c  stopping its pods without deleting them
+ *   shutdown.c    doing that at a plain shutdown
  *   order.c       in which order
  *   nodes.c       what a master does to a Node before and after
  */
@@ -29,7 +30,10 @@ int power_check_tools(const struct exec_ctx *ctx, struct err *err);
  * has to be stopped. Without the API, only kube-system counts as POWER_SERVICES, and sidecars do not wait. */
 int power_stop_containers(struct exec_ctx *ctx, enum power_stage last, struct err *err);
 
-/* The same for some pods: `uids` has the first digits of each one's UID, separated by spaces. */
+/* For `kpeer hook poststop`: all stages if the host is shutting down, and otherwise nothing. */
+int power_stop_at_shutdown(struct exec_ctx *ctx, struct err *err);
+
+/* power_stop_containers for some pods: `uids` has the first digits of each one's UID, separated by spaces. */
 #define POWER_UID_DIGITS 8
 int power_stop_pods(struct exec_ctx *ctx, const char *uids, struct err *err);
 

@@ -13,6 +13,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/base/system/process.h"
 #include "peer/executor/base/shared.h"
 #include "peer/executor/cluster/upgrade/upgrade.h"
 #include "peer/executor/host/certificates/admin.h"
@@ -25,23 +26,9 @@
 #define SCRIPT_MS  120000
 #define LOOK_MS    500
 #define REASON_MAX 4096
-#define DELETED    " (deleted)"
 #define FOLDER     "program" /* in the state directory; program.sh works there */
 
 /* ---- files ---- */
-
-/* Where this program lies; it may have been replaced since it was started. */
-static int own_path(char out[static PATH_MAX], struct err *err)
-{
-    ssize_t n = readlink("/proc/self/exe", out, PATH_MAX - 1);
-    if (n <= 0)
-        return err_errno(err, errno, "cannot find kpeer's own program");
-    out[n] = '\0';
-    char *end = strstr(out, DELETED);
-    if (end && end[strlen(DELETED)] == '\0')
-        *end = '\0';
-    return 0;
-}
 
 static bool is_package(struct exec_ctx *ctx, const char *path)
 {
@@ -94,7 +81,7 @@ int program_offer(struct exec_ctx *ctx, const struct step *step, struct step_res
     const char *deb = FILES_STATE(ctx, FOLDER "/kpeer.deb");
     size_t n = 0;
     o.proof_bytes = sizeof proof;
-    int rc = own_path(path, err);
+    int rc = process_own_path(path, err);
     if (rc == 0)
         rc = file_measure(path, o.program.digest.b, &o.program.size, err);
     if (rc == 0 && is_package(ctx, path)) {
@@ -132,7 +119,7 @@ static int share_program(struct exec_ctx *ctx, const struct program_order *o, st
 {
     char path[PATH_MAX];
     const char *deb = FILES_STATE(ctx, FOLDER "/kpeer.deb");
-    int rc = own_path(path, err);
+    int rc = process_own_path(path, err);
     if (rc == 0 && !shared_is_whole(ctx, &o->program))
         rc = shared_add(ctx, path, &o->program, err);
     if (rc == 0 && o->package.size && access(deb, F_OK) == 0 && !shared_is_whole(ctx, &o->package))
@@ -154,7 +141,7 @@ static int refuse_program(struct exec_ctx *ctx, const struct program_order *o, s
         err_set(err, KPEER_EREFUSED, "share.disk is 0, so it accepts no files from other hosts");
         return err_hint(err, "set share.disk there to 1000, then: `sudo kpeer up`");
     }
-    int rc = own_path(path, err);
+    int rc = process_own_path(path, err);
     if (rc == 0 && is_package(ctx, path) && !o->package.size) {
         err_set(err, KPEER_EREFUSED, "its kpeer is a package, and the new one is not");
         return err_hint(err,
@@ -211,7 +198,7 @@ static int read_failure(const struct exec_ctx *ctx, const struct program_order *
 static int begin_trial(struct exec_ctx *ctx, const struct program_order *o, struct err *err)
 {
     char program[PATH_MAX];
-    int rc = own_path(program, err);
+    int rc = process_own_path(program, err);
     bool package = rc == 0 && is_package(ctx, program);
     const char *folder = FILES_STATE(ctx, FOLDER);
     const char *to = TEXTF("%s/%s", folder, package ? "new.deb" : "new");

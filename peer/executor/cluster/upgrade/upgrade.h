@@ -30,6 +30,9 @@ step_function upgrade_host;
  * and, on a control plane, the probe's image. Pods keep running. */
 step_function upgrade_align;
 
+/* Gives this host the defaults of a new one (host_defaults.c). Its text says if the pods would not fit. */
+step_function upgrade_host_defaults;
+
 /* Downloads `image` and makes it containerd's sandbox image, unless the user chose the present one. Call it
  * while the old kubeadm is installed. `previous` is the image to roll back to; "" if nothing was changed. */
 int upgrade_sandbox(struct exec_ctx *ctx, const char *image, char previous[static PARSE_IMAGE_BYTES],

@@ -13,6 +13,7 @@
 #define CRI_2     "io.containerd.grpc.v1.cri"
 #define RUNTIME_3 "io.containerd.cri.v1.runtime"
 #define IMAGES_3  "io.containerd.cri.v1.images"
+#define TRANSFER  "io.containerd.transfer.v1.local"
 #define PLUGIN(x) "plugins.\"" x "\""
 #define RUNC_TYPE "io.containerd.runc.v2"
 #define VERSION   4 /* the newest that is known */
@@ -28,7 +29,9 @@ enum place {
     BIN_DIR,
     BIN_DIRS,
     CONF_DIR,
-    HOSTS_DIR
+    HOSTS_DIR,
+    PULL_SYNC,
+    TRANSFER_SYNC
 };
 
 /* The files that are read, and what they say together. */
@@ -66,12 +69,16 @@ static void name_setting(const struct view *v, enum place place, bool new_names,
         [BIN_DIRS] = ".cni.bin_dirs",
         [CONF_DIR] = ".cni.conf_dir",
         [HOSTS_DIR] = ".registry.config_path",
+        [PULL_SYNC] = ".image_pull_with_sync_fs",
+        [TRANSFER_SYNC] = ".sync_fs",
     };
-    bool of_images = place == PAUSE || place == HOSTS_DIR;
+    bool of_images = place == PAUSE || place == HOSTS_DIR || place == PULL_SYNC;
     const char *plugin = !new_names ? PLUGIN(CRI_2) : of_images ? PLUGIN(IMAGES_3) : PLUGIN(RUNTIME_3);
     const char *key = new_names && place == PAUSE ? ".pinned_images.sandbox" : keys[place];
     char runtime[96] = "";
 
+    if (place == TRANSFER_SYNC)
+        plugin = PLUGIN(TRANSFER);
     if (place == RUNTIME_TYPE || place == SYSTEMD_CGROUP)
         snprintf(runtime, sizeof(runtime), ".containerd.runtimes.%s", v->runtime);
     snprintf(path, TOML_PATH_BYTES, "%s%s%s", plugin, runtime, key);
@@ -298,6 +305,38 @@ static int set_conf_dir(const struct view *v, bool *fault, struct err *err)
     return *fault ? put_text(v, CONF_DIR, CNI_FOLDER, err) : 0;
 }
 
+/* Without these, a power cut can leave the files of a new image empty. A value in the files stays. */
+static int sync_layers(const struct view *v, bool *fault, struct err *err)
+{
+    const struct {
+        enum place place;
+        bool is_known;
+    } settings[] = {{PULL_SYNC, v->c->can_sync_pulls}, {TRANSFER_SYNC, v->c->can_sync_transfers}};
+
+    for (size_t i = 0; i < COUNT_OF(settings); i++) {
+        struct setting s;
+
+        if (find_setting(v, settings[i].place, &s, err))
+            return KPEER_EINVAL;
+        if (!settings[i].is_known || s.there)
+            continue;
+        *fault = true;
+        if (put_setting(v, settings[i].place, "true", err))
+            return KPEER_EINVAL;
+    }
+    return 0;
+}
+
+/* Settings with the names of version 2 need that version. */
+static int declare_version(const struct view *v, struct err *err)
+{
+    struct containerd_file *first = v->c->files;
+
+    if ((v->version != 1 && *first->old) || strcmp(first->old, first->text) == 0)
+        return 0;
+    return containerd_set(first, "version", "2", err);
+}
+
 int containerd_mend(struct containerd_config *c, const struct containerd_wish *wish,
                     struct containerd_faults *out, struct err *err)
 {
@@ -313,10 +352,19 @@ int containerd_mend(struct containerd_config *c, const struct containerd_wish *w
         (wish->cni_bins && set_bins(&v, wish, &f.cni, err)) || set_conf_dir(&v, &f.cni_conf, err) ||
         containerd_move_mirrors(c, &f.mirrors, err))
         return KPEER_EINVAL;
-    if ((v.version == 1 || !*c->files[0].old) && strcmp(c->files[0].old, c->files[0].text) != 0 &&
-        containerd_set(&c->files[0], "version", "2", err))
+    if ((wish->syncs_layers && sync_layers(&v, &f.unsynced, err)) || declare_version(&v, err))
         return KPEER_EINVAL;
     *out = f;
+    return 0;
+}
+
+int containerd_sync_layers(struct containerd_config *c, struct err *err)
+{
+    struct view v = {.c = c};
+    bool is_changed = false;
+
+    if (read_versions(&v, err) || sync_layers(&v, &is_changed, err) || declare_version(&v, err))
+        return KPEER_EINVAL;
     return 0;
 }
 

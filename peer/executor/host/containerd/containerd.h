@@ -26,6 +26,8 @@ struct containerd_config {
     bool replaces; /* containerd 1: what a file says of a plugin takes the place of all that earlier ones say;
                       containerd 2 joins it value by value */
     bool defaults_config_path; /* containerd 2.2.0 and 2.2.1 set registry.config_path even beside mirrors */
+    bool can_sync_pulls;       /* it has image_pull_with_sync_fs: from 1.7.14 on */
+    bool can_sync_transfers;   /* its transfer service has sync_fs, which replaces that: from 2.4.4 on */
 };
 
 struct containerd_wish {
@@ -33,6 +35,7 @@ struct containerd_wish {
     const char *pause;       /* kubeadm's pause image; NULL: not known */
     const char *cni_bins;    /* where CNI plugins are, if the files say another folder; NULL: as it is */
     bool other_default_bins; /* this containerd does not look there unless a file says so */
+    bool syncs_layers;       /* as containerd_sync_layers */
 };
 
 struct containerd_faults {
@@ -43,6 +46,7 @@ struct containerd_faults {
     bool cni;      /* looks for CNI plugins elsewhere */
     bool cni_conf; /* looks for the pod network's configuration elsewhere */
     bool mirrors;  /* registry.mirrors beside a config_path: the CRI plugin does not load */
+    bool unsynced; /* does not sync the layers that it pulls */
 };
 
 /* Adds a file with a copy of its text; KPEER_ELIMIT: there are too many. */
@@ -64,6 +68,9 @@ int containerd_mend(struct containerd_config *c, const struct containerd_wish *w
 
 /* Part of containerd_mend (containerd_mirrors.c); adds a file for each registry. */
 int containerd_move_mirrors(struct containerd_config *c, bool *fault, struct err *err);
+
+/* Makes containerd sync the layers that it pulls, as far as its version can, and changes nothing else. */
+int containerd_sync_layers(struct containerd_config *c, struct err *err);
 
 /* The sandbox image that the files set ("" if none), and the index of the file that sets it. */
 int containerd_sandbox(struct containerd_config *c, char *image, size_t image_bytes, size_t *file,

@@ -5,7 +5,6 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/base/files.h"
-#include "peer/executor/host/kubeadm/shutdown.h"
 #include "peer/executor/kube/manifest.h"
 
 static const char *const api_versions[] = {
@@ -84,8 +83,6 @@ int documents_init(const struct document_init *d, char **out, size_t *n, struct 
         {"pod_cidr", d->pod_cidr},
         {"service_cidr", d->service_cidr},
         {"cgroup_driver", d->cgroup_driver},
-        {"shutdown", d->graceful_shutdown ? SHUTDOWN_GRACE : NULL},
-        {"shutdown_critical", d->graceful_shutdown ? SHUTDOWN_CRITICAL : NULL},
         {"status_update", v1beta4 ? NULL : "3s"},
         {"status_report", v1beta4 ? NULL : "5m0s"},
         {0},

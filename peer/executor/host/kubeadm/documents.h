@@ -43,9 +43,8 @@ struct document_init {
     const char *service_cidr;
     const char *image_repository; /* NULL or empty: kubeadm's own */
     const char *cgroup_driver;    /* "systemd", "cgroupfs"; NULL or empty: kubeadm's default */
-    bool graceful_shutdown;
-    bool skips_pull; /* kpeer is still getting images that init does not need */
-    bool runs_pods;  /* the users' too: there is no other host for them */
+    bool skips_pull;              /* kpeer is still getting images that init does not need */
+    bool runs_pods;               /* the users' too: there is no other host for them */
 };
 
 struct document_join {

@@ -45,9 +45,6 @@ kind: KubeletConfiguration
 cgroupDriver: $cgroup_driver
 # The acting master approves what they ask for (serving.c).
 serverTLSBootstrap: true
-# A host that shuts down waits for its pods (shutdown.h).
-shutdownGracePeriod: $shutdown
-shutdownGracePeriodCriticalPods: $shutdown_critical
 # An old kubelet notices only once a period that its Node has become Ready. How often it tells the API server of an unchanged
 # Node stays as by default, which setting the first would change.
 nodeStatusUpdateFrequency: $status_update

@@ -47,19 +47,6 @@ static int merge_fields(json_t *into, json_t *given, enum kubeadm_api api)
     return failed;
 }
 
-/* The kubelet refuses a mixture of kpeer's periods and the user's. */
-static void drop_own_shutdown(const json_t *given, json_t *documents)
-{
-    const json_t *kubelet = json_object_get(given, "KubeletConfiguration");
-    json_t *own = jpath_find(documents, "kind", "KubeletConfiguration");
-    if (json_object_get(kubelet, "shutdownGracePeriod") ||
-        json_object_get(kubelet, "shutdownGracePeriodByPodPriority") ||
-        json_is_false(jpath_at(kubelet, "featureGates.GracefulNodeShutdown"))) {
-        json_object_del(own, "shutdownGracePeriod");
-        json_object_del(own, "shutdownGracePeriodCriticalPods");
-    }
-}
-
 int custom_merge(const json_t *custom, enum kubeadm_api api, char **document, struct err *err)
 {
     json_auto_t *given = json_object(), *documents = NULL;
@@ -70,7 +57,6 @@ int custom_merge(const json_t *custom, enum kubeadm_api api, char **document, st
     if (!json_object_size(given))
         return 0;
     int rc = yamljson_load("kubeadm's configuration", *document, strlen(*document), &documents, NULL, err);
-    drop_own_shutdown(given, documents);
     if (rc == 0 && json_object_get(given, "KubeProxyConfiguration"))
         json_array_append_new(documents,
                               json_pack("{s:s, s:s}", "apiVersion", "kubeproxy.config.k8s.io/v1alpha1",

@@ -68,8 +68,6 @@ static const struct {
      "put it on every host, and set serverTLSBootstrap: false"},
     {{KUBELET "authentication.x509.clientCAFile", KUBE_CA_CERT, WARNING, "kpeer does not copy it"},
      "put it on every host, with the cluster's CA in it"},
-    {{KUBELET "shutdownGracePeriod", "!(0|0s)", WARNING, "a host that shuts down does not wait for its pods"},
-     "remove it and shutdownGracePeriodCriticalPods, unless you want that"},
     {{PROXY "mode", "iptables|ipvs|nftables|userspace", ERROR, "kube-proxy has no such mode"},
      "use iptables or nftables"},
     {{PROXY "bindAddress", ANY_ADDRESS "|127.0.0.1", WARNING, PER_HOST}, REMOVE},

@@ -180,7 +180,6 @@ static int make_document(const struct tryout *t, const struct custom_fixed *fixe
         .kubernetes_version = t->kubeadm.version,
         .pod_cidr = fixed->pod_cidr && fixed->pod_cidr[0] ? fixed->pod_cidr : "10.244.0.0/16",
         .service_cidr = fixed->service_cidr && fixed->service_cidr[0] ? fixed->service_cidr : "10.96.0.0/12",
-        .graceful_shutdown = t->kubeadm.api != KUBEADM_V1BETA2,
     };
     size_t n = 0;
     int rc = documents_init(&d, out, &n, err);

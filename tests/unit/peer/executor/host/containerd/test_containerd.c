@@ -514,6 +514,40 @@ static void test_daemon_odd(void **state)
     }
 }
 
+static void test_layers_are_synced(void **state)
+{
+    static const char old_pull[] = "plugins.\"io.containerd.grpc.v1.cri\".image_pull_with_sync_fs";
+    static const char pull[] = "plugins.\"io.containerd.cri.v1.images\".image_pull_with_sync_fs";
+    static const char transfer[] = "plugins.\"io.containerd.transfer.v1.local\".sync_fs";
+    static const struct {
+        const char *text;
+        bool can_sync_pulls;
+        bool can_sync_transfers;
+        const char *setting;
+        const char *value;
+    } cases[] = {
+        {debian, false, false, old_pull, ""},
+        {debian, true, false, old_pull, "true"},
+        {"", true, false, "version", "2"},
+        {"version = 3\n", true, false, pull, "true"},
+        {"version = 3\n", true, false, transfer, ""},
+        {"version = 4\n", true, true, transfer, "true"},
+        {"version = 3\n[plugins.'io.containerd.cri.v1.images']\nimage_pull_with_sync_fs = false\n", true,
+         false, pull, "false"},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        cleanup_containerd struct containerd_config c = {.can_sync_pulls = cases[i].can_sync_pulls,
+                                                         .can_sync_transfers = cases[i].can_sync_transfers};
+        char value[sizeof "false"] = "";
+
+        assert_int_equal(containerd_add(&c, "/config.toml", cases[i].text, strlen(cases[i].text), NULL), 0);
+        assert_int_equal(containerd_sync_layers(&c, NULL), 0);
+        toml_get(c.files[0].text, cases[i].setting, value, sizeof value);
+        assert_string_equal(value, cases[i].value);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -521,6 +555,7 @@ int main(void)
         cmocka_unit_test(test_mirrors_move_to_hosts_files),
         cmocka_unit_test(test_another_cni_directory),
         cmocka_unit_test(test_debian),
+        cmocka_unit_test(test_layers_are_synced),
         cmocka_unit_test(test_docker),
         cmocka_unit_test(test_nothing_and_version_3),
         cmocka_unit_test(test_list_of_folders),

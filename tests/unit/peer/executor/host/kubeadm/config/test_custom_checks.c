@@ -134,7 +134,7 @@ static const struct example new_cluster[] = {
     {INIT "skipPhases: [preflight]", ACCEPTED, ""},
     {KUBELET "resolvConf: /etc/pod-resolv.conf", REFUSED, ":3: resolvConf"},
     {KUBELET "resolvConf: ''", WARNED, ":3: an empty resolvConf"},
-    {KUBELET "shutdownGracePeriod: 0s", WARNED, "does not wait for its pods"},
+    {KUBELET "shutdownGracePeriod: 0s", ACCEPTED, ""},
     {KUBELET "healthzPort: 0", REFUSED, "healthzPort is 0"},
     {KUBELET "address: 192.168.56.11", REFUSED, "address is"},
     {KUBELET "address: 0.0.0.0\nhealthzPort: 10248\nclusterDNS: [10.96.0.10, 10.0.0.1]", ACCEPTED, ""},

@@ -1,0 +1,20 @@
+/* How much memory and disk space a pod on this host uses, without asking the kubelet. Any step may call it.
+ */
+#ifndef KPEER_KUBE_POD_USAGE_H
+#define KPEER_KUBE_POD_USAGE_H
+
+#include <jansson.h>
+
+#include "peer/executor/base/context.h"
+
+/* The working set, which is the kubelet's measure for evictions. 0: the pod does not run here. */
+uint64_t pod_usage_memory_bytes(const struct exec_ctx *ctx, const json_t *pod);
+
+/* The same for all pods together. */
+uint64_t pod_usage_all_memory_bytes(const struct exec_ctx *ctx);
+
+/* Appends the directories that are the pod's ephemeral storage to the array `paths`: its emptyDir volumes,
+ * its logs, and with containerd its containers' writable layers. They need not exist. */
+void pod_usage_list_directories(const struct exec_ctx *ctx, const json_t *pod, json_t *paths);
+
+#endif
