@@ -45,9 +45,15 @@ refuses to continue and lists the ways to join.
 ## The election
 
 The hosts elect a master as soon as the number of hosts given by *--expect* can see each other. Without that flag, the
-election starts when no new host has appeared for three seconds (_settle_ in *kpeer.yaml*(5)). A network partition
-during that time can produce two clusters. They report the conflict when they can reach each other, and are never
-merged. Hosts that start after the election join the cluster.
+election starts when no new host has appeared for three seconds (_settle_ in *kpeer.yaml*(5)). Hosts that start after
+the election join the cluster.
+
+Hosts that got the key with *--code* create no cluster without the host that started the group, so a network partition
+cannot produce two clusters. If that host is permanently gone, pass *--expect* on each remaining host.
+
+Hosts that got the key in another way, or use *--trust-subnet*, need *--expect* for that guarantee. Without it, a
+partition before the election can produce two clusters. They report the conflict when they can reach each other, and
+are never merged.
 
 A single host has no other host that could verify its address. It therefore creates a cluster only in two cases:
 

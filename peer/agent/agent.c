@@ -18,6 +18,7 @@
 #include "peer/agent/filter.h"
 #include "peer/config/config_kubeadm.h"
 #include "peer/config/keyfile.h"
+#include "peer/config/invited.h"
 #include "peer/config/keysource.h"
 #include "peer/agent/landlock.h"
 #include "peer/base/log.h"
@@ -228,6 +229,8 @@ static int start_process(struct agent *a, struct err *err)
     /* 3. The group key, which root alone can read. */
     if (!rc)
         rc = keysource_group_key(a->cfg, &a->key, err);
+    if (!rc)
+        a->is_invited = invited_is_stored(a->cfg, a->key);
     /* 4. The local socket, in the run folder, and the port of the metrics, which may be below 1024.
      * Nobody is answered before the loop runs. */
     if (!rc && event_ring_new(&a->events, EVENTS_KEPT))

@@ -71,6 +71,7 @@ struct agent {
     size_t refused_count;
     struct agent_refused refused[AGENT_REFUSED_MAX];
 
+    bool is_invited;               /* it got `key` with another host's invitation */
     struct invitation *invitation; /* the last one (inviting.c), or NULL */
 
     bool stop;  /* the loop ends after this turn */

@@ -293,6 +293,7 @@ int agent_life_start(struct agent *a, struct err *err)
         .message = on_message, .link_down = on_link_down, .refused = on_refused, .allows = allows_caller};
     struct node_config cfg;
     config_for_node(a->cfg, &cfg);
+    cfg.is_invited = a->is_invited;
     cfg.settings.stored = a->own.stored;
     cfg.settings.offer = a->own.offer;
     cfg.settings.edits = a->own.edits;

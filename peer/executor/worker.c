@@ -240,6 +240,7 @@ static int run_undo(struct exec_ctx *ctx, const struct step *step, struct step_r
     (void)file_remove(MANIFESTS_PENDING(ctx), NULL);
     (void)file_remove(FILES_STATE(ctx, HOST_ACCEPTED), NULL);
     (void)file_remove(TEXTF("%s/" EXECUTOR_FIREWALL, ctx->cfg->state_dir), NULL);
+    (void)file_remove(TEXTF("%s/invited", ctx->cfg->state_dir), NULL); /* see peer/config/invited.h */
     (void)file_remove_tree(TEXTF("%s/" EXECUTOR_BUNDLE, ctx->cfg->state_dir), true, NULL);
     (void)file_remove_tree(TEXTF("%s/" EXECUTOR_BUNDLE ".new", ctx->cfg->state_dir), true, NULL);
     (void)file_remove_tree(FILES_STATE(ctx, "repository"), true, NULL);

@@ -28,6 +28,7 @@
 #define FAULTS_OF_SETS(X)                                                                                    \
     X(CONSTITUTED_UNHEARD, "constituted-unheard", 1, "a member whose ballot is not known counts as bound")   \
     X(EXPECT_IGNORED, "expect-ignored", 1, "fewer hosts than expected make a set")                           \
+    X(INVITER_IGNORED, "inviter-ignored", 1, "invited hosts make a set without the host that invited them")  \
     X(SETTLE_IGNORED, "settle-ignored", 1, "a set is proposed at first sight, without the settle time")      \
     X(ACCEPTED_SIGNS_OFF, "accepted-signs-off", 1, "who has accepted a record signs its set off")            \
     X(SIGNED_OFF_ACTS, "signed-off-acts", 1, "who signed a set off goes on acting under it")                 \

@@ -45,6 +45,7 @@ struct formation_input {
     size_t peer_count;
     uint32_t expect;           /* 0: not told */
     bool lone;                 /* may form a group of one */
+    bool awaits_inviter;       /* bind to no set: the host that started the group is not in view */
     bool checks_green;         /* the group's own check found nothing against founding */
     bool abstains;             /* do not stand or vote: a candidate might create the wrong cluster */
     uint64_t unknown_until_ms; /* somebody is heard of whom nothing is known yet, or no record of its cluster:

@@ -88,7 +88,7 @@ static void include_eligible(const struct formation_input *in, struct electorate
 }
 
 /* The set that would be proposed now. With `expect` it has exactly that many members: the first by id, so
- * that all who see the same peers choose alike. Returns false when there are too few. */
+ * that all who see the same peers choose alike. Returns false when hosts are missing. */
 static bool choose_set(const struct formation_input *in, struct electorate *set)
 {
     size_t want = in->expect ? in->expect : ELECTORATE_MAX;
@@ -96,6 +96,8 @@ static bool choose_set(const struct formation_input *in, struct electorate *set)
     for (size_t i = 0; i < in->peer_count && set->count < want; i++)
         if (in->peer[i].in_view)
             set->member[set->count++] = in->peer[i].id;
+    if (in->awaits_inviter && !FAULT(INVITER_IGNORED))
+        return false;
     if (in->expect)
         include_eligible(in, set);
     if (in->expect && !FAULT(EXPECT_IGNORED))

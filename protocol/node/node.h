@@ -89,6 +89,7 @@ struct node_config {
     enum role_pref role;
     uint32_t expect;      /* 0: not told */
     bool pinned;          /* the user chose the interface or subnet: a lone host may then found */
+    bool is_invited;      /* it got the group's key with an invitation code; read only at the start */
     bool rename;          /* hosts that share a name are renamed, and get machine-ids of their own */
     bool rename_clones;   /* the same, but only where they also share the machine-id */
     bool name_fixed;      /* the user chose it: it stays */
@@ -425,6 +426,7 @@ enum matter {
     MATTER_APPS,      /* the first check of Services and DNS has not passed yet */
     MATTER_DEMOTION,  /* a former master cannot remove its control plane */
     MATTER_MANIFESTS, /* the user's manifests, or their pod network */
+    MATTER_INVITER,   /* all hosts that are here were invited */
     MATTER_COUNT
 };
 const char *matter_word(enum matter matter); /* "two-clusters"; empty: none */

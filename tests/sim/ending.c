@@ -114,6 +114,8 @@ static enum excuse excuse(const struct world *w)
         uint32_t expect = g == 0 ? w->s->expect : 0;
         if (records_of(w, g) == 0 && here[g] > 0 && here[g] < (expect ? expect : 2))
             return EXCUSE_FEW;
+        if (records_of(w, g) == 0 && g == 0 && w->s->invited && w->host[0].fate != FATE_COMES)
+            return EXCUSE_FEW;
         if (records_of(w, g) == 0 && here[g] > 0 && nobody_fit(w, g))
             return EXCUSE_UNFIT;
     }

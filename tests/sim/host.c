@@ -168,6 +168,7 @@ void host_start(struct world *w, struct host *h)
     cfg.home_here = strcmp(copy_home(h).address, h->address) == 0;
     cfg.former = h->former;
     cfg.expect = h->group == 0 ? w->s->expect : 0;
+    cfg.is_invited = w->s->invited && h->group == 0 && h->slot != 0;
     cfg.ticket_ttl_ms = w->s->ticket_ttl_ms;
     cfg.masters = h->slot == 0 ? (uint8_t)w->s->masters : 0;
     cfg.upkeep = (w->s->masters || w->s->loses_majority) && h->group == 0;

@@ -312,6 +312,7 @@ void scenario_draw(struct scenario *s, uint64_t seed, uint32_t hosts)
     if (seed % 15 == 2 && !hosts && s->hosts < 8 && s->liar == LIAR_NONE && !s->rotations &&
         !scenario_has(s, INCIDENT_CLONE))
         s->operations_ms = 60000;
+    s->invited = seed % 4 == 1 && !s->expect && s->liar == LIAR_NONE;
     s->disturb_gap_ms = 9000;
 }
 

@@ -76,6 +76,7 @@ struct scenario {
     uint32_t slow;            /* per 1000 messages that are delayed by up to 300 ms */
     uint32_t step_faults;     /* per 1000 steps that fail */
     uint32_t ticket_ttl_ms;
+    bool invited;            /* node1 has invited the other hosts of the first group */
     bool slow_init;          /* init takes up to five minutes */
     uint32_t rotations;      /* of the key of the first group */
     uint32_t rotate_ms;      /* the first comes so much after the record */

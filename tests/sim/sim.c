@@ -92,6 +92,8 @@ static void print_scenario(const struct scenario *s)
     printf(", expect %u, spread %u ms; of 1000: %u lost, %u doubled, %u slow, %u steps fail%s%s\n", s->expect,
            s->spread_ms, s->loss, s->doubled, s->slow, s->step_faults, s->slow_init ? ", init is slow" : "",
            liar[s->liar]);
+    if (s->invited)
+        printf("  node1 has invited the others\n");
     if (s->adopted)
         printf("  the first %u are adopted, and node1 is their master\n", s->adopted);
     if (s->rotations)

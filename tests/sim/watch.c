@@ -77,6 +77,12 @@ static bool too_few_for_two(const struct world *w, uint32_t group)
     return group == 0 && w->s->expect && w->voter_count < 2 * (size_t)w->s->expect;
 }
 
+/* Every set includes the host that invited the others, unless that host comes back with another identity. */
+static bool has_one_inviter(const struct world *w, uint32_t group)
+{
+    return group == 0 && w->s->invited && !scenario_loses_hosts(w->s);
+}
+
 /* Invariant 1: electorates that share a member commit at most one record among them. */
 static void check_record(struct world *w, const struct host *h, struct committed *c)
 {
@@ -85,7 +91,7 @@ static void check_record(struct world *w, const struct host *h, struct committed
         bool same = record_equal(&c->record, &o->record);
         bool honest = promises_honest(w, &c->set) && promises_honest(w, &o->set);
         if (!same && honest && w->record_group[i] == h->group &&
-            (share_member(&c->set, &o->set) || too_few_for_two(w, h->group)))
+            (share_member(&c->set, &o->set) || too_few_for_two(w, h->group) || has_one_inviter(w, h->group)))
             broken(w, 1, "two records were committed: %s and %s", c->record.cluster_id, o->record.cluster_id);
         if (same) {
             free(c);

@@ -11,6 +11,7 @@
 #include "peer/command/base/remote.h"
 #include "peer/command/base/sources.h"
 #include "peer/command/up/up_code.h"
+#include "peer/config/invited.h"
 #include "peer/config/keyfile.h"
 #include "peer/config/keysource.h"
 #include "protocol/base/hint.h"
@@ -155,6 +156,8 @@ static int take_invitation(struct call *call, struct progress *p, const struct e
         return code;
     code = up_code_search(&call->cfg, p, where, invited_by, &found, err);
     *key = found.key;
+    if (!code)
+        code = invited_store(&call->cfg, found.key, err);
     if (!code) {
         address_text(&found.from, at);
         progress_say(p, TINT_GOOD, "received the group key from the host %s, %s", at, call->cfg.key_file);

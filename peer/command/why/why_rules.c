@@ -319,6 +319,14 @@ static bool makes_master(const struct why *w)
     return false;
 }
 
+/* Before the advice to start that host, which lacks the step for one that is permanently gone. */
+static void find_missing_inviter(struct why *w)
+{
+    if (w->own && jpath_is(w->facts, "waiting", "inviter") && !*jpath_text(w->status, "error"))
+        why_add(w, "waiting", w->here, jpath_text(w->status, "hint"), "%s creates no cluster without %s",
+                jpath_text(w->subject, "name"), waits_for(w));
+}
+
 /* Nobody does anything about it unless it is told. */
 static void find_waiting(struct why *w)
 {
@@ -385,6 +393,7 @@ static const struct {
     {find_in_group, false},
     {why_find_unexplained, false},
     {find_told_causes, false},
+    {find_missing_inviter, false},
     {why_find_absent, false},
     {find_error, true},
     {find_told_errors, true},

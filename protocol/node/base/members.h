@@ -135,6 +135,7 @@ static inline bool net_reachable(const struct member *m)
 enum capability {
     STATES_SETTINGS = 1 << 7, /* set while it runs, with its first STATEMENT_SETTINGS */
     IS_ADOPTED = 1 << 10,     /* its Node was there before kpeer */
+    IS_INVITED = 1 << 12,     /* it got the group's key with an invitation code */
     /* Bits 0 to 6, 8, 9 and 11, which every agent since 0.8.0 announces. 0.8.0 still tests each of them. */
     CAPABILITIES_REQUIRED = 0xb7f,
 };

@@ -12,6 +12,21 @@ static bool is_untold(const struct node *n, const struct member *m)
            (m->profile.cluster_id[0] && m->profile.rehearse == n->cfg.dry_run);
 }
 
+static bool is_in_view(const struct member *m)
+{
+    return m->state == STATE_ALIVE && m->has_profile && m->outline.presentable && (m->self || m->ballot);
+}
+
+bool forming_awaits_inviter(const struct node *n)
+{
+    if (!member_can(n->self, IS_INVITED) || n->cfg.expect || n->work->is_adopted)
+        return false;
+    for (const EACH_MEMBER(m, n))
+        if (is_in_view(m) && member_has_announced(m) && !member_can(m, IS_INVITED))
+            return false;
+    return true;
+}
+
 struct formation_input node_formation_input(struct node *n)
 {
     uint64_t unknown_until_ms = 0;
@@ -23,7 +38,7 @@ struct formation_input node_formation_input(struct node *n)
             .id = m->id,
             .alive = node_lives(m),
             .left = m->state == STATE_LEFT,
-            .in_view = m->state == STATE_ALIVE && profile && o->presentable && (m->self || m->ballot),
+            .in_view = is_in_view(m),
             .eligible = profile && (m->self ? work_able(n) : o->able),
             .hopeful = profile && o->hopeful,
             .awaited = profile && o->awaited,
@@ -42,6 +57,7 @@ struct formation_input node_formation_input(struct node *n)
                                     .peer_count = n->member_count,
                                     .expect = n->expected,
                                     .lone = n->cfg.pinned || n->cfg.expect == 1,
+                                    .awaits_inviter = forming_awaits_inviter(n),
                                     .checks_green = n->work->blocked[0] == '\0',
                                     .abstains = n->network->unanswered || work_find_too_old(n),
                                     .unknown_until_ms = unknown_until_ms,

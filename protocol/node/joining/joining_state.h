@@ -188,4 +188,10 @@ void rename_tick(struct node *n, bool in_survey);
 /* This host is a copy of another one: it may change its name, if the two share it. */
 void rename_is_clone(struct node *n);
 
+/* ---- forming_input.c ---- */
+
+/* Whether this host was invited, and sees only other invited hosts. The host that started the group may then
+ * have a cluster, or be creating one. */
+bool forming_awaits_inviter(const struct node *n);
+
 #endif

@@ -12,7 +12,7 @@ static const char *const matter_words[MATTER_COUNT] = {
     "",        "step",   "check",        "hosts",   "settling", "decided",  "deadlock",     "quorum",
     "address", "master", "ticket",       "probe",   "evicted",  "former",   "two-clusters", "moved",
     "full",    "twin",   "certificates", "upgrade", "backup",   "replaced", "health",       "firewall",
-    "apps",    "master", "manifests",
+    "apps",    "master", "manifests", "inviter",
 };
 
 const char *matter_word(enum matter matter)
@@ -72,6 +72,25 @@ static void waiting_for_others(const struct node *n, const struct electorate *se
             add_host(out, &m->id);
 }
 
+/* A host that is here and was not invited is still describing itself, or sends its cluster's record. */
+static bool is_inviter_missing(const struct node *n)
+{
+    for (const EACH_MEMBER(m, n))
+        if (node_lives(m) && !member_can(m, IS_INVITED))
+            return false;
+    return forming_awaits_inviter(n);
+}
+
+static void waiting_for_inviter(const struct node *n, struct node_status *out)
+{
+    status_waiting(out, MATTER_INVITER, "the host that started the group with --invite");
+    text_format(
+        out->hint, sizeof out->hint,
+        "check that kpeer runs on that host, and that no firewall blocks it; if it is permanently gone, "
+        "on each remaining host: `sudo kpeer up --expect %u`",
+        n->alive_count);
+}
+
 static void waiting_to_settle(const struct node *n, struct node_status *out)
 {
     uint32_t alive = n->alive_count, expect = n->expected;
@@ -88,6 +107,8 @@ static void waiting_to_settle(const struct node *n, struct node_status *out)
     else if (n->formation.mine.bound)
         status_waiting(out, MATTER_SETTLING, "the other hosts to confirm the list of voters (%u hosts)",
                        n->formation.mine.set.count);
+    else if (is_inviter_missing(n))
+        waiting_for_inviter(n, out);
     else
         status_waiting(out, MATTER_SETTLING,
                        "more hosts (%u so far): the election starts after %u s without a new one", alive,

@@ -110,8 +110,8 @@ static int node_init(struct node *n, const struct node_config *cfg, const struct
         return err_set(err, KPEER_ENOMEM, "out of memory");
     n->self = self;
     self->self = self->keyed = self->heard = true;
-    self->hello_counter = n->hello_counter = (uint64_t)(CAPABILITIES_REQUIRED & ~cfg->withheld)
-                                             << CAPABILITY_SHIFT;
+    uint64_t capabilities = (CAPABILITIES_REQUIRED & ~cfg->withheld) | (cfg->is_invited ? IS_INVITED : 0);
+    self->hello_counter = n->hello_counter = capabilities << CAPABILITY_SHIFT;
     node_set_state(n, self, STATE_ALIVE);
     memcpy(self->sign_pk, identity->sign_pk, sizeof self->sign_pk);
     memcpy(self->box_pk, identity->box_pk, sizeof self->box_pk);

@@ -83,6 +83,7 @@ void net_hello(struct node *n, const struct node_event *ev, struct member *m)
         return;
     }
     bool was_gone = m->state == STATE_FAILED || m->state == STATE_LEFT;
+    n->formation_stale |= member_can(n->self, IS_INVITED) && !member_has_announced(m);
     m->hello_counter = h->counter;
     take_capabilities(n, m);
     m->claim = h->age_ms;

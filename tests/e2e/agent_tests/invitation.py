@@ -1,9 +1,10 @@
 """What `kpeer up` prints while a user walks from host to host with an invitation code."""
 
 import re
+import signal
 
 from harness.agree import EMPTY_DISK, one_cluster
-from harness.lab import wait_until
+from harness.lab import Job, Lab, wait_until
 from harness.run import Trial, seldom
 from harness.sites import printed_invitation
 
@@ -73,3 +74,43 @@ def test_a_seed_that_is_the_hosts_own_address_is_named(trial: Trial) -> None:
 
     done = guest.run(*command, "--seed", "10.0.2.99", "--timeout", "3s", seconds=30)
     done.expect(1, "no inviting host was found at 10.0.2.99")
+
+
+def lose_first_host(lab: Lab) -> list[Job]:
+    """It gives its key away, and becomes unreachable before the others can link to it. Returns each host's `up`."""
+    first, *guests = lab.hosts
+    invitation = first.up("--invite")
+    code = code_in(invitation)
+    first.sh("iptables -I INPUT -p tcp ! -i lo -j DROP").expect(0)
+    jobs = [guest.up("--code", code) for guest in guests]
+    for guest in guests:
+        wait_until(f"{guest.name} runs", guest.phase, 60)
+    first.signal_agent(signal.SIGSTOP)
+    for guest in guests:
+        wait_until(f"{guest.name} waits", lambda: guest.status()["facts"]["waiting"] == "inviter", 120)
+    guests[0].kpeer("why").expect(1, "no cluster without the host that started the group", "kpeer up --expect 2")
+    assert not any(event["event"] == "electorate-bound" for guest in guests for event in guest.events())
+    return [invitation, *jobs]
+
+
+@seldom
+def test_invited_hosts_wait_for_the_first_host(trial: Trial) -> None:
+    lab = trial.lab(3, keys=False, disk=EMPTY_DISK)
+    first = lab.hosts[0]
+    jobs = lose_first_host(lab)
+    first.sh("iptables -D INPUT -p tcp ! -i lo -j DROP").expect(0)
+    first.signal_agent(signal.SIGCONT)
+    for job in jobs:
+        job.wait(200).expect(0)
+    one_cluster(lab.hosts)
+
+
+@seldom
+def test_invited_hosts_continue_with_expect(trial: Trial) -> None:
+    lab = trial.lab(3, keys=False, disk=EMPTY_DISK)
+    guests = lab.hosts[1:]
+    for job in lose_first_host(lab):
+        job.end()
+    for job in [guest.up("--expect", "2") for guest in guests]:
+        job.wait(200).expect(0)
+    one_cluster(guests)
