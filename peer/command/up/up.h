@@ -37,7 +37,9 @@ struct up {
     bool told_invited; /* told that it waits for invited hosts */
     int failed_code;   /* of the last step that failed */
     char failed_step[64];
-    char waiting[ERR_TEXT_BYTES]; /* as last seen */
+    json_t *failure;                      /* its event, until that is printed or dropped; may be NULL */
+    char printed_failure[ERR_TEXT_BYTES]; /* the text of the last one that was printed */
+    char waiting[ERR_TEXT_BYTES];         /* as last seen */
     long long waiting_ms;
     struct recent told;
     json_t *warned;  /* its keys are the preflight warnings that were printed */

@@ -121,6 +121,12 @@ bool up_needs_user(const struct up *up)
     return strcmp(up->cause, "unreachable") == 0 && lasted_ms >= CAUSE_MS;
 }
 
+/* The final error, or the line of a failed step, has that text. */
+static bool repeats_failure(const struct up *up, const char *text)
+{
+    return up->failure || (*up->printed_failure && strstr(text, up->printed_failure));
+}
+
 /* The same for the cause, with what to do about it. Its text may count seconds, so only another kind or other
  * advice is news. */
 static void tell_cause(struct up *up)
@@ -142,6 +148,7 @@ static void tell_cause(struct up *up)
         up->cause_ms = now;
     }
     if (!*kind || now - up->cause_ms < (is_slow ? STEP_MS : CAUSE_MS) || up_needs_user(up) ||
+        repeats_failure(up, jpath_text(cause, "text")) ||
         !recent_is_new(&up->told, TEXTF("%s %s", kind, jpath_text(cause, "next")), now))
         return;
     progress_say(&up->progress, TINT_WARN, "cause: %s", jpath_text(cause, "text"));

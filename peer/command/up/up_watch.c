@@ -53,11 +53,65 @@ static void note_event(struct up *up, const json_t *event)
     writer_safe(up->failed_step, sizeof up->failed_step, jpath_text(event, "step"));
 }
 
-/* Looked at as a master and as a worker a host may fail for the same reason: one line is enough. */
-static bool failed_again(struct up *up, const json_t *event)
+/* ---- a failed step ----
+ * If it ends this command, the final error reports it. So its line waits until this host continues. */
+
+static bool is_refusal(const json_t *event)
 {
-    return jpath_is(event, "event", "step-failed") && !writer_is_data(&up->call->out) &&
-           !recent_is_new(&up->told, jpath_text(event, "text"), progress_now_ms());
+    return jpath_is(event, "code", err_word(KPEER_EPREFLIGHT));
+}
+
+static int print_failure(struct up *up, struct err *err)
+{
+    json_auto_t *event = up->failure;
+
+    up->failure = NULL;
+    if (!event || !recent_is_new(&up->told, jpath_text(event, "text"), progress_now_ms()))
+        return 0;
+    mem_clip_text(up->printed_failure, sizeof up->printed_failure, jpath_text(event, "text"));
+    return progress_milestone(&up->progress, event, err);
+}
+
+/* A host that is refused as a master is checked again as a worker, and only that result counts. */
+static int defer_failure(struct up *up, json_t *event, struct err *err)
+{
+    int code = is_refusal(up->failure) && is_refusal(event) ? 0 : print_failure(up, err);
+
+    json_decref(up->failure);
+    up->failure = json_incref(event);
+    return code;
+}
+
+static bool is_checked_again(const struct up *up)
+{
+    static const char *const steps[] = {"fix", "preflight", NULL};
+    const json_t *step = json_object_get(up->status.last, "step");
+
+    return is_refusal(up->failure) && jpath_flag(step, "runs") &&
+           text_is_one_of(jpath_text(step, "name"), steps);
+}
+
+/* `final` is the command's error, or NULL. */
+static void settle_failure(struct up *up, const struct err *final)
+{
+    bool is_repeated = final && (final->code == KPEER_EPREFLIGHT
+                                     ? is_refusal(up->failure)
+                                     : strstr(final->text, jpath_text(up->failure, "text")) != NULL);
+
+    if (!is_repeated)
+        (void)print_failure(up, &(struct err){0});
+    json_decref(up->failure);
+    up->failure = NULL;
+}
+
+/* ---- watching ---- */
+
+static int show_event(struct up *up, json_t *event, struct err *err)
+{
+    note_event(up, event);
+    if (jpath_is(event, "event", "step-failed") && !writer_is_data(&up->call->out))
+        return defer_failure(up, event, err);
+    return progress_milestone(&up->progress, event, err);
 }
 
 /* Shows events until there are none for `wait_ms`. */
@@ -72,12 +126,8 @@ static int take_events(struct up *up, int wait_ms, struct err *err)
             return 0;
         if (!code && kind != CONTROL_EVENT)
             code = err_set(err, KPEER_EIO, "the agent closed the event stream");
-        if (!code) {
-            bool again = failed_again(up, event);
-
-            note_event(up, event);
-            code = again ? 0 : progress_milestone(&up->progress, event, err);
-        }
+        if (!code)
+            code = show_event(up, event, err);
         if (code)
             return code;
         wait_ms = 0;
@@ -122,6 +172,7 @@ static int watch_loop(struct up *up, struct err *err)
         up->unwell_ms = ready ? up->unwell_ms : 0;
         if (ready && is_well(up) == 0) {
             code = take_events(up, 0, err); /* what led to it is there before the answer was */
+            settle_failure(up, NULL);
             return code ? code : up_ready(up, err);
         }
         if (ready && (is_well(up) == KPEER_EIO || !up_in_time(up)))
@@ -136,6 +187,8 @@ static int watch_loop(struct up *up, struct err *err)
             code = up_failed(up, err);
         if (!code && (!up_in_time(up) || up_needs_user(up)))
             code = up_timed_out(up, err);
+        if (!code && !has_failed && !is_checked_again(up))
+            code = print_failure(up, err);
         if (code)
             return command_stopped() ? up_detached(up) : code;
         if (now - up->found_ms >= FOUND_MS)
@@ -159,6 +212,7 @@ int up_watch(struct up *up, json_int_t since_ms, struct err *err)
                                json_pack("{s:I, s:b}", "since_ms", since_ms, "follow", 1), err);
     if (!code)
         code = watch_loop(up, err);
+    settle_failure(up, code < 0 ? err : NULL);
     progress_end(&up->progress);
     /* The agent went away in the middle of it: not that, but what it ended with is the matter. */
     if ((code == KPEER_EIO || code == KPEER_ENOAGENT) && command_ending(up->call, err) == 0)
