@@ -97,6 +97,7 @@ Setting up this host:
 *step-progress*
 	One line of the step's progress. If another program wrote the line, it starts with _output:_, and other kpeer
 	commands do not display it. The lines of the step _verify_ are also sent to the host that requested the test.
+	A line of an operation has its name in _operation_, such as _volumes move_. Its _step_ is always _upgrade_.
 	The _reason_ is _waiting_ for a long wait, _retrying_ for an error in your manifests that may pass, and
 	_weakens-host_ for a fix that turns a protection off.
 *step-finished*

@@ -93,8 +93,9 @@ void agent_event(struct agent *a, const struct action *act)
     metrics_event(&a->metrics, act, level <= LOG_LEVEL_WARN, agent_wall_ms());
     node_status_view(a->node, clock_ms(), &now);
     fields_of_event(act, &now, &fields);
-    log_fields(level, fields.field, fields.count, "%s%s%s%s%s", event_word(act->event),
-               act->name[0] ? " " : "", act->name, act->text[0] ? ": " : "", act->text);
+    const char *name = act->operation ? act->operation : act->name;
+    log_fields(level, fields.field, fields.count, "%s%s%s%s%s", event_word(act->event), name[0] ? " " : "",
+               name, act->text[0] ? ": " : "", act->text);
     json_t *event = report_event(act, (int64_t)wall.tv_sec * 1000000 + wall.tv_nsec / 1000,
                                  (uint64_t)mono.tv_sec * 1000000 + (uint64_t)mono.tv_nsec / 1000);
     if (!event)

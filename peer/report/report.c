@@ -371,6 +371,8 @@ json_t *report_event(const struct action *act, int64_t wall_us, uint64_t mono_us
     if (!peer_id_is_zero(&act->peer))
         json_object_set_new(event, "member", id_or_null(&act->peer));
     add_text(event, report_is_step(act->event) ? "step" : "name", act->name);
+    if (act->operation)
+        add_text(event, "operation", act->operation);
     add_text(event, "address", act->address);
     add_text(event, "text", act->text);
     add_text(event, "hint", act->hint);

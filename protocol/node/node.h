@@ -340,6 +340,7 @@ struct action {
     const struct step_backup *backup;     /* REPLY to EV_BACKUP, EV_RESTORE; likewise */
     const struct volumes_report *volumes; /* REPLY to EV_VOLUMES; likewise */
     const struct condition *condition;    /* EVENT about one */
+    const char *operation;                /* EVENT step-progress of one: its name; otherwise NULL */
     char address[STEP_ADDRESS_BYTES];     /* PULSE, LINK, HAND; EVENT address-proven */
     uint16_t port;
     uint8_t box_pk[BOX_PK_BYTES];

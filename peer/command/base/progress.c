@@ -96,11 +96,14 @@ long long progress_now_ms(void)
     return (long long)clock_ms();
 }
 
-/* The step or the member; a member whose name was not told yet goes by the beginning of its id. */
+/* The operation, the step or the member; a member whose name was not told yet goes by the beginning of its
+ * id. */
 static const char *name_of(const json_t *event, char id[static 32])
 {
     const char *step = jpath_text(event, "step"), *name = jpath_text(event, "name");
 
+    if (*jpath_text(event, "operation"))
+        return jpath_text(event, "operation");
     if (*step || *name)
         return *step ? step : name;
     snprintf(id, 32, "%.8s", jpath_text(event, "member"));

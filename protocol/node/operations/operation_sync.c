@@ -170,7 +170,11 @@ const struct part part_operation_sync = {.tick = sync_tick, .wake = sync_wake, .
 /* Scripts know these events under the step "upgrade", whatever the operation. */
 static void show_progress(struct node *n, const struct peer_id *host, const char *line)
 {
-    out_progress(n, "upgrade", line)->peer = *host;
+    const struct operation_plan *plan = n->operation->plan;
+    struct action *event = out_progress(n, "upgrade", line);
+
+    event->peer = *host;
+    event->operation = plan ? operation_name(plan->kind) : "operation";
 }
 
 void operation_say(struct node *n, const struct operation_host *host, const char *text)

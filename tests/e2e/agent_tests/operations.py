@@ -69,6 +69,7 @@ def test_reboot(trial: Trial) -> None:
     job = reboot.run_halfway()
     assert [node["metadata"]["name"] for node in cluster.get("nodes") if node["spec"].get("unschedulable")] == order[:1]
     assert second.name not in [pod["nodeName"] for pod in web_pods(cluster).values()]
+    assert {event["operation"] for event in first.events() if event.get("step") == "upgrade"} == {"reboot"}
     reboot.release()
     job.wait(SECONDS).expect(0)
     reboot.finish()

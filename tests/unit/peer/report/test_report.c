@@ -230,6 +230,16 @@ static void test_event_text(void **state)
     progress_event_text(tree, text, sizeof text);
     assert_string_equal(text, "undo: reverted /x");
     json_decref(tree);
+    tree = report_event(&(struct action){.kind = ACT_EVENT,
+                                         .event = EVENT_STEP_PROGRESS,
+                                         .name = "upgrade",
+                                         .operation = "volumes move",
+                                         .text = "node2: copying"},
+                        0, 0);
+    progress_event_text(tree, text, sizeof text);
+    assert_string_equal(text, "volumes move: node2: copying");
+    assert_string_equal(json_string_value(json_object_get(tree, "step")), "upgrade");
+    json_decref(tree);
 }
 
 struct replay {
