@@ -287,22 +287,29 @@ void alive_doubted(struct node *n, const struct hello *h)
     look_soon(n, m);
 }
 
+/* A new host also learns of each member that left before it came. */
+static bool is_departure_news(const struct node *n, const struct member *m)
+{
+    return n->started && (m->heard || work_has_joined(n));
+}
+
 void alive_left(struct node *n, struct member *m)
 {
     if (m->state == STATE_LEFT)
         return;
     node_set_state(n, m, STATE_LEFT);
     m->next_ms = m->every_ms = 0; /* nothing more is to come: its address may soon be another's */
-    if (n->started)
+    if (is_departure_news(n, m))
         out_event(n, EVENT_MEMBER_LEFT, &m->id);
 }
 
 void alive_evicted(struct node *n, struct member *m)
 {
+    bool is_news = is_departure_news(n, m);
     node_set_state(n, m, STATE_LEFT);
     m->heard = false;
     unlink_member(n, m);
-    if (n->started)
+    if (is_news)
         out_event(n, EVENT_EVICTED, &m->id);
 }
 
