@@ -13,7 +13,8 @@ kpeer-members - list the hosts in the group
 Shows the cluster, if there is one, and lists the group's members as this host's agent sees them. This host is listed
 first, and marked with an asterisk. The columns are name, address, role (_master_, _worker_ or _undecided_), state,
 phase (see *kpeer-status*(1)), kpeer version, and a note. The note says what the member is waiting for, why it failed,
-or that it was evicted.
+or that it was evicted. The phase of a _failed_ member is _unknown_, and its role is _former-master_ if it is no longer
+a master.
 
 *-o wide* adds the Kubernetes version, the time since the last contact, and the id. Unlike a name, an id cannot be
 forged, because it is derived from the member's key. *kpeer evict* and _roles.console_ in *kpeer.yaml*(5) accept an id
@@ -33,6 +34,8 @@ member has:
 - _id_, _name_, _address_, _role_, _state_, _phase_, _version_, _kubernetes_, _self_, _last_heard_ms_, _phase_ms_,
   _note_
 - _heard_: false if there has been no contact since this agent started
+- _was_master_: true if it was a master and no longer is. The _role_ of such a member is _worker_, and the _phase_ of a
+  failed member is the last one that it reported.
 - _loads_images_: always true
 - _expect_: the number of hosts that it waits for, or 0
 - _cluster_: the id of its cluster

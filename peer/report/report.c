@@ -102,15 +102,17 @@ static json_t *report_admission(const struct peer_id *id, const struct finding *
 
 static json_t *report_member(const struct member_view *m)
 {
-    return json_pack(
-        "{s:o, s:o, s:o, s:s, s:s, s:s, s:o, s:o, s:b, s:o, s:o, s:o, s:s?, s:s?, s:o, s:b, s:o, s:o, s:b}",
-        "id", id_or_null(&m->id), "name", report_text(m->name), "address", report_text(m->address), "role",
-        role_word(m->role), "state", state_word(m->state), "phase", phase_word(m->phase), "version",
-        report_text(m->version), "kubernetes", text_or_null(m->kubernetes_version), "self", m->self,
-        "last_heard_ms", number_value(m->last_heard_ms), "phase_ms", number_value(m->phase_ms), "note",
-        text_or_null(m->note), "failed_step", m->step == STEP_NONE ? NULL : step_word(m->step), "code",
-        m->code ? err_word(m->code) : NULL, "cluster", text_or_null(m->cluster), "heard", m->heard, "expect",
-        number_value(m->expect), "fault", report_fault(&m->fault), "loads_images", true);
+    return json_pack("{s:o, s:o, s:o, s:s, s:s, s:s, s:o, s:o, s:b, s:o, s:o, s:o, s:s?, s:s?, s:o, s:b, "
+                     "s:o, s:o, s:b, s:b}",
+                     "id", id_or_null(&m->id), "name", report_text(m->name), "address",
+                     report_text(m->address), "role", role_word(m->role), "state", state_word(m->state),
+                     "phase", phase_word(m->phase), "version", report_text(m->version), "kubernetes",
+                     text_or_null(m->kubernetes_version), "self", m->self, "last_heard_ms",
+                     number_value(m->last_heard_ms), "phase_ms", number_value(m->phase_ms), "note",
+                     text_or_null(m->note), "failed_step", m->step == STEP_NONE ? NULL : step_word(m->step),
+                     "code", m->code ? err_word(m->code) : NULL, "cluster", text_or_null(m->cluster), "heard",
+                     m->heard, "expect", number_value(m->expect), "fault", report_fault(&m->fault),
+                     "loads_images", true, "was_master", m->was_master);
 }
 
 static json_t *group_text(const struct node *node)

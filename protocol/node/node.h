@@ -382,6 +382,7 @@ struct member_view {
     char name[STEP_NAME_BYTES];
     char address[STEP_ADDRESS_BYTES];
     enum member_role role;
+    bool was_master; /* and is not one now */
     enum member_state state;
     enum phase phase;
     char version[STEP_VERSION_BYTES];

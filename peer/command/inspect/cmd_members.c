@@ -21,6 +21,15 @@ static const struct writer_column columns[COLUMNS] = {
     [NOTE] = {"NOTE", false},
 };
 
+/* An unreachable host's phase is outdated, and a master that was replaced meanwhile has not become a worker.
+ */
+static void correct_absent(struct writer_cell row[static COLUMNS], const json_t *m)
+{
+    row[PHASE] = (struct writer_cell){.text = "unknown"};
+    if (jpath_flag(m, "was_master"))
+        row[ROLE] = (struct writer_cell){.text = "former-master"};
+}
+
 static void fill_row(struct writer_cell row[static COLUMNS], const json_t *m)
 {
     static const char *const keys[COLUMNS] = {"name",    "address",    "role", "state", "phase", "cluster",
@@ -31,6 +40,8 @@ static void fill_row(struct writer_cell row[static COLUMNS], const json_t *m)
         writer_safe(row[i].text, sizeof row[i].text, jpath_text(m, keys[i]));
         row[i].tint = i == STATE || i == PHASE ? writer_member_tint(row[i].text) : TINT_NONE;
     }
+    if (jpath_is(m, "state", "failed"))
+        correct_absent(row, m);
     row[CLUSTER].text[8] = '\0'; /* as everywhere */
     if (self)
         strncat(row[NAME].text, " *", sizeof row[NAME].text - strlen(row[NAME].text) - 1);

@@ -68,6 +68,13 @@ static enum member_role role_of(const struct node *n, const struct member *m)
     return m->has_profile && m->profile.cluster_id[0] ? MEMBER_WORKER : MEMBER_UNDECIDED;
 }
 
+static bool was_master(const struct node *n, const struct member *m)
+{
+    if (!n->committed || masters_has(n, &m->id))
+        return false;
+    return masters_ever_had(n, &m->id) || peer_id_equal(&m->id, &n->record.founder);
+}
+
 void node_member_view(const struct node *n, size_t i, uint64_t now_ms, struct member_view *out)
 {
     view_member(n, find_shown(n, i), now_ms, out);
@@ -85,6 +92,7 @@ void view_member(const struct node *n, const struct member *m, uint64_t now_ms, 
     if (out->address[0] == '\0')
         memcpy(out->address, m->address, sizeof out->address);
     out->role = role_of(n, m);
+    out->was_master = was_master(n, m);
     out->state = m->state;
     out->phase = m->profile.phase;
     memcpy(out->version, m->profile.version, sizeof out->version);

@@ -695,6 +695,11 @@ static void test_a_worker_takes_over(void **state)
     assert_true(node_is_acting(w->peer[heir].node));
     assert_int_equal(s.runs[STEP_LEAD_TO_SUCCESSOR][other], 1);
     assert_true(peer_id_equal(&w->peer[other].node->acting.id, &w->peer[heir].me->id));
+    for (size_t i = 0; i < 3; i++) {
+        struct member_view member;
+        node_member_view(w->peer[other].node, i, w->now_ms, &member);
+        assert_int_equal(member.was_master, peer_id_equal(&member.id, &w->peer[lost].me->id));
+    }
     node_status_view(w->peer[heir].node, w->now_ms, &status);
     assert_true(status.healthy);
     node_status_view(w->peer[other].node, w->now_ms, &status);
