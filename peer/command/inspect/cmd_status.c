@@ -10,6 +10,7 @@
 
 #define ANSWER_MS   5000
 #define TITLE_WIDTH 12
+#define CLAIMS_MAX  3 /* lines about claims whose backup has a problem */
 
 static void print_line(struct call *call, const char *title, enum writer_tint tint, const char *text)
 {
@@ -93,7 +94,28 @@ static void show_backup(struct call *call, const json_t *b)
     }
 }
 
-/* A claim gets a line if its backup differs from the rest. */
+static void show_claim_problems(struct call *call, const json_t *claims)
+{
+    size_t count = 0;
+    char age[64];
+
+    json_each (c, claims) {
+        const char *problem = jpath_text(c, *jpath_text(c, "error") ? "error" : "warning");
+
+        if (!*problem)
+            continue;
+        count++;
+        if (count <= CLAIMS_MAX)
+            print_line(call, "claim", TINT_WARN,
+                       TEXTF("%s: last backup %s (%s)", jpath_text(c, "claim"), backup_repository_age(age, c),
+                             problem));
+    }
+    if (count <= CLAIMS_MAX)
+        return;
+    print_line(call, "claim", TINT_WARN, TEXTF("and %zu more with a backup problem", count - CLAIMS_MAX));
+    put_hint(call, "to list all of them: `sudo kpeer status -o json`");
+}
+
 static void show_repository(struct call *call, const json_t *r)
 {
     const json_t *claims = json_object_get(r, "claims");
@@ -109,13 +131,7 @@ static void show_repository(struct call *call, const json_t *r)
                    TEXTF("keeps the %lld backups of the original cluster", jpath_number(r, "inherited")));
         put_hint(call, "if that cluster is gone, let them expire: `sudo kpeer backup --adopt`");
     }
-    json_each (c, claims) {
-        const char *problem = jpath_text(c, *jpath_text(c, "error") ? "error" : "warning");
-        if (*problem)
-            print_line(call, "claim", TINT_WARN,
-                       TEXTF("%s: last backup %s (%s)", jpath_text(c, "claim"), backup_repository_age(age, c),
-                             problem));
-    }
+    show_claim_problems(call, claims);
 }
 
 static void show_claims_without_backup(struct call *call, const json_t *groups)
