@@ -178,6 +178,20 @@ static const char *const kubeadm_names[] = {"all",
                                             "ContainerRuntimeVersion",
                                             "CoreDNSUnsupportedPlugins"};
 
+/* Of the faults without a probe, the agent accepts the warnings of a host's own checks. */
+static bool names_probe(const char *name, enum probe_id id)
+{
+    const struct probe *probe = &probes[id];
+    bool is_named = strcasecmp(name, probe->check) == 0;
+
+    if (id < PROBE_LOGS)
+        return probe->flags && (is_named || strcasecmp(name, TEXTF("health-%s", probe->check)) == 0);
+    if (id == PROBE_END_OF_SUPPORT)
+        return is_named;
+    return is_named && (probe->flags & PROBE_WARNS) &&
+           (probe->source == CONDITION_HEALTH || probe->source == CONDITION_PREFLIGHT);
+}
+
 /* Whether a check has this name; those of ports, files and folders end in which one it is. *near: the name
  * that was meant, where one is near. */
 static bool is_check(const char *name, const char **near)
@@ -196,12 +210,11 @@ static bool is_check(const char *name, const char **near)
     for (size_t i = 0; i < COUNT_OF(prefixes); i++)
         if (strncasecmp(name, prefixes[i], strlen(prefixes[i])) == 0 && name[strlen(prefixes[i])])
             return true;
-    for (size_t i = 0; i < PROBE_LOGS; i++) /* the later probes run only in `verify`, on the master */
-        if (probes[i].flags && (strcasecmp(name, probes[i].check) == 0 ||
-                                strcasecmp(name, TEXTF("health-%s", probes[i].check)) == 0))
+    for (enum probe_id id = 0; id < PROBE_COUNT; id++)
+        if (names_probe(name, id))
             return true;
     *near = config_nearest(name, all, n);
-    return probe_is(name, PROBE_END_OF_SUPPORT);
+    return false;
 }
 
 /* A name that none is near may be of a newer kubeadm, and so may a short one. */

@@ -21,7 +21,8 @@ def await_note(host: Host, name: str) -> dict:
 def test_ignored_checks_are_notes(trial: Trial) -> None:
     lab = formed(trial)
     master, worker = master_of(lab.hosts), worker_of(lab.hosts)
-    assert "knows no check" not in master.kpeer("config", "set", "ignore_preflight=files,stopped,clock").expect(0).text
+    done = master.kpeer("config", "set", "ignore_preflight=files,stopped,clock,volume-disk,end-of-support").expect(0)
+    assert "knows no check" not in done.text, done
     master.sh(f"mv {CA_KEY} /etc/kubernetes/pki/sa.pub /root").expect(0)
     await_note(master, "files")
     assert "backups" in await_note(master, "hardening")["cause"]
