@@ -14,7 +14,7 @@ Checks whether this host can be a Node, and prints a fix for each problem. The r
 _red_ keeps the host from joining. The command needs no agent, but most checks need root.
 
 If you have not set a role, kpeer checks a sufficiently large host against the requirements for a master. If the host does not meet those,
-kpeer checks it as a worker.
+kpeer checks it as a worker, and shows what a master would need as warnings. With _expect: 1_, it must be the master.
 
 *kpeer up* runs the same checks automatically. It changes nothing on a host that has a red check that kpeer cannot fix. Such checks are
 listed before the other red ones.

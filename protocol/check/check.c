@@ -257,6 +257,12 @@ static void look_for_a_master(struct look *l)
     }
     const struct profile *p = look_at(l, best);
     uint16_t who = (uint16_t)best;
+    if (check_fit_for_master(&(struct profile){.has_facts = p->has_facts, .facts = p->facts})) {
+        check_add(l->list, FINDING_RED, PROBE_MASTER, &who, 1,
+                  "add a host that can be the master; or there: `sudo kpeer up --role auto`",
+                  "no host here can be the master: %s is large enough, but has role: worker", p->name);
+        return;
+    }
     check_add(l->list, FINDING_RED, PROBE_MASTER, &who, 1, NULL,
               "no host here can be the master: that requires %d CPUs and %d MB; %s has %u and %u",
               CHECK_MASTER_CPUS, CHECK_MASTER_MEMORY_MB, p->name, CHECK_AMOUNT(p->facts.cpus),

@@ -1,8 +1,11 @@
 #include "peer/command/base/inspect.h"
 
+#include <string.h>
+
 #include "peer/command/base/awaited.h"
 #include "peer/command/base/local.h"
 #include "peer/report/survey.h"
+#include "protocol/base/mem.h"
 #include "protocol/check/check.h"
 
 void inspect_init(struct inspect *in, struct call *call)
@@ -75,17 +78,34 @@ static int run_checks(struct inspect *in, enum step_role role, struct step_resul
     return code;
 }
 
+/* The checks that fail only for a master stay visible, as warnings. */
+static void keep_masters_findings(const struct step_result *master, struct step_result *worker)
+{
+    for (const struct finding *red = master->findings; red < master->findings + master->finding_count; red++)
+        for (struct finding *f = worker->findings; f < worker->findings + worker->finding_count; f++) {
+            if (red->level != FINDING_RED || strcmp(f->check, red->check) != 0)
+                continue;
+            *f = *red;
+            f->level = FINDING_WARN;
+            text_format(f->detail, sizeof f->detail, "only as a master: %s", red->detail);
+            break;
+        }
+}
+
 int inspect_host(struct inspect *in, enum step_role *role, struct step_result *res, struct err *err)
 {
     int code = run_checks(in, *role, res, err);
 
     if (code || res->code != KPEER_EPREFLIGHT || in->call->cfg.role != ROLE_AUTO || *role == STEP_ROLE_WORKER)
         return code;
+    if (in->call->cfg.expect == 1 && !config_has_state(&in->call->cfg, "agent/cluster"))
+        return 0; /* a cluster of one host needs it as the master */
     struct step_result other;
 
     code = run_checks(in, STEP_ROLE_WORKER, &other, err);
     if (code || other.code)
         return code;
+    keep_masters_findings(res, &other);
     *role = STEP_ROLE_WORKER;
     step_result_fini(res);
     *res = other;

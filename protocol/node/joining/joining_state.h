@@ -65,7 +65,8 @@ struct work {
     bool old_look;               /* the user may have mended this host since the preflight under way began */
     bool master_red;             /* fit as a worker only … */
     char unfit[ERR_TEXT_BYTES];  /* … for this reason */
-    uint64_t master_ms;          /* … and looked at again then, unless there is a cluster */
+    char unfit_hint[ERR_HINT_BYTES]; /* … with this cure */
+    uint64_t master_ms;              /* … and looked at again then, unless there is a cluster */
     bool prepared;
     enum step_role prepared_role; /* whose images the last STEP_PREPARE was for */
     uint64_t prepared_ms;         /* when it, or STEP_PREPARE_REST, has ended */

@@ -227,6 +227,12 @@ static void note_refusal(struct node *n, const struct step_result *r)
     w->retry_ms = n->now_ms + WORK_RECHECK_MS;
 }
 
+/* A cluster of one host needs it as the master. */
+static bool may_be_worker(const struct node *n)
+{
+    return n->cfg.role == ROLE_AUTO && (n->cfg.expect != 1 || n->committed);
+}
+
 static void preflight_done(struct node *n, const struct step_result *r)
 {
     struct work *w = n->work;
@@ -242,11 +248,12 @@ static void preflight_done(struct node *n, const struct step_result *r)
     }
     if (r->code == KPEER_ECANCELED || old)
         return; /* and it is looked at anew */
-    if (w->preflight_role == STEP_ROLE_MASTER && n->cfg.role == ROLE_AUTO && r->code == KPEER_EPREFLIGHT &&
+    if (w->preflight_role == STEP_ROLE_MASTER && may_be_worker(n) && r->code == KPEER_EPREFLIGHT &&
         !w->master_red) {
         w->master_red = true; /* it may still do as a worker: look again at once */
         w->master_ms = n->now_ms + WORK_RECHECK_MS;
         mem_clip_words(w->unfit, sizeof w->unfit, r->text);
+        mem_clip_words(w->unfit_hint, sizeof w->unfit_hint, r->hint);
         return;
     }
     note_refusal(n, r);

@@ -12,7 +12,7 @@ static const char *const matter_words[MATTER_COUNT] = {
     "",        "step",   "check",        "hosts",   "settling", "decided",  "deadlock",     "quorum",
     "address", "master", "ticket",       "probe",   "evicted",  "former",   "two-clusters", "moved",
     "full",    "twin",   "certificates", "upgrade", "backup",   "replaced", "health",       "firewall",
-    "apps",    "master", "manifests", "inviter",
+    "apps",    "master", "manifests",    "inviter",
 };
 
 const char *matter_word(enum matter matter)
@@ -138,6 +138,25 @@ static bool lost_majority(const struct node *n, struct node_status *out)
     return true;
 }
 
+static bool has_candidate(const struct node *n)
+{
+    for (const EACH_MEMBER(m, n))
+        if (!m->self && node_lives(m) && m->outline.able)
+            return true;
+    return !peer_id_is_zero(&n->formation.mine.vote);
+}
+
+static void waiting_as_worker(const struct node *n, struct node_status *out)
+{
+    if (has_candidate(n)) {
+        status_waiting(out, MATTER_SETTLING, "the master to create the cluster; as a master, %s",
+                       n->work->unfit);
+        return;
+    }
+    status_waiting(out, MATTER_SETTLING, "a host that can be the master; here, %s", n->work->unfit);
+    mem_copy_text(out->hint, sizeof out->hint, n->work->unfit_hint);
+}
+
 static void waiting_for_decision(const struct node *n, struct node_status *out)
 {
     if (lost_majority(n, out))
@@ -147,8 +166,7 @@ static void waiting_for_decision(const struct node *n, struct node_status *out)
                        "%s to install its packages, which determine the Kubernetes version",
                        version_awaited(n)->name);
     else if (n->work->master_red && strcmp(n->work->unfit, n->work->error) != 0)
-        status_waiting(out, MATTER_SETTLING, "the master to create the cluster; as a master, %s",
-                       n->work->unfit);
+        waiting_as_worker(n, out);
     else
         status_waiting(out, MATTER_SETTLING, "the master to create the cluster");
 }

@@ -88,7 +88,7 @@ def test_what_keeps_a_host_from_starting(trial):
         "ss -ulpn; or set another (multicast.port) on all hosts": lambda _: settings.update(multicast="{port: 17373}"),
         'in kpeer.yaml, as metrics: ("127.0.0.1:7375")': lambda found: settings.update(metrics=found[1]),
         "set another one with hostnamectl": lambda _: host.sh("hostname node1").expect(0),
-        "find the program that uses them with sudo ss -tlnp, and stop it": stop,
+        "find the program with sudo ss -tlnp, and stop it": stop,
     }
     for _ in range(len(ways) + 1):
         host.put("/etc/kpeer/kpeer.yaml", "".join(f"{key}: {value}\n" for key, value in settings.items()))

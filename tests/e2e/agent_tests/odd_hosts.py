@@ -237,3 +237,21 @@ def test_a_single_host_without_a_default_route(trial: Trial) -> None:
     master.kpeer("events", "--no-follow").expect(0, r"output: \[certs\]")
     assert "test app" not in master.up("--log-level", "debug").wait(100).expect(0, "restarting the agent").text
     lab.add().up().wait(200).expect(0)
+
+
+@seldom
+def test_a_host_that_runs_its_own_etcd(trial: Trial) -> None:
+    host = trial.lab(1).hosts[0]
+    data = "/var/lib/etcd/default/member/snap/db"
+    host.put(data, "mine")
+    etcd = host.start("python3", "-m", "http.server", "--bind", "127.0.0.1", "2379")
+    wait_until("it listens", lambda: ":2379" in host.sh("ss -tln").out, 30)
+    host.kpeer("preflight").expect(0, r"ports +warn +only as a master: TCP 2379", "eligible to be a worker")
+    done = host.up("--expect", "1", "--interface", "eth1").wait(90).expect(5, "and stop it")
+    assert done.text.count("runs its own etcd on TCP 2379") == 1, done
+    assert "other hosts" not in host.kpeer("why").expect(1, "runs its own etcd").text
+    assert host.get(data) == "mine"
+    etcd.end()
+    host.sh("mkdir -p /var/backups; mv /var/lib/etcd/* /var/backups/").expect(0)
+    wait_until("it has stopped", lambda: ":2379" not in host.sh("ss -tln").out, 30)
+    host.up().wait(120).expect(0)

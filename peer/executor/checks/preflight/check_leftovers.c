@@ -9,6 +9,7 @@
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/kube_paths.h"
 #include "peer/executor/checks/preflight/check.h"
+#include "peer/executor/checks/preflight/holder.h"
 #include "peer/executor/base/system/look.h"
 #include "peer/executor/base/formats/parse.h"
 #include "peer/executor/host/adoption/facts.h"
@@ -21,6 +22,8 @@
 
 #define ADMIN_CONF "/etc/kubernetes/admin.conf"
 #define ETCD_PORT  2379
+
+#define MOVE_ETCD_DATA "`sudo sh -c 'mv --backup=t " LEFTOVERS_ETCD "/* /var/backups/'`"
 
 /* Appends a command to a hint. One that does not fit is printed by the next check. */
 __attribute__((format(printf, 2, 3))) static void add_step(char next[static ERR_HINT_BYTES], const char *fmt,
@@ -142,22 +145,38 @@ static bool report_network_in_use(struct check_run *s)
     return true;
 }
 
+static void report_running_etcd(struct check_run *s, const char *tcp, const char *data)
+{
+    struct check check = check_leftovers;
+    char holder[24];
+    char stop[ERR_HINT_BYTES];
+    pid_t pid = look_socket_holder(s->ctx, parse_tcp_inode(tcp, ETCD_PORT), holder, sizeof holder);
+
+    holder_advise_stop(s->ctx, pid, holder, stop);
+    check.why = "a master needs that port and that directory";
+    s->check = &check;
+    check_tell(s, FINDING_RED,
+               TEXTF("to keep it, add another host as the master; otherwise %s; then move its data: %s", stop,
+                     MOVE_ETCD_DATA),
+               "this host runs its own etcd on TCP %d, with data in " LEFTOVERS_ETCD "/%s", ETCD_PORT, data);
+    s->check = &check_leftovers;
+}
+
 /* Another etcd's data is in the way of a master only. */
 static bool report_other_etcd(struct check_run *s)
 {
-    static const char worker[] = "make this host a worker: `sudo kpeer up --role worker`";
     cleanup_free char *tcp = look_tcp(s->ctx);
-    char name[64], next[ERR_HINT_BYTES];
+    char name[64];
 
     if (s->role != STEP_ROLE_MASTER ||
         !files_find_entry(s->ctx, LEFTOVERS_ETCD, leftovers_is_data, name, sizeof(name)))
         return false;
     if (parse_tcp_listens(tcp, ETCD_PORT))
-        text_format(next, sizeof(next), "an etcd is running here; %s", worker);
+        report_running_etcd(s, tcp, name);
     else
-        text_format(next, sizeof(next),
-                    "`sudo sh -c 'mv --backup=t " LEFTOVERS_ETCD "/* /var/backups/'`  # or %s", worker);
-    check_tell(s, FINDING_RED, next, LEFTOVERS_ETCD "/%s is there, where a master keeps its own data", name);
+        check_tell(s, FINDING_RED,
+                   MOVE_ETCD_DATA "  # or make this host a worker: `sudo kpeer up --role worker`",
+                   LEFTOVERS_ETCD "/%s is there, where a master keeps its own data", name);
     return true;
 }
 

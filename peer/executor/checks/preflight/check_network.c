@@ -16,6 +16,7 @@
 #include "peer/executor/base/system/look.h"
 #include "peer/executor/base/system/unit.h"
 #include "peer/executor/checks/preflight/check.h"
+#include "peer/executor/checks/preflight/holder.h"
 #include "peer/executor/checks/preflight/host.h"
 #include "peer/executor/checks/preflight/routes.h"
 #include "peer/executor/host/network/cni.h"
@@ -57,7 +58,7 @@ bool host_kill_control_plane(struct exec_ctx *ctx)
     return found;
 }
 
-static void tell_taken(struct check_run *s, const char *taken)
+static void tell_taken(struct check_run *s, const char *taken, const char *next)
 {
     struct foreign_cluster other = foreign_find(s->ctx);
 
@@ -65,8 +66,7 @@ static void tell_taken(struct check_run *s, const char *taken)
         check_tell(s, FINDING_RED, "use another host", "TCP %s in use: a %s cluster runs on this host", taken,
                    other.name);
     else
-        check_tell(s, FINDING_RED, "find the program that uses them with `sudo ss -tlnp`, and stop it",
-                   "TCP %s in use", taken);
+        check_tell(s, FINDING_RED, next, "TCP %s in use", taken);
 }
 
 /* Tunnels of the kernel share their port, and kpeer itself listens there while hosts test each other. */
@@ -92,16 +92,20 @@ static void look_ports(struct check_run *s)
     size_t needed = s->role == STEP_ROLE_MASTER ? COUNT_OF(ports) : 2; /* the kubelet's */
     cleanup_free char *tcp = look_tcp(s->ctx);
     char taken[104] = "", holder[24];
+    char next[ERR_HINT_BYTES] = "";
     int names = 2; /* of programs: more would leave no room for all port numbers */
 
     for (size_t i = 0; i < needed; i++) {
         if (!parse_tcp_listens(tcp, ports[i]))
             continue;
-        look_socket_holder(s->ctx, parse_tcp_inode(tcp, ports[i]), holder, sizeof(holder));
+        pid_t pid = look_socket_holder(s->ctx, parse_tcp_inode(tcp, ports[i]), holder, sizeof(holder));
         /* kpeer itself listens there for the seconds in which the hosts of a group test each other. */
-        if (strcmp(holder, "kpeer") != 0)
-            text_append(taken, sizeof(taken), ", ", holder[0] && names-- > 0 ? "%u (%s)" : "%u", ports[i],
-                        holder);
+        if (strcmp(holder, "kpeer") == 0)
+            continue;
+        if (!taken[0])
+            holder_advise_stop(s->ctx, pid, holder, next);
+        text_append(taken, sizeof(taken), ", ", holder[0] && names-- > 0 ? "%u (%s)" : "%u", ports[i],
+                    holder);
     }
     if (!taken[0] && report_tunnel_port(s))
         return;
@@ -112,7 +116,7 @@ static void look_ports(struct check_run *s)
     else if (s->member || s->own_half)
         check_tell(s, FINDING_GREEN, "", "TCP %s: held by this group's own Kubernetes", taken);
     else
-        tell_taken(s, taken);
+        tell_taken(s, taken, next);
 }
 
 const struct check check_ports = {

@@ -7,6 +7,8 @@
 
 #include "peer/base/text.h"
 #include "peer/executor/base/waiting.h"
+#include "peer/executor/base/formats/parse.h"
+#include "peer/executor/base/system/look.h"
 #include "peer/executor/host/etcd/etcd.h"
 #include "peer/executor/cluster/controlplane/plane.h"
 #include "peer/executor/cluster/controlplane/role.h"
@@ -165,13 +167,29 @@ static void take_back(struct promotion *p)
              rc ? why.text : "removing the incomplete control plane from this host");
 }
 
+/* Undoing a failed promotion would set that etcd's data aside. Only kubeadm's etcd has the metrics port. */
+static int refuse_other_etcd(const struct exec_ctx *ctx, struct err *err)
+{
+    enum { CLIENT_PORT = 2379, METRICS_PORT = 2381 };
+    cleanup_free char *tcp = look_tcp(ctx);
+
+    if (!parse_tcp_listens(tcp, CLIENT_PORT) || parse_tcp_listens(tcp, METRICS_PORT) ||
+        files_lexists(ctx, COMPONENT_MANIFEST("etcd")))
+        return 0;
+    err_set(err, KPEER_EREFUSED, "this host runs its own etcd on TCP %d, and a master needs that port",
+            CLIENT_PORT);
+    return err_hint(err, "add another host; or stop that etcd, and move its data out of " ETCD_DATA);
+}
+
 int promote_node(struct exec_ctx *ctx, const struct step *step, struct step_result *result, struct err *err)
 {
     struct promotion p = {.ctx = ctx, .step = step};
     (void)result;
     if (ctx->dry_run)
         return err_set(err, KPEER_ESTATE, "a dry run has no cluster");
-    int rc = record_verify(step->record, step->record_bytes, &p.record, err);
+    int rc = refuse_other_etcd(ctx, err);
+    if (rc == 0)
+        rc = record_verify(step->record, step->record_bytes, &p.record, err);
     if (rc == 0)
         rc = planes_decode(step->blob, step->blob_bytes, &p.planes, err);
     if (rc == 0)

@@ -236,7 +236,7 @@ static void test_somebody_must_be_fit(void **state)
     assert_fault("no host here can be the master", "node3");
     profile[1].facts.memory_mb = 4000;
     profile[1].role = ROLE_WORKER;
-    assert_false(check_group(host, HOSTS, true, &fault));
+    assert_fault("node2 is large enough, but has role: worker", "node2");
     profile[1].role = ROLE_AUTO;
     assert_true(check_group(host, HOSTS, true, &fault));
 }

@@ -181,7 +181,7 @@ static void test_who_can_be_the_master(void **state)
     profile[1].facts.memory_mb = 1700;
     all_is_well();
     profile[1].role = ROLE_WORKER;
-    is_told("or remove role: worker from one that has them");
+    is_told("`sudo kpeer up --role auto`");
     profile[1].role = ROLE_AUTO;
     all_is_well();
 }

@@ -191,7 +191,9 @@ static void retry(struct world *w, size_t who)
 static void test_a_master_that_was_not_fit(void **state)
 {
     for (int asked = 0; asked < 2; asked++) {
-        struct world *w = world_new(1, 1);
+        struct world *w = world_new(1, 0);
+        w->peer[0].cfg.pinned = true;
+        w->peer[0].cfg.settle_ms = 100;
         w->slow = STEP_PREFLIGHT;
         world_start(w, 0);
         until_begun(w);
@@ -199,8 +201,7 @@ static void test_a_master_that_was_not_fit(void **state)
         until_begun(w);
         end_then(w, 0, STEP_PREFLIGHT);
         world_run(w, 1000);
-        assert_string_equal(status_of(w, 0).waiting,
-                            "the master to create the cluster; as a master, it failed");
+        assert_string_equal(status_of(w, 0).waiting, "a host that can be the master; here, it failed");
         if (asked)
             retry(w, 0);
         assert_true(until_begun(w) < (asked ? 1000 : 31000));

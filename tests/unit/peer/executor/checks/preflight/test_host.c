@@ -556,6 +556,30 @@ static void test_all_ports_in_use_are_listed(void **state)
     assert_non_null(strstr(finding(h, "ports")->detail, "10259, 10257, 2379, 2380, 2381 in use"));
 }
 
+static void test_the_hosts_own_etcd_is_named(void **state)
+{
+    struct host *h = *state;
+
+    write_file(h, "/proc/net/tcp",
+               "  sl  local_address\n0: 0100007F:094B 00000000:0000 0A 0:0 0:0 0 0 0 4711 1 0\n", 0444);
+    write_file(h, "/proc/42/comm", "etcd\n", 0444);
+    write_file(h, "/proc/42/cgroup", "0::/system.slice/etcd.service\n", 0444);
+    write_file(h, "/proc/42/fd/none", "", 0444);
+    assert_int_equal(symlink("socket:[4711]", TEXTF("%s/proc/42/fd/3", h->root)), 0);
+    write_file(h, "/var/lib/etcd/default/member/snap/db", "", 0600);
+    expect(h, STEP_ROLE_WORKER, "leftovers", FINDING_GREEN);
+    expect(h, STEP_ROLE_MASTER, "leftovers", FINDING_RED);
+    assert_string_equal(
+        finding(h, "leftovers")->detail,
+        "this host runs its own etcd on TCP 2379, with data in /var/lib/etcd/default: a master "
+        "needs that port and that directory");
+    assert_non_null(strstr(finding(h, "leftovers")->next, "`sudo systemctl disable --now etcd.service`"));
+    assert_string_equal(finding(h, "ports")->next, "stop it: `sudo systemctl disable --now etcd.service`");
+    write_file(h, "/proc/42/cgroup", "0::/system.slice/ssh.service\n", 0444);
+    expect(h, STEP_ROLE_MASTER, "ports", FINDING_RED);
+    assert_null(strstr(finding(h, "ports")->next, "systemctl"));
+}
+
 static void test_other_kubernetes(void **state)
 {
     struct host *h = *state;
@@ -710,6 +734,7 @@ int main(void)
         WITH_HOST(test_ports),
         WITH_HOST(test_who_holds_a_port),
         WITH_HOST(test_all_ports_in_use_are_listed),
+        WITH_HOST(test_the_hosts_own_etcd_is_named),
         WITH_HOST(test_leftovers),
         WITH_HOST(test_not_root),
         cmocka_unit_test(test_parsing_odd_input),

@@ -19,6 +19,7 @@
 #include "peer/executor/cluster/controlplane/way.h"
 #include "peer/executor/host/etcd/aside.h"
 #include "peer/executor/cluster/kube.h"
+#include "peer/executor/base/files.h"
 #include "peer/executor/base/web.h"
 #include "protocol/base/mem.h"
 #include "protocol/formation/lead.h"
@@ -97,6 +98,21 @@ static void test_members_are_read(void **state)
     assert_string_equal(m[1].name, "");
     assert_string_equal(m[1].address, "fd00::2");
     assert_true(m[1].learner);
+}
+
+static void test_a_worker_with_its_own_etcd_is_not_promoted(void **state)
+{
+    static const char tcp[] =
+        "  sl  local_address\n0: 0100007F:094B 00000000:0000 0A 0:0 0:0 0 0 0 4711 1 0\n";
+
+    worker();
+    unlink(in_root(COMPONENT_MANIFEST("etcd")));
+    assert_int_equal(files_put(&ctx, "/proc/net/tcp", tcp, 0644, NULL), 0);
+    assert_int_equal(files_put(&ctx, "/var/lib/etcd/member/snap/db", "mine", 0600, NULL), 0);
+    assert_int_equal(promote_node(&ctx, &step, &result, &err), KPEER_EREFUSED);
+    assert_non_null(strstr(err.text, "runs its own etcd"));
+    get("/var/lib/etcd/member/snap/db", text, sizeof text);
+    assert_string_equal(text, "mine");
 }
 
 static void test_a_worker_becomes_one_more(void **state)
@@ -595,6 +611,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_members_are_read),
         cmocka_unit_test_setup_teardown(test_a_worker_becomes_one_more, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_worker_with_its_own_etcd_is_not_promoted, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_new_master_gets_the_mounted_files, setup, teardown),
         cmocka_unit_test_setup_teardown(test_newer_kubeadm_is_told_of_patches_in_its_document, setup,
                                         teardown),
