@@ -9,6 +9,7 @@
 #include "peer/base/space.h"
 #include "peer/executor/base/waiting.h"
 #include "peer/executor/checks/drift/set_aside.h"
+#include "peer/executor/checks/drift/snapshots.h"
 #include "peer/executor/checks/drift/state.h"
 #include "peer/executor/base/formats/parse_toml.h"
 #include "peer/executor/host/images/images.h"
@@ -172,6 +173,8 @@ static const char *find_damage(const struct daemon *d)
 
     if (state_database_is_lost(d->ctx))
         return "containerd's database was deleted or replaced";
+    if (snapshots_are_lost(d->ctx))
+        return SNAPSHOTS_LOST;
     int code = list_objects(d, "containers", &containers);
     if (code == 0 && (orphans_exist(d->ctx, containers.out) || state_has_lost_task(d->ctx)))
         return "containerd has lost track of running containers";

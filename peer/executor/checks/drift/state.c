@@ -4,6 +4,7 @@
 
 #include "peer/base/file.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/checks/drift/snapshots.h"
 #include "peer/executor/host/node/services.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/probe.h"
@@ -73,6 +74,8 @@ void drift_check_state(struct exec_ctx *ctx, struct step_result *result)
     for (size_t i = 0; i < files.gl_pathc; i++)
         if (state_is_garbled(files.gl_pathv[i]))
             text_print(fault, "the kubelet's checkpoint %s is damaged", files.gl_pathv[i]);
+    if (snapshots_are_lost(ctx))
+        text_print(fault, SNAPSHOTS_LOST ", so new containers cannot start");
     if (state_database_is_lost(ctx))
         text_print(fault,
                    "containerd's database was deleted or replaced: its next start loses all containers");

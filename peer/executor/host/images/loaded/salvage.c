@@ -239,6 +239,17 @@ static bool layer_differs(struct image *im, const struct content_item *layer, co
            strstr(res.errout, "Cannot readlink: No such file");
 }
 
+/* containerd refuses a view of an image whose top layer has lost its directory. */
+static bool lacks_top_layer(struct exec_ctx *ctx, const char *chain)
+{
+    const char *const argv[] = {"", "-n", "k8s.io", "snapshots", "view", VIEW, chain, NULL};
+    cleanup_result struct spawn_result res = {0};
+    int code = exec_ask(ctx, TOOL_CTR, argv, QUERY_MS, &res, NULL);
+
+    free(CTR(ctx, "snapshots", "rm", VIEW));
+    return code == KPEER_EIO && res.errout && strstr(res.errout, "failed to stat parent");
+}
+
 /* The mount command of a temporary view names the layers' directories, the top one first. */
 static bool unpacked_differs(struct image *im, const char *root)
 {
@@ -254,6 +265,8 @@ static bool unpacked_differs(struct image *im, const char *root)
     }
     cleanup_free char *command = CTR(im->ctx, "snapshots", "view", "--target", "/mnt", VIEW, chain);
     free(CTR(im->ctx, "snapshots", "rm", VIEW));
+    if (!command)
+        return lacks_top_layer(im->ctx, chain);
     size_t left = im->parts.count;
     for (const char *at = command; at && left > 1 && text_next_word(&at, " ,:=\n", word, sizeof word);)
         if (text_after(word, root) && layer_differs(im, &im->parts.item[--left], word))

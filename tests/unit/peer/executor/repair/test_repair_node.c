@@ -50,7 +50,7 @@ char *fake_output(const struct exec_ctx *c, const char *const *argv, uint32_t ms
 char *fake_output(const struct exec_ctx *c, const char *const *argv, uint32_t ms, bool constant)
 {
     if (text_is_one_of("view", argv))
-        return strdup(in_root(DATA "/layer"));
+        return files_exists(c, DATA "/layer") ? strdup(in_root(DATA "/layer")) : NULL;
     if (strcmp(argv[0], "containerd") != 0)
         return strdup(get_file("/images"));
     return strdup(TEXTF("root = \"%s\"\n[plugins.\"io.containerd.grpc.v1.cri\"]\nsandbox_image = "
@@ -328,6 +328,39 @@ static void test_a_layer_may_have_a_path_twice(void **state)
     assert_int_equal(salvage_verify(&ctx, data, "a.test/app:1"), SALVAGE_SOUND);
     put_file(DATA "/layer/a", "secand\n", 0644);
     assert_int_equal(salvage_verify(&ctx, data, "a.test/app:1"), SALVAGE_DAMAGED);
+
+    assert_int_equal(file_remove_tree(in_root(DATA "/layer"), true, NULL), 0);
+    assert_int_equal(salvage_verify(&ctx, data, "a.test/app:1"),
+                     SALVAGE_SOUND); /* ctr fails without a reason */
+    put_program("/ctr", "#!/bin/sh\necho 'ctr: failed to stat parent: no such file' >&2; exit 1\n");
+    mem_copy_text(cfg.tools[TOOL_CTR], EXECUTOR_PATH_BYTES, in_root("/ctr"));
+    assert_int_equal(salvage_verify(&ctx, data, "a.test/app:1"), SALVAGE_DAMAGED);
+}
+
+static void test_deleted_snapshots_are_found(void **state)
+{
+    static const char snapshots[] = "/data/io.containerd.snapshotter.v1.overlayfs/snapshots";
+
+    put_file(DATABASE, "sound", 0600);
+    put_file("/proc/0/maps",
+             "7f00-7f01 r--s 0 08:01 42 /data/io.containerd.snapshotter.v1.overlayfs/metadata.db\n", 0600);
+    put_program("/ctr", "#!/bin/sh\necho >> $0.calls\ncase $3 in containers) echo abc ;; *)\n"
+                        "printf 'KEY PARENT KIND\\nabc sha256:1 Active\\nsha256:1 Committed\\n' ;; esac\n");
+    mem_copy_text(cfg.tools[TOOL_CTR], EXECUTOR_PATH_BYTES, in_root("/ctr"));
+    put_file(TEXTF("%s/1/fs/pause", snapshots), "", 0600);
+    put_file(TEXTF("%s/2/fs/file", snapshots), "", 0600);
+    assert_string_equal(find_drift(), "");
+    assert_string_equal(get_file("/ctr.calls"), "\n"); /* an idle host does not ask again */
+    assert_int_equal(repair_find_runtime(&repair, &err), 0);
+    assert_false(repair.answer.resets_runtime);
+
+    assert_int_equal(file_remove_tree(in_root(TEXTF("%s/1/fs", snapshots)), true, NULL), 0);
+    assert_string_equal(find_drift(),
+                        "containerd's snapshot directories were deleted, so new containers cannot start");
+    assert_int_equal(repair_find_runtime(&repair, &err), 0);
+    repair_add_to_plan(&repair);
+    assert_int_equal(repair.actions.item[0].kind, REPAIR_RESET_RUNTIME);
+    assert_string_equal(repair.actions.item[0].evidence, "containerd's snapshot directories were deleted");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, remove_root)
@@ -347,6 +380,7 @@ int main(void)
         TEST(test_dockers_data_stays),
         TEST(test_damaged_state_is_set_aside),
         TEST(test_interrupted_reset_resumes),
+        TEST(test_deleted_snapshots_are_found),
         TEST(test_orphans_are_unknown_containers),
         TEST(test_image_names_outlive_the_database),
     };
