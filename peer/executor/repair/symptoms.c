@@ -31,6 +31,7 @@ static bool check_passes(struct repair *r, enum probe_id check)
     for (size_t i = 0; i < result.finding_count; i++)
         passes &= result.findings[i].level != FINDING_RED || probe_id_of(result.findings[i].check) > check;
     json_decref(h.pods);
+    json_decref(h.nodes);
     return passes;
 }
 

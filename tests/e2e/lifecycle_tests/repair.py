@@ -179,6 +179,34 @@ def no_new_pods(bed: Bed, command: str) -> None:
     assert "kpeer repair" in str(bed.remarks), bed.remarks
 
 
+def deleted_snapshots(bed: Bed, host: Host) -> None:
+    """The running containers lose their files too. The databases keep their data."""
+    bed.concerned |= {host.name, "stateless", "pair"}
+    host.sh(f"rm -r {RUNTIME}/*.overlayfs/snapshots/*").expect(0)
+    wait_until("why names it", lambda: "snapshot directories" in host.kpeer("why", seconds=SECONDS).text, SECONDS)
+    bed.cure(host)
+
+
+def flushed_tunnel(bed: Bed) -> None:
+    """The agent fixes these without a command."""
+    def faults() -> str:
+        return str([event["text"] for event in bed.worker.events() if event["event"] == "health-lost"])
+
+    neighbors = "ip neighbor show dev flannel.1 nud permanent | grep lladdr"
+    forwarding = "bridge fdb show dev flannel.1 | grep dst"
+    mac = bed.worker.sh(forwarding).expect(0).out.split()[0]
+    misdirect = f"bridge fdb replace {mac} dev flannel.1 dst {bed.worker.address} self permanent"
+    bed.concerned |= {bed.worker.name, "stateless", "pair"}
+    for damage, table, words in (("ip neighbor flush dev flannel.1 nud permanent", neighbors, "has no neighbor entry"),
+                                 (misdirect, forwarding, "has a wrong forwarding entry")):
+        before = bed.worker.sh(f"{table} | sort").out
+        bed.worker.sh(damage).expect(0)
+        wait_until(f"it reports: {words}", lambda: words in faults(), SECONDS)
+        wait_until("the entries are back", lambda: bed.worker.sh(f"{table} | sort").out == before, SECONDS)
+        wait_until("it is healthy", lambda: bed.worker.kpeer("status").status == 0, SECONDS)
+    assert "reach no pod" not in faults(), faults()
+
+
 def broken_proxy_image(bed: Bed) -> None:
     """kube-proxy stays ready, but cannot write its rules."""
     bed.concerned |= {bed.worker.name, "stateless", "pair"}
@@ -369,6 +397,9 @@ ONE_MASTER: dict[str, Case] = {
     "lost-shim": lost_shim,
     "lost-runc": lost_runc,
     "lost-snapshots": lambda bed: no_new_pods(bed, "truncate -s 0 metadata.db"),
+    "deleted-snapshots": lambda bed: deleted_snapshots(bed, bed.worker),
+    "deleted-snapshots-master": lambda bed: deleted_snapshots(bed, bed.master),
+    "flushed-tunnel": flushed_tunnel,
     "no-pause": lambda bed: no_new_pods(bed, "rm snapshots/*/fs/pause"),
     "proxy-image": broken_proxy_image,
     "empty-resolver": lambda bed: broken_resolver(bed, "d"),

@@ -49,7 +49,7 @@ bool parse_next_clash(const char **text, const struct parse_net *net, const char
         r.address = ntohl(destination) & r.mask;
         if (r.mask < mask_of(8) || text_is_one_of(name, own) || !parse_nets_overlap(&r, net))
             continue;
-        *out = (struct parse_route){.net = r, .has_gateway = gateway != 0};
+        *out = (struct parse_route){.net = r, .has_gateway = gateway != 0, .gateway = ntohl(gateway)};
         text_escape(out->interface, sizeof(out->interface), name, strlen(name));
         return true;
     }

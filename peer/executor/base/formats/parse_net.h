@@ -18,6 +18,7 @@ bool parse_nets_overlap(const struct parse_net *a, const struct parse_net *b);
 struct parse_route {
     struct parse_net net;
     bool has_gateway;
+    uint32_t gateway; /* host byte order */
     char interface[16];
 };
 

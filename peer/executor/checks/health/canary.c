@@ -15,6 +15,8 @@
 #include "peer/executor/kube/api/access.h"
 #include "peer/executor/kube/manifest.h"
 #include "peer/executor/host/network/addons.h"
+#include "peer/executor/host/network/cni.h"
+#include "peer/executor/host/network/overlay.h"
 #include "peer/executor/host/network/policy.h"
 #include "peer/executor/host/firewall/members_only.h"
 #include "peer/executor/kube/objects.h"
@@ -59,10 +61,11 @@ static void allow_endpoints(struct exec_ctx *ctx)
         (void)access_grant_kubelets(ctx, API_QUICK, "default", PROBE_NAME, "endpoints", "kubernetes", NULL);
 }
 
-int canary_renew(struct exec_ctx *ctx, const json_t *known, struct err *err)
+int canary_renew(struct health *h, struct err *err)
 {
-    json_auto_t *fetched = known ? NULL : api_read(ctx, CANARY);
-    const json_t *canary = known ? known : fetched;
+    struct exec_ctx *ctx = h->ctx;
+    json_auto_t *fetched = h->canary ? NULL : api_read(ctx, CANARY);
+    const json_t *canary = h->canary ? h->canary : fetched;
     int port = PORT_FIRST + (int)(time(NULL) / PORT_S % PORTS);
 
     if (probes_port(canary, "port") == port)
@@ -88,6 +91,8 @@ int canary_renew(struct exec_ctx *ctx, const json_t *known, struct err *err)
                               API_PORT, "protocol", "TCP"));
     json_t *annotations = policy_annotations(ctx);
     (void)json_object_set_new(annotations, MEMBERS_ONLY_ANNOTATION, members_only_annotate(ctx, canary));
+    if (cni_of(ctx)->managed)
+        (void)json_object_set_new(annotations, OVERLAY_ANNOTATION, overlay_annotate(probes_list_nodes(h)));
     const char *addon_images = apps_annotation(canary, ADDONS_RUNNING);
     (void)json_object_set_new(annotations, ADDONS_RUNNING,
                               is_thorough || !*addon_images ? addons_annotate(ctx)

@@ -90,7 +90,7 @@ static bool reaches_own_etcd(struct health *h)
 void cluster_check_writes(struct health *h)
 {
     struct err err = {0};
-    int code = canary_renew(h->ctx, h->canary, &err);
+    int code = canary_renew(h, &err);
     int status = h->ctx->api_status;
     enum probe_id fault = probe_id_of(health_first_fault(h->result));
 

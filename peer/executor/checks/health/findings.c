@@ -98,6 +98,13 @@ uint16_t probes_port(const json_t *service, const char *field)
     return (uint16_t)jpath_number(json_array_get(ports, 0), field);
 }
 
+const json_t *probes_list_nodes(struct health *h)
+{
+    if (!h->nodes)
+        h->nodes = api_read_as_admin(h->ctx, API_NODES "?resourceVersion=0");
+    return json_object_get(h->nodes, "items");
+}
+
 json_t *probes_list_pods(const struct exec_ctx *ctx, const struct step *step, const char *app)
 {
     return api_read(ctx, TEXTF(PROBE_PATH "/pods?labelSelector=app%%3D%s&fieldSelector=spec.nodeName%%3D%s",

@@ -53,6 +53,7 @@ struct health {
     const struct step *step;
     struct step_result *result;
     json_t *pods;              /* of this Node, set by health_identify; may be NULL */
+    json_t *nodes;             /* set by probes_list_nodes; may be NULL */
     const json_t *canary;      /* the probe's Service; may be NULL */
     bool pods_partial;         /* … or only those of kube-system */
     struct parse_node node;    /* set by health_read_node */

@@ -120,5 +120,6 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     explain_name_edit(ctx, result);
     result->health.needs_turn = h.stale_pod && !result->text[0];
     json_decref(h.pods);
+    json_decref(h.nodes);
     return spawn_canceled() ? err_set(err, KPEER_ECANCELED, "stopped on request") : 0;
 }

@@ -7,6 +7,7 @@
 #include "peer/executor/checks/health/health.h"
 #include "peer/executor/checks/health/probes.h"
 #include "peer/executor/host/network/cni.h"
+#include "peer/executor/host/network/overlay.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/host/node/maintenance.h"
 #include "peer/executor/kube/manifest.h"
@@ -48,6 +49,18 @@ static bool fail_network(struct health *h, const char *next, const char *detail)
     return health_fail(h, PROBE_FLANNEL, next, "%s", detail);
 }
 
+static bool check_overlay(struct health *h)
+{
+    char fault[ERR_TEXT_BYTES];
+
+    if (!cni_of(h->ctx)->managed)
+        return true;
+    json_auto_t *fetched = h->canary ? NULL : api_read(h->ctx, CANARY);
+    if (overlay_find_fault(h->ctx, &h->node, h->canary ? h->canary : fetched, fault))
+        return fail_network(h, NULL, fault);
+    return true;
+}
+
 bool health_network(struct health *h)
 {
     const struct cni_plugin *cni = cni_of(h->ctx);
@@ -63,9 +76,9 @@ bool health_network(struct health *h)
     /* A network that started while the Node had another address keeps that one. */
     if (!h->node.network_ip[0] || strcmp(h->node.internal_ip, h->step->address) != 0)
         return true;
-    if (cni->verify_node(h->ctx, &h->node, h->step->address, &fault) || !fault.restart_helps)
-        return true;
-    return fail_network(h, fault.hint, fault.text);
+    if (cni->verify_node(h->ctx, &h->node, h->step->address, &fault))
+        return check_overlay(h);
+    return !fault.restart_helps || fail_network(h, fault.hint, fault.text);
 }
 
 /* The API server forbids deleting this namespace. It keeps running if its etcd restarts without data. */

@@ -11,6 +11,8 @@
 #include "peer/executor/kube/parse.h"
 #include "protocol/check/probe.h"
 
+struct health;
+
 /* The test objects of `kpeer verify`. */
 struct targets {
     const struct parse_pod *caller; /* the pod in which the probes run */
@@ -66,6 +68,9 @@ json_t *probes_addresses(const json_t *endpoints);
 /* A field of a Service's first port. */
 uint16_t probes_port(const json_t *service, const char *field);
 
+/* On a master: the array of Nodes, or NULL. It is read once for each check. The caller releases h->nodes. */
+const json_t *probes_list_nodes(struct health *h);
+
 /* This host's pods with this value of the label `app`. NULL: the API server does not respond. */
 json_t *probes_list_pods(const struct exec_ctx *ctx, const struct step *step, const char *app);
 
@@ -84,8 +89,8 @@ probe_function verify_reached, verify_service, verify_node_port, verify_load_bal
 int verify_publish(struct exec_ctx *ctx, const struct parse_pod *caller, const struct step_result *found);
 
 /* On a master: creates the objects that the probes need, and changes the port of the canary Service.
- * Errors as api_send; KPEER_EAUTH: the administrator may not even read. `known` is that Service, or NULL. */
-int canary_renew(struct exec_ctx *ctx, const json_t *known, struct err *err);
+ * Errors as api_send; KPEER_EAUTH: the administrator may not even read. */
+int canary_renew(struct health *h, struct err *err);
 
 /* The value that POLICY_LABEL should have on this host's Node, which has `pods`. `present`: "" for none. */
 const char *policy_choose_label(const struct exec_ctx *ctx, const char *present, const json_t *pods);

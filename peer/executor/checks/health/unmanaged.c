@@ -3,8 +3,9 @@
 #include <string.h>
 
 #include "peer/base/jpath.h"
+#include "peer/base/text.h"
 #include "peer/executor/checks/health/cluster.h"
-#include "peer/executor/kube/api/api.h"
+#include "peer/executor/checks/health/probes.h"
 #include "peer/executor/kube/objects.h"
 #include "protocol/base/mem.h"
 
@@ -32,8 +33,8 @@ void unmanaged_check(struct health *h)
 
     if (h->step->blob_bytes <= 1)
         return;
-    json_auto_t *list = api_read_as_admin(h->ctx, API_NODES "?resourceVersion=0");
-    json_each (node, json_object_get(list, "items")) {
+    const json_t *nodes = probes_list_nodes(h);
+    json_each (node, nodes) {
         if (is_member(h->step, apps_name(node)))
             continue;
         if (is_member(h->step, TEXTF("!%s", apps_name(node)))) {
