@@ -145,6 +145,7 @@ def test_a_public_cluster_of_the_last_release_is_closed(trial: Trial) -> None:
         listeners.add_balancer(master, listeners.add_pod(master), master.address)
         outside = Sender("a stranger", stranger.namespace)
         wait_until("the existing Service is closed", lambda: not reached(listeners, outside, master.address), 60)
+    master.sh("iptables -t nat -F KUBE-SERVICES").expect(0)  # The pod is gone.
     master.kpeer("preflight").expect(0, "to open the API: .*sudo ufw allow 6443/tcp")
 
     install_release(master)
