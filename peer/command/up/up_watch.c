@@ -91,14 +91,17 @@ static bool is_checked_again(const struct up *up)
            text_is_one_of(jpath_text(step, "name"), steps);
 }
 
+static bool is_repeated_by(const json_t *event, const struct err *final)
+{
+    if (final->code == KPEER_EPREFLIGHT && is_refusal(event))
+        return true;
+    return strstr(final->text, jpath_text(event, "text")) != NULL;
+}
+
 /* `final` is the command's error, or NULL. */
 static void settle_failure(struct up *up, const struct err *final)
 {
-    bool is_repeated = final && (final->code == KPEER_EPREFLIGHT
-                                     ? is_refusal(up->failure)
-                                     : strstr(final->text, jpath_text(up->failure, "text")) != NULL);
-
-    if (!is_repeated)
+    if (!final || !is_repeated_by(up->failure, final))
         (void)print_failure(up, &(struct err){0});
     json_decref(up->failure);
     up->failure = NULL;
@@ -108,8 +111,12 @@ static void settle_failure(struct up *up, const struct err *final)
 
 static int show_event(struct up *up, json_t *event, struct err *err)
 {
+    bool is_text = !writer_is_data(&up->call->out);
+
+    if (is_text && up->call->cfg.expect == 1 && jpath_is(event, "event", "blocked"))
+        return defer_failure(up, event, err); /* no other host will lift it */
     note_event(up, event);
-    if (jpath_is(event, "event", "step-failed") && !writer_is_data(&up->call->out))
+    if (is_text && jpath_is(event, "event", "step-failed"))
         return defer_failure(up, event, err);
     return progress_milestone(&up->progress, event, err);
 }

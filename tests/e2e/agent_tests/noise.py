@@ -17,6 +17,12 @@ def test_a_refusal_is_printed_once(trial: Trial) -> None:
 
 
 @seldom
+def test_a_lone_worker_is_refused_once(trial: Trial) -> None:
+    done = trial.lab(1).hosts[0].up("--expect", "1", "--role", "worker").wait(90).expect(5, "--role auto")
+    assert done.text.count("has role: worker") == 1, done
+
+
+@seldom
 def test_a_new_host_does_not_report_earlier_departures(trial: Trial) -> None:
     lab = trial.lab(3)
     lab.form("--expect", "3")
