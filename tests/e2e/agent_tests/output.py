@@ -42,7 +42,7 @@ USES = [
 ]
 LAST = ("verify", "", "worker", False)  # it starts pods on every host, so it runs when most have left
 ONCE = [("evict", "master", False), ("leave", "itself", True)]
-NO_DATA = {"completion": "bash", "agent": "", "metrics": ""}
+NO_DATA = {"completion": "bash", "agent": "", "hook": "poststop", "metrics": ""}
 REAL = {"restore", "repair", "upgrade", "reboot", "poweroff", "bundle"}  # they need a real etcd, systemd or apt: lifecycle_tests
 
 
