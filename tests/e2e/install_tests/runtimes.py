@@ -2,7 +2,7 @@
 
 import re
 
-from harness.containerd_packages import add_beside, repack, shape_as_docker, shape_as_ubuntu
+from harness.containerd_packages import add_beside, repack, shape_as_docker, shape_as_docker_2, shape_as_ubuntu
 from harness.run import Trial, seldom
 from harness.tree import Tree, assert_same
 
@@ -50,6 +50,15 @@ def test_ubuntus_package_and_a_users_conffile(trial):
 def test_dockers_package_installed_by_kpeer(trial):
     host, _ = host_with_package(trial, shape_as_docker, CONFIG + "  runtime: containerd.io\n")
     fix_and_undo(host)
+
+
+@seldom
+def test_containerd_2_syncs_the_layers_that_it_pulls(trial: Trial) -> None:
+    """Debian 12's containerd lacks the setting."""
+    host, _ = host_with_package(trial, shape_as_docker_2, CONFIG + "  runtime: containerd.io\n")
+    fix(host).expect(0)
+    host.run("containerd", "config", "dump").expect(0, "image_pull_with_sync_fs = true")
+    assert checks(host)["containerd"] == "ok"
 
 
 @seldom
