@@ -18,6 +18,11 @@ struct freezer {
     const char *root, *control, *freeze, *thaw, *state, *frozen;
 };
 
+/* Built-in commands of the shell, because starting a program would prolong the pause. */
+struct commands {
+    char freeze[SCRIPT_BYTES], thaw[SCRIPT_BYTES];
+};
+
 static const struct freezer version_1 = {"/sys/fs/cgroup/freezer", "freezer.state", "FROZEN", "THAWED",
                                          "freezer.state",          "FROZEN"};
 static const struct freezer version_2 = {"/sys/fs/cgroup", "cgroup.freeze", "1", "0",
@@ -56,8 +61,8 @@ static int find_cgroup(struct freeze *f, const struct exec_ctx *ctx, const char 
 }
 
 /* The subshell outlives its parent, which is killed with this process. */
-static int start_guard(struct freeze *f, const struct exec_ctx *ctx, const char *files, uint32_t limit_ms,
-                       struct err *err)
+static int start_guard(struct freeze *f, const struct exec_ctx *ctx, const struct commands *commands,
+                       uint32_t limit_ms, struct err *err)
 {
     char script[3 * SCRIPT_BYTES], program[PATH_MAX], reply[SPAWN_LINE_BYTES] = "";
     const char *const scoped[] = {
@@ -68,9 +73,8 @@ static int start_guard(struct freeze *f, const struct exec_ctx *ctx, const char 
     int pair[2];
 
     snprintf(script, sizeof script,
-             "trap '' HUP INT PIPE TERM; (echo %s | tee %s >/dev/null; echo; timeout -s KILL %.3f cat; "
-             "echo %s | tee %s >/dev/null 2>&1); exit",
-             f->kind->freeze, files, limit_ms / 1000.0, f->kind->thaw, files);
+             "trap '' HUP INT PIPE TERM; (%s; echo; timeout -s KILL %.3f cat; exec 2>/dev/null; %s); exit",
+             commands->freeze, limit_ms / 1000.0, commands->thaw);
     if (spawn_find(argv[0], program, sizeof program, err))
         return err->code;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
@@ -87,10 +91,18 @@ static int start_guard(struct freeze *f, const struct exec_ctx *ctx, const char 
     return 0;
 }
 
+static void add_commands(const struct freeze *f, const char *cgroup, struct commands *commands)
+{
+    const char *file = TEXTF("%s/%s", cgroup, f->kind->control);
+
+    text_append(commands->freeze, sizeof commands->freeze, "; ", "echo %s >'%s'", f->kind->freeze, file);
+    text_append(commands->thaw, sizeof commands->thaw, "; ", "echo %s >'%s'", f->kind->thaw, file);
+}
+
 int freeze_begin(struct freeze *f, const struct exec_ctx *ctx, json_t *pods, uint32_t limit_ms,
                  struct err *err)
 {
-    char files[SCRIPT_BYTES] = "";
+    struct commands commands = {0};
     int code = 0;
 
     *f = (struct freeze){.kind = files_exists(ctx, version_1.root) ? &version_1 : &version_2, .socket = -1};
@@ -99,9 +111,9 @@ int freeze_begin(struct freeze *f, const struct exec_ctx *ctx, json_t *pods, uin
     for (size_t i = 0; i < f->cgroups.gl_pathc; i++)
         if (!is_frozen(f, i) &&
             !strchr(f->cgroups.gl_pathv[i], '\'')) /* a pod that the user paused stays so */
-            text_append(files, sizeof files, " ", "'%s/%s'", f->cgroups.gl_pathv[i], f->kind->control);
-    if (!code && files[0])
-        code = limit_ms ? start_guard(f, ctx, files, limit_ms, err)
+            add_commands(f, f->cgroups.gl_pathv[i], &commands);
+    if (!code && commands.freeze[0])
+        code = limit_ms ? start_guard(f, ctx, &commands, limit_ms, err)
                         : err_set(err, KPEER_EREFUSED, "backup.pause or a liveness probe allows no pause");
     while (!code && !freeze_holds(f))
         code = clock_ms() < f->began_ms + limit_ms

@@ -44,6 +44,7 @@ static bool write_control(const struct exec_ctx *ctx, const char *file, const ch
 static bool is_backup_step(enum step_kind kind)
 {
     switch (kind) {
+    case STEP_BACKUP:
     case STEP_REPOSITORY_INSTALL:
     case STEP_REPOSITORY_BEGIN:
     case STEP_REPOSITORY_SAVE:
