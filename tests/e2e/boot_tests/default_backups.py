@@ -19,9 +19,10 @@ def lease_holders(master: Host) -> list[str]:
 
 
 def test_ten_backups_fail_no_request(trial: Trial) -> None:
-    lab = trial.full(2, own_kernel=True)
+    """Each kernel runs on one CPU of this machine. With two, its scheduler would think that a backup had its own."""
+    lab = trial.full(2, own_kernel=True, cpus="1")
     master, worker = lab.hosts
-    master.configure("role: master\npods_on_masters: true\n")
+    master.configure("role: master\npods_on_masters: true\nignore_preflight: [cpu]\n")
     for job in [host.up("--expect", "2", "--timeout", f"{SECONDS * SLACK}s") for host in lab.hosts]:
         job.wait(SECONDS).expect(0)
     with Workload(master, worker, master) as workload:
@@ -37,6 +38,10 @@ def test_ten_backups_fail_no_request(trial: Trial) -> None:
             trial.note(f"a backup took {done.seconds:.0f} s, and paused a pod for up to {pause_ms} ms")
         report = workload.check(began)
         trial.note(str(report))
+        for name in workload.services:
+            failed = [each for each in workload.requests(name) if each.ended > began and each.result != "ok"]
+            if failed:
+                trial.note(f"{name} failed after {' '.join(f'{each.ended - began:.0f}' for each in failed)} s")
         assert not report.harm(), report
         assert all(each.requests and each.share == 1 for each in report.services.values()), report
         assert lease_holders(master) == holders
