@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Callable
 
 from cluster_tests.readme import config_for
-from harness import internet
+from harness import debian, internet
 from harness.lab import Host, Lab, wait_until, write_program
 from harness.operations import KUBEADM_FILE, install
 from harness.run import Trial
@@ -34,13 +34,15 @@ class Site(Life):
 
     def __init__(self, trial: Trial, share: str, count: int, program: pathlib.Path, **options: str) -> None:
         super().__init__(trial, share)
+        self.program = program.read_bytes()
         self.lab = trial.bare(count, config=config_for(upgrade.OWN), **options)
         self.hosts = list(self.lab.hosts)
         internet.connect(self.lab)
         upgrade.offer(self.lab, upgrade.OWN)
         for host in self.hosts:
             host.remove("/usr/bin/kpeer")
-            write_program(host.path("/usr/bin/kpeer"), program.read_bytes())
+            write_program(host.path("/usr/bin/kpeer"), self.program)
+            debian.add(host, "restic")  # for the built-in repository
             host.put(KUBEADM_FILE, KUBELET)
         self.create_cluster()
         self.master: Host = self.hosts[0]
