@@ -14,16 +14,16 @@
 
 enum { BATCH_BYTES = 32768 }; /* the kernel sends no more at once */
 
-static void add_entry(const struct nlmsghdr *message, unsigned link, json_t *entries)
+static void add_entry(struct nlmsghdr *message, unsigned link, json_t *entries)
 {
-    const struct ndmsg *entry = NLMSG_DATA(message);
+    struct ndmsg *entry = NLMSG_DATA(message);
     ssize_t left = (ssize_t)message->nlmsg_len - (ssize_t)NLMSG_SPACE(sizeof *entry);
     char address[INET_ADDRSTRLEN] = "";
     char mac[sizeof "00:00:00:00:00:00"] = "";
 
     if (left < 0 || (unsigned)entry->ndm_ifindex != link || !(entry->ndm_state & NUD_PERMANENT))
         return;
-    for (const struct rtattr *a = (const void *)(entry + 1); RTA_OK(a, left); a = RTA_NEXT(a, left)) {
+    for (struct rtattr *a = (void *)(entry + 1); RTA_OK(a, left); a = RTA_NEXT(a, left)) {
         const uint8_t *b = RTA_DATA(a);
 
         if (a->rta_type == NDA_DST && RTA_PAYLOAD(a) == sizeof(struct in_addr))
@@ -45,7 +45,7 @@ static bool read_entries(int fd, unsigned link, json_t *entries)
     _Alignas(struct nlmsghdr) char batch[BATCH_BYTES];
 
     for (ssize_t left; (left = recv(fd, batch, sizeof batch, 0)) > 0;)
-        for (const struct nlmsghdr *m = (const void *)batch; NLMSG_OK(m, left); m = NLMSG_NEXT(m, left)) {
+        for (struct nlmsghdr *m = (void *)batch; NLMSG_OK(m, left); m = NLMSG_NEXT(m, left)) {
             if (m->nlmsg_type == NLMSG_ERROR || (m->nlmsg_flags & NLM_F_DUMP_INTR))
                 return false;
             if (m->nlmsg_type == NLMSG_DONE)
