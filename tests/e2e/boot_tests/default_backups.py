@@ -9,6 +9,8 @@ from harness.workload import Workload
 
 SECONDS = 900
 BACKUPS = 10
+# PostgreSQL forks for each request, which takes 0.1 s here. At the usual rate, requests fail without a backup.
+INTERVAL = "1s"
 LEASES = ("kube-controller-manager", "kube-scheduler")
 
 
@@ -25,7 +27,7 @@ def test_ten_backups_fail_no_request(trial: Trial) -> None:
     master.configure("role: master\npods_on_masters: true\nignore_preflight: [cpu]\n")
     for job in [host.up("--expect", "2", "--timeout", f"{SECONDS * SLACK}s") for host in lab.hosts]:
         job.wait(SECONDS).expect(0)
-    with Workload(master, worker, master) as workload:
+    with Workload(master, worker, master, interval=INTERVAL) as workload:
         workload.poll()
         workload.closed.set()  # Polling the files of such a host takes much of its CPU time.
         holders, began = lease_holders(master), time.time()

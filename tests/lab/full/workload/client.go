@@ -13,10 +13,7 @@ import (
 )
 
 // Requests overlap, and each ends before TCP's first retransmission. So backoff does not prolong a measured silence.
-const (
-	interval = 300 * time.Millisecond
-	timeout  = time.Second
-)
+const timeout = time.Second
 
 // connect resolves the name again. A shared Resolver would merge overlapping lookups into one.
 func connect(address string, deadline time.Time) (net.Conn, error) {
@@ -92,7 +89,9 @@ func request(scheme, name string, began time.Time) error {
 
 // runClient appends "START END RESULT" to /records/NAME for each request. START, in microseconds, is also the ID of a
 // commit. RESULT is "ok" or the error.
-func runClient(urls []string) {
+func runClient(period string, urls []string) {
+	interval, err := time.ParseDuration(period)
+	must(err)
 	for _, url := range urls {
 		scheme, name, _ := strings.Cut(url, "://")
 		file := openRecords("/records/" + name)

@@ -59,7 +59,7 @@ func main() {
 		waitForSigterm()
 		log.Fatal("stopped before the job was done")
 	case len(args) > 1 && args[0] == "client":
-		runClient(args[1:])
+		runClient(args[1], args[2:])
 	case len(args) == 2 && args[0] == "rows":
 		printRows(args[1])
 	default:
