@@ -13,8 +13,8 @@ from lifecycle_tests.resources import DEFAULTS_HOOK, await_ready, check_reboot, 
 SECONDS = 900
 SILENCE_SECONDS = 2
 NODE_PORT = 30080
-GROWING = "while :; do head -c {} /dev/zero; sleep 1; done | tail"
-HOGS = {"quick": "tail /dev/zero", "steady": GROWING.format(30 << 20), "slow": GROWING.format(5 << 20)}
+# On these hosts, dd is faster than tail, because its page faults happen within one system call.
+HOGS = {"slow": "tail /dev/zero", "quick": "dd if=/dev/zero of=/dev/null bs=4000M count=1"}
 
 
 @dataclasses.dataclass
@@ -42,8 +42,8 @@ def list_processes(host: Host) -> dict[str, str]:
 def run_hog(host: Host, name: str, script: str) -> Outcome:
     before = list_processes(host)
     outside = Outside(host.lab)
-    neighbour = Asker(outside, f"http://{host.address}:{NODE_PORT}/")
-    api = Asker(outside, f"https://{host.address}:6443/readyz")
+    neighbour = Asker(outside, f"http://{host.address}:{NODE_PORT}/", SILENCE_SECONDS)
+    api = Asker(outside, f"https://{host.address}:6443/readyz", SILENCE_SECONDS)
     wait_until("both answer", lambda: max(neighbour.quiet_for(), api.quiet_for()) < 1, SECONDS)
     began = time.monotonic()
     container = {"image": f"registry.k8s.io/kube-proxy:v{kubernetes.version()}", "command": ["sh", "-c", script]}

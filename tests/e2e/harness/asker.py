@@ -1,7 +1,7 @@
 """How long something does not answer, as each host of a lab sees it.
 
 The asking runs in the host's network, by this machine's Python, which costs less than a kubectl for each question. A
-question that is not answered within a second counts as unanswered.
+question that is not answered within its limit, by default a second, counts as unanswered.
 """
 
 import pathlib
@@ -18,13 +18,13 @@ LIMIT = 1.0
 class Asker:
     """Asks https://ADDRESS/readyz, or http://ADDRESS/, until `stop`."""
 
-    def __init__(self, host, url):
+    def __init__(self, host, url, limit_seconds=LIMIT):
         self.host = host
         self.file = tempfile.NamedTemporaryFile(mode="r")  # not `with`: it is read while it is written
         with open(self.file.name, "w", encoding="utf-8") as out:
             enter = getattr(host, "enter", None) or ["nsenter", "-t", str(host.pid), "-n"]
-            self.process = subprocess.Popen([*enter, sys.executable, __file__, url], stdin=subprocess.DEVNULL,
-                                            stdout=out)
+            self.process = subprocess.Popen([*enter, sys.executable, __file__, url, str(limit_seconds)],
+                                            stdin=subprocess.DEVNULL, stdout=out)
         host.lab.jobs.append(self)  # it ends with the lab, where a test fails before
 
     def answers(self):
@@ -60,7 +60,7 @@ class Asker:
         self.close()
 
 
-def ask(url):
+def ask(url, limit_seconds):
     """Prints the time of each answer, or "-" and the reason."""
     import ssl
     import urllib.request
@@ -69,7 +69,7 @@ def ask(url):
     while True:
         began = time.monotonic()
         try:
-            with urllib.request.urlopen(url, timeout=LIMIT, context=context) as answer:
+            with urllib.request.urlopen(url, timeout=limit_seconds, context=context) as answer:
                 answer.read()
             print(f"{time.monotonic():.2f}", flush=True)
         except (OSError, ValueError) as error:
@@ -78,4 +78,4 @@ def ask(url):
 
 
 if __name__ == "__main__":
-    ask(sys.argv[1])
+    ask(sys.argv[1], float(sys.argv[2]))
