@@ -3,7 +3,7 @@
 //	workload postgres NAME       run PostgreSQL on /data, and record heartbeats there
 //	workload web SECONDS         answer HTTP requests after this delay
 //	workload job                 run until it is stopped, then fail
-//	workload client URL...       send requests to postgres://NAME and http://NAME, and record the results
+//	workload client EVERY URL... send requests to postgres://NAME and http://NAME, and record the results
 //	workload rows ADDRESS        print the commits that a database contains
 package main
 
@@ -63,6 +63,6 @@ func main() {
 	case len(args) == 2 && args[0] == "rows":
 		printRows(args[1])
 	default:
-		log.Fatal("usage: workload postgres NAME | web SECONDS | job | client URL... | rows ADDRESS")
+		log.Fatal("usage: workload postgres NAME | web SECONDS | job | client EVERY URL... | rows ADDRESS")
 	}
 }
