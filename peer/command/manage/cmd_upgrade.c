@@ -82,6 +82,10 @@ static int show_answer(const struct operating *op, struct err *err)
         show_plan(op, answer);
     else
         fprintf(to, "%s have Kubernetes %s\n", operate_all_hosts(op), jpath_text(answer, "version"));
+    if (command_flag(call, "dry-run") && !call->cfg.executor.is_adopted)
+        fputs("a host that lacks kpeer's defaults for memory and disk would get them, and restart its "
+              "kubelet\n",
+              to);
     if (!call->arg_count)
         show_minor_limit(to, answer);
     return 0;
