@@ -47,6 +47,22 @@ def test_one_rule_closes_a_load_balancer_from_its_first_moment(trial: Trial) -> 
         assert reached(listeners, neighbour, master.address) == BALANCED - {DATABASE}
 
 
+@seldom
+def test_the_first_rule_of_a_host_applies_within_a_minute(trial: Trial) -> None:
+    lab = trial.lab(1)
+    host, = lab.hosts
+    lab.form("--expect", "1", "--interface", "eth1")
+    neighbour = Sender("a neighbour", from_lan(lab).namespace)
+    with Listeners() as listeners:
+        listeners.add_balancer(host, listeners.add_pod(host), host.address)
+        create_balancer(host)
+        wait_until("the host serves it", lambda: host.address in service(host, "balanced")[0], 30)
+        assert reached(listeners, neighbour, host.address) == BALANCED
+        host.sh("iptables -A INPUT -p tcp --dport 5432 -j DROP").expect(0)
+        wait_until("the port is closed",
+                   lambda: reached(listeners, neighbour, host.address) == BALANCED - {DATABASE}, 70)
+
+
 def check_floating_address(trial: Trial, firewall: Firewall, denial: str) -> None:
     scene = Scene(trial, "trixie", firewall)
     host = scene.host

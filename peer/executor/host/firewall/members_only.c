@@ -25,8 +25,7 @@
 #define SOURCES   "kpeer/sources" /* on a Node: other addresses from which its host sends to members */
 #define LOCK      "members"
 #define NFT_RULES "/etc/nftables.conf"
-#define RECHECK_S 60
-#define PRIVATE_S 300 /* on a host without a public address, a firewall or saved rules */
+#define RECHECK_S 45 /* at every third health check, which is once a minute */
 
 int members_only_update(struct exec_ctx *ctx, json_t *changes, struct err *err)
 {
@@ -166,8 +165,6 @@ void members_only_follow(struct exec_ctx *ctx, const char *node, const json_t *s
 {
     json_auto_t *state = firewall_state_read(ctx), *changes = json_object();
     const char *nodes = apps_annotation(service, MEMBERS_ONLY_ANNOTATION);
-    bool is_private = !*jpath_text(state, "exposure") && !jpath_flag(state, "filtered") &&
-                      !files_exists(ctx, iptables_saved_file(ctx));
     struct stat last;
 
     if (nodes[0] && !firewall_stays_open(ctx->cfg) && !jpath_is(state, "nodes", nodes))
@@ -179,6 +176,6 @@ void members_only_follow(struct exec_ctx *ctx, const char *node, const json_t *s
     if (!files_exists(ctx, KUBE_KUBELET)) /* A reset has begun meanwhile. */
         return;
     if (json_object_size(changes) || stat("/run/kpeer-" LOCK ".lock", &last) != 0 ||
-        labs(time(NULL) - last.st_mtime) >= (is_private ? PRIVATE_S : RECHECK_S))
+        labs(time(NULL) - last.st_mtime) >= RECHECK_S)
         (void)members_only_update(ctx, json_incref(changes), NULL);
 }
