@@ -8,12 +8,21 @@
 #include "peer/command/base/sources.h"
 #include "protocol/base/mem.h"
 
-#define FETCH_MS   5000
-#define CHECK_MS   20000
-#define NOTICE_MS  90000 /* in all, if the check has to wait for a silent host */
-#define MASTER_MS  120000
-#define OR_ABANDON "or stop such pods anyway: `sudo kpeer leave --abandon-pods`"
-#define ANYWAY     "to leave anyway: `sudo kpeer leave --force`"
+#define FETCH_MS  5000
+#define CHECK_MS  20000
+#define NOTICE_MS 90000 /* in all, if the check has to wait for a silent host */
+#define MASTER_MS 120000
+#define ANYWAY    "to leave anyway: `sudo kpeer leave --force`"
+
+/* The command keeps the user's choice for the volumes, or it would be refused because of them. */
+static const char *advise_abandoning(const struct call *call)
+{
+    if (command_flag(call, "move-volumes"))
+        return "or stop such pods anyway: `sudo kpeer leave --abandon-pods --move-volumes`";
+    if (command_flag(call, "abandon-volumes"))
+        return "or stop such pods anyway: `sudo kpeer leave --abandon-pods --abandon-volumes`";
+    return "or stop such pods anyway: `sudo kpeer leave --abandon-pods`";
+}
 
 static int report_interruption(const struct operating *op, const struct err *err)
 {
@@ -69,7 +78,7 @@ static int run_check(struct call *call, const char *node, const char *kubeconfig
                         .timeout_ms = CHECK_MS,
                         .force = command_flag(call, "force") || command_flag(call, "abandon-pods")};
     const struct executor_staging staging = {.kubeconfig = kubeconfig,
-                                             .override_hint = OR_ABANDON,
+                                             .override_hint = advise_abandoning(call),
                                              .moves_volumes = command_flag(call, "move-volumes")};
 
     mem_clip_text(step.node_name, sizeof step.node_name, node);
@@ -137,6 +146,6 @@ int leave_drain(struct call *call, json_t *status, struct err *err)
     if (code == KPEER_ECANCELED && command_stopped())
         return report_interruption(&op, err);
     if (code == KPEER_EREFUSED || code == KPEER_EIO)
-        return err_hint(err, "resolve that, " OR_ABANDON);
+        return err_hint(err, "resolve that, %s", advise_abandoning(call));
     return code;
 }

@@ -107,6 +107,7 @@ def test_the_only_control_plane_does_not_leave_unforced(trial):
            f"spec: {{nodeName: {worker.name}, containers: [{{name: ngx, image: nginx}}]}}\n")
     master.run("kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "apply", "-f", "-", text=pod).expect(0)
     worker.kpeer("leave").expect(6, "default/ngx has no controller", "--abandon-pods")
+    worker.kpeer("leave", "--abandon-volumes").expect(6, "kpeer leave --abandon-pods --abandon-volumes")
     plan = worker.kpeer("leave", "--dry-run", "--abandon-pods", "-o", "json").expect(0).json()
     assert plan == {"left": False, "findings": ["pod default/ngx has no controller and would be lost"]}, plan
     master.kubectl("get", "pod", "ngx").expect(0)
