@@ -71,11 +71,35 @@ static void read_requests(const struct exec_ctx *ctx, const json_t *note, bool i
     }
 }
 
+static void report_largest(const json_t *note, struct step_result *result)
+{
+    const json_t *requests = json_object_get(note, "requested");
+    const char *largest = NULL;
+    json_int_t largest_bytes = 0;
+    size_t count = 0;
+
+    json_each_member (claim, used, json_object_get(note, "used")) {
+        if (!is_far_beyond(json_integer_value(used), json_integer_value(json_object_get(requests, claim))))
+            continue;
+        count++;
+        if (json_integer_value(used) > largest_bytes) {
+            largest = claim;
+            largest_bytes = json_integer_value(used);
+        }
+    }
+    if (!largest)
+        return;
+    const char *text =
+        TEXTF("the claim %s uses %s, but has requested %s%s", largest, TEXT_SIZE(largest_bytes),
+              TEXT_SIZE(json_integer_value(json_object_get(requests, largest))),
+              count > 1 ? TEXTF("; it is the largest of %zu such claims", count) : "");
+    probe_add(result, probe_finding(PROBE_VOLUME_SIZE, FINDING_WARN, text, NULL));
+}
+
 void claim_sizes_check(struct exec_ctx *ctx, const struct disk_usage *disk, time_t now,
                        struct step_result *result)
 {
     json_auto_t *note = json_load_file(exec_at(ctx, NOTE), 0, NULL);
-    char text[STEP_DETAIL_BYTES] = "";
 
     if (ctx->dry_run || !disk->size_bytes)
         return;
@@ -89,13 +113,5 @@ void claim_sizes_check(struct exec_ctx *ctx, const struct disk_usage *disk, time
     cleanup_free char *saved = is_new ? json_dumps(note, JSON_COMPACT) : NULL;
     if (saved)
         (void)files_put(ctx, NOTE, saved, NOTE_MODE, NULL);
-    json_each_member (claim, used, json_object_get(note, "used")) {
-        json_int_t requested = json_integer_value(json_object_get(json_object_get(note, "requested"), claim));
-
-        if (is_far_beyond(json_integer_value(used), requested))
-            text_append(text, sizeof text, "; ", "the claim %s uses %s, but has requested %s", claim,
-                        TEXT_SIZE(json_integer_value(used)), TEXT_SIZE(requested));
-    }
-    if (text[0])
-        probe_add(result, probe_finding(PROBE_VOLUME_SIZE, FINDING_WARN, text, NULL));
+    report_largest(note, result);
 }

@@ -64,7 +64,7 @@ bool fake_tree_size(const char *path, uint64_t until_ms, uint64_t *bytes)
 json_t *fake_api_read(const struct exec_ctx *c, const char *path) __asm__("__wrap_api_read");
 json_t *fake_api_read(const struct exec_ctx *c, const char *path)
 {
-    assert_string_equal(path, "/api/v1/namespaces/shop/persistentvolumeclaims/data");
+    assert_ptr_equal(strstr(path, "/api/v1/namespaces/shop/persistentvolumeclaims/data"), path);
     return json_pack("{s:{s:{s:{s:s}}}}", "spec", "resources", "requests", "storage", requested);
 }
 
@@ -203,9 +203,24 @@ static void test_a_claim_far_beyond_its_size(void **state)
     assert_string_equal(check_claim("300Mi", 0), "");
 }
 
+static void test_the_largest_of_several_claims_is_named(void **state)
+{
+    put_file("/run/kpeer-claim-sizes.json",
+             TEXTF("{\"measured_s\": %lld, \"free_bytes\": %llu, "
+                   "\"used\": {\"shop/data-0\": 419430400, \"shop/data-1\": 2147483648, \"shop/data-2\": "
+                   "419430400}, "
+                   "\"requested\": {\"shop/data-0\": 1, \"shop/data-1\": 1, \"shop/data-2\": 1}}",
+                   (long long)BEGAN, (unsigned long long)MIB(DISK_MIB)),
+             S_IRWXU);
+    assert_string_equal(check_claim("50Mi", 0),
+                        "the claim shop/data-1 uses 2.0 GiB, but has requested 50.0 MiB; "
+                        "it is the largest of 3 such claims");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_the_largest_of_several_claims_is_named, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_a_running_pod_takes_the_memory, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_the_pod_that_took_the_memory_is_gone, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_a_kill_without_pressure_is_a_warning, set_up, remove_root),
