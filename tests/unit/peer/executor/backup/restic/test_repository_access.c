@@ -129,7 +129,7 @@ static void test_only_a_working_password_replaces_the_stored_one(void **state)
     load("/a", "");
     MUST(settings_store(&ctx, settings, &err));
     expect_stored(first, false);
-    MUST(run_query("{\"query\": \"password\", \"shown\": true, \"password\": \"typed\"}"));
+    MUST(run_query("{\"query\": \"password\", \"mark\": \"shown\", \"password\": \"typed\"}"));
     expect_stored(first, true);
 
     /* A restore from another path creates no file, not even a lock. */
@@ -148,7 +148,7 @@ static void test_the_snapshot_before_the_first_backup_has_the_password(void **st
     run_shell("test ! -e a; cp kpeer-backup snapshot");
     load("/a", "");
     MUST(settings_open(&ctx, settings, true, &err));
-    MUST(run_query("{\"query\": \"password\", \"shown\": true}"));
+    MUST(run_query("{\"query\": \"password\", \"mark\": \"shown\"}"));
 
     run_shell("cp snapshot kpeer-backup"); /* the master keeps its copy */
     load("/a", "");
