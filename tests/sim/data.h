@@ -50,7 +50,6 @@ struct snapshot {
 
 struct host_data {
     bool is_master;
-    bool is_older;           /* its executor does not mark the data that it stops */
     uint64_t trial_fails_ms; /* until then, its data cannot be checked */
     bool etcd_parked, api_parked;
     bool runtime_broken; /* etcd can neither run nor be checked */

@@ -15,12 +15,11 @@ void etcd_create(struct world *w)
 {
     struct data *d = w->data;
     const struct database first = {version_after(w, 0), 1, .cluster = etcd_add_cluster(w, 0)};
-    const uint64_t older = pick(w, 2 * w->slots);
+    (void)pick(w, 2 * w->slots); /* Without this draw, the seeds that tests name would tell other stories. */
     d->etcd_acknowledged = first.version;
     d->backup[d->backup_count++] = (struct snapshot){1, first};
     for (EACH_HOST(h, w)) {
         h->data->backup = d->backup[0];
-        h->data->is_older = h->slot == older;
         h->data->is_master = h->kube.serves;
         if (h->data->is_master) {
             h->data->live = first;

@@ -138,7 +138,7 @@ static int stop_plane(struct world *w, struct host *h, const struct task *t)
 static int retire_data(struct world *w, struct host *h, const struct task *t)
 {
     struct host_data *d = h->data;
-    d->live.is_unsettled |= repair_rejoins_etcd(&d->repair, h->name) && d->live.version && !d->is_older;
+    d->live.is_unsettled |= repair_rejoins_etcd(&d->repair, h->name) && d->live.version;
     return 0;
 }
 
@@ -240,7 +240,7 @@ static int start_member(struct world *w, struct host *h, const struct task *t)
         return ACTION_ENDS_TASK;
     d->rejoins = repair_rejoins_etcd(&d->repair, h->name) ||
                  (d->repair.remedy == ETCD_KEEP && d->repair.masters.count > 1 && d->live.is_unsettled &&
-                  !d->is_older && !etcd_has_quorum(w, h));
+                  !etcd_has_quorum(w, h));
     if (!d->rejoins) {
         d->etcd_parked = false;
         if (etcd_has_quorum(w, h))
