@@ -168,6 +168,8 @@ void rollback_stage_order(struct world *w, const struct host *h, struct user_ord
 
 /* data_volume.c */
 void volume_run_clients(struct world *w);
+/* A host with a mark or a copy that the periodic pass has yet to remove, or NULL. */
+const struct host *volume_find_leftover(const struct world *w);
 void volume_check_end(struct world *w);
 
 /* orders.c */

@@ -78,13 +78,20 @@ void volume_run_clients(struct world *w)
     d->volume_acknowledged = h->data->volume = version_after(w, h->data->volume);
 }
 
+const struct host *volume_find_leftover(const struct world *w)
+{
+    for (const EACH_HOST(h, w))
+        if (h->data->mark || h->data->scratch || (h->data->volume && h != w->data->volume_host))
+            return h;
+    return NULL;
+}
+
 void volume_check_end(struct world *w)
 {
     if (w->data->volume_held)
         broken(w, 14, "the volume's pods are still stopped");
-    for (const EACH_HOST(h, w))
-        if (h->data->mark || h->data->scratch || (h->data->volume && h != w->data->volume_host))
-            broken(w, 14, "%s still has a mark or a copy of the volume", h->name);
+    if (volume_find_leftover(w))
+        broken(w, 14, "%s still has a mark or a copy of the volume", volume_find_leftover(w)->name);
 }
 
 static int need_order(const struct world *w, const struct host *h, unsigned phases)

@@ -280,14 +280,15 @@ bool operations_are_idle(const struct world *w)
 
 bool operations_are_over(const struct world *w)
 {
-    return w->now_ms >= w->s->faults_ms && operations_are_idle(w) && !damage_find(w);
+    return w->now_ms >= w->s->faults_ms && operations_are_idle(w) && !damage_find(w) &&
+           !volume_find_leftover(w);
 }
 
 void operations_check_end(struct world *w)
 {
     if (damage_find(w))
         broken(w, 14, "no repair has brought back the control plane on %s", damage_find(w)->name);
-    if (!operations_are_over(w))
+    if (w->now_ms < w->s->faults_ms || !operations_are_idle(w))
         broken(w, 14, "an operation has not ended");
     data_run_clients(w);
     volume_check_end(w);
