@@ -20,7 +20,7 @@ Removes this host from the cluster and the group. It needs root. The steps are:
 . The host notifies the group and deletes its identity and election state. The agent stops, its unit is disabled, and
   the unit files that *kpeer up* wrote are removed.
 
-The key file and the nearly empty state directory remain. Delete them if the host will not return. If you run
+The key file and the state directory, with its backups of the cluster, remain. Delete them if the host will not return. If you run
 *kpeer up* again, the host joins as a new member.
 
 The only master refuses to leave without *--force*, because that destroys the cluster. Remove the workers first. If

@@ -150,6 +150,7 @@ Only these commands print secrets: *kpeer key show*, *kpeer kubeconfig*, *kpeer 
 	Refused (_refused_): permission denied, or the group does not allow it.
 *130*
 	Interrupted by ^C. After *kpeer up* and *kpeer leave* the agent keeps working; *kpeer verify* deletes its test pods.
+	If ^C cancels an operation or answers a question, the status is 1.
 
 # PERMISSIONS
 

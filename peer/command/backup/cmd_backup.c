@@ -72,7 +72,10 @@ static void tell_words(const struct call *call, const char *file, const struct w
             call->out.to,
             "Write this code down, and store it separately from the file. It is shown only once:\n\n  %s\n\n",
             w->text);
-    fputs("The data in volumes is not in this file. To back it up, set backup.repository.\n", call->out.to);
+    fputs("The data in volumes is not in this file. It survives the loss of all hosts only in a "
+          "backup.repository "
+          "outside the cluster.\n",
+          call->out.to);
     fprintf(call->out.to, "If all hosts are lost, on a new one:\n  sudo kpeer restore %s\n", HINT_WORD(file));
 }
 
