@@ -55,16 +55,20 @@ static const char *find_uid(const json_t *pod)
     return uid[0] && uid[strspn(uid, "0123456789abcdef-")] == '\0' ? uid : NULL;
 }
 
+const char *pod_usage_cgroup_pattern(char out[static PATH_MAX + 1], const char *uid)
+{
+    text_print(out, ALL_PODS "/{,*/}*pod%s{,.slice}", uid);
+    for (char *dash = out; (dash = strchr(dash, '-')) != NULL;)
+        *dash = '?'; /* a slice has underscores */
+    return out;
+}
+
 uint64_t pod_usage_memory_bytes(const struct exec_ctx *ctx, const json_t *pod)
 {
     const char *uid = find_uid(pod);
+    char pattern[PATH_MAX + 1];
 
-    if (!uid)
-        return 0;
-    char *name = TEXTF("%s", uid);
-    for (char *dash = name; (dash = strchr(dash, '-')) != NULL;)
-        *dash = '?'; /* a slice has underscores */
-    return measure_cgroup(ctx, TEXTF(ALL_PODS "/{,*/}*pod%s{,.slice}", name));
+    return uid ? measure_cgroup(ctx, pod_usage_cgroup_pattern(pattern, uid)) : 0;
 }
 
 uint64_t pod_usage_all_memory_bytes(const struct exec_ctx *ctx)

@@ -4,8 +4,12 @@
 #define KPEER_KUBE_POD_USAGE_H
 
 #include <jansson.h>
+#include <limits.h>
 
 #include "peer/executor/base/context.h"
+
+/* A pattern for glob(3), with braces, that finds the pod's cgroup below the root of a hierarchy. */
+const char *pod_usage_cgroup_pattern(char out[static PATH_MAX + 1], const char *uid);
 
 /* The working set, which is the kubelet's measure for evictions. 0: the pod does not run here. */
 uint64_t pod_usage_memory_bytes(const struct exec_ctx *ctx, const json_t *pod);

@@ -8,6 +8,7 @@
 #include "peer/base/file.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/spawn_child.h"
+#include "peer/executor/kube/pod_usage.h"
 #include "protocol/base/mem.h"
 
 #define SCRIPT_BYTES 32768
@@ -44,16 +45,12 @@ bool freeze_holds(const struct freeze *f)
     return true;
 }
 
-/* The kubelet names it [ROOT/]kubepods/[CLASS/]podUID. With systemd, each part is a slice, and the UID has
- * underscores. */
 static int find_cgroup(struct freeze *f, const struct exec_ctx *ctx, const char *uid, struct err *err)
 {
-    char *name = TEXTF("%s", uid);
+    char pattern[PATH_MAX + 1];
     size_t before = f->cgroups.gl_pathc;
 
-    for (char *dash = name; (dash = strchr(dash, '-')) != NULL;)
-        *dash = '?';
-    (void)glob(TEXTF("%s/{,*/}*kubepods{,.slice}/{,*/}*pod%s{,.slice}", exec_at(ctx, f->kind->root), name),
+    (void)glob(TEXTF("%s/%s", exec_at(ctx, f->kind->root), pod_usage_cgroup_pattern(pattern, uid)),
                GLOB_BRACE | (before ? GLOB_APPEND : 0), NULL, &f->cgroups);
     return f->cgroups.gl_pathc > before
                ? 0

@@ -3,17 +3,15 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/base/system/ioprio.h"
 
-#define CGROUP_MODE      0755
-#define THIS_PROCESS     "0" /* in cgroup.procs */
-#define IOPRIO_PROCESS   1
-#define IOPRIO_LOWEST_BE (2 << 13 | 7) /* of the class best-effort */
+#define CGROUP_MODE  0755
+#define THIS_PROCESS "0" /* in cgroup.procs */
 
 struct cpu_controller {
     const char *cgroup, *weight_file, *low_weight, *normal_weight;
@@ -65,7 +63,7 @@ void priority_lower_for_backup(const struct exec_ctx *ctx)
 
     if (ctx->dry_run || !is_backup_step(ctx->kind))
         return;
-    (void)syscall(SYS_ioprio_set, IOPRIO_PROCESS, 0, IOPRIO_LOWEST_BE);
+    ioprio_write(0, IOPRIO(IOPRIO_BEST_EFFORT, IOPRIO_LOWEST_LEVEL));
     (void)mkdir(cgroup_path(ctx), CGROUP_MODE);
     if (write_control(ctx, cpu->weight_file, cpu->low_weight))
         (void)write_control(ctx, "cgroup.procs", THIS_PROCESS);

@@ -1,24 +1,20 @@
 #include "peer/executor/host/etcd/disk_priority.h"
 
 #include <stdlib.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/base/system/ioprio.h"
 #include "peer/executor/base/system/process.h"
 #include "peer/executor/host/etcd/etcd.h"
 
 #define DECIMAL 10
 
-/* From ioprio_set(2). Linux has a header for them only since 5.15. */
-#define WHO_THREAD             1
-#define PRIORITY(class, level) ((class) << 13 | (level))
-#define UNSET                  PRIORITY(0, 0)
-#define UNSET_BEFORE_5_15      PRIORITY(0, 4)
-#define DEFAULT                PRIORITY(2, 4)
-/* The lowest level of its class. mq-deadline, the usual scheduler, ignores the levels within a class. */
-#define REAL_TIME PRIORITY(1, 7)
+#define UNSET             IOPRIO(IOPRIO_NONE, 0)
+#define UNSET_BEFORE_5_15 IOPRIO(IOPRIO_NONE, IOPRIO_DEFAULT_LEVEL)
+#define DEFAULT           IOPRIO(IOPRIO_BEST_EFFORT, IOPRIO_DEFAULT_LEVEL)
+/* mq-deadline, the usual scheduler, ignores the levels within a class. */
+#define REAL_TIME IOPRIO(IOPRIO_REAL_TIME, IOPRIO_LOWEST_LEVEL)
 
 void disk_priority_raise_process(pid_t pid)
 {
@@ -26,10 +22,10 @@ void disk_priority_raise_process(pid_t pid)
 
     for (size_t i = 0; i < threads.count; i++) {
         long thread = strtol(threads.of[i].name, NULL, DECIMAL);
-        long now = syscall(SYS_ioprio_get, WHO_THREAD, thread);
+        long now = ioprio_read(thread);
 
         if (now == UNSET || now == UNSET_BEFORE_5_15 || now == DEFAULT)
-            (void)syscall(SYS_ioprio_set, WHO_THREAD, thread, REAL_TIME);
+            ioprio_write(thread, REAL_TIME);
     }
 }
 
