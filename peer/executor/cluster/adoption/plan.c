@@ -12,6 +12,7 @@
 #include "peer/executor/cluster/adoption/adoption.h"
 #include "peer/executor/cluster/adoption/limits.h"
 #include "peer/executor/host/adoption/facts.h"
+#include "peer/executor/host/images/program.h"
 #include "peer/executor/host/kubeadm/config/edits.h"
 #include "peer/executor/host/network/cni.h"
 #include "peer/executor/host/node/foreign.h"
@@ -145,16 +146,32 @@ static void add_cautious_settings(json_t *settings, json_t *shared)
 
 /* ---- the control plane ---- */
 
+static const char *const calico_pools[] = {"/apis/crd.projectcalico.org/v1/ippools",
+                                           "/apis/projectcalico.org/v3/ippools"};
+
 /* Calico assigns addresses itself, so its tutorials often give kubeadm no pod range. */
 static void add_pod_range(const struct exec_ctx *ctx, const json_t *manager_flags, json_t *settings)
 {
     const char *range = edits_flag_value(manager_flags, "cluster-cidr");
-    json_auto_t *pools = range[0] ? NULL : api_read_as_admin(ctx, "/apis/crd.projectcalico.org/v1/ippools");
+    json_auto_t *pools = NULL;
 
+    for (size_t i = 0; i < COUNT_OF(calico_pools) && !range[0] && !pools; i++)
+        pools = api_read_as_admin(ctx, calico_pools[i]);
     json_each_while (pool, json_object_get(pools, "items"), !range[0])
         if (!jpath_flag(pool, "spec.disabled") && !strchr(jpath_text(pool, "spec.cidr"), ':'))
             range = jpath_text(pool, "spec.cidr");
     put_text(settings, "pod_cidr", range);
+}
+
+/* By default, Cilium ignores kubeadm's range and uses 10.0.0.0/8. That contains the Services' range, so it
+ * cannot be pod_cidr. */
+static void add_cilium_range(const struct exec_ctx *ctx, json_t *plan)
+{
+    json_auto_t *config = api_read_as_admin(ctx, API_SYSTEM "/configmaps/cilium-config");
+    const char *range = jpath_text(config, "data.cluster-pool-ipv4-cidr");
+
+    if (jpath_is(config, "data.ipam", "cluster-pool") && !jpath_is(plan, "settings.pod_cidr", range))
+        put_text(plan, "other_pod_range", range);
 }
 
 static void add_control_plane(const struct exec_ctx *ctx, json_t *plan, json_t *settings)
@@ -170,6 +187,7 @@ static void add_control_plane(const struct exec_ctx *ctx, json_t *plan, json_t *
     put_text(settings, "role", "master");
     put_text(settings, "service_cidr", edits_flag_value(api_flags, "service-cluster-ip-range"));
     add_pod_range(ctx, manager_flags, settings);
+    add_cilium_range(ctx, plan);
     if (name && !text_after(image, "registry.k8s.io/") && !text_after(image, "k8s.gcr.io/"))
         put_text(settings, "image_repository", TEXTF("%.*s", (int)(name - image), image));
 }
@@ -284,6 +302,8 @@ int adoption_plan(struct exec_ctx *ctx, const struct step *step, struct step_res
     json_auto_t *plan = make_plan(ctx, &facts, address);
     add_node_ip(&subject, plan);
     put_text(plan, "runtime", name_runtime(ctx, &host));
+    json_object_set_new(plan, "can_run_etcdctl",
+                        json_boolean(image_program_is_possible(ctx, host.kubernetes_version)));
     json_object_set_new(plan, "blocked_port", find_firewall_advice(ctx, result));
     json_object_set_new(plan, "packages", adoption_find_missing_tools(ctx));
     add_nodes(nodes, plan);

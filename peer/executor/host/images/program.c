@@ -25,6 +25,14 @@ static int write_mounts(const struct runtime *s, const struct image_program *p,
     return 0;
 }
 
+bool image_program_is_possible(struct exec_ctx *ctx, const char *kubernetes_version)
+{
+    struct runtime s;
+
+    (void)runtime_open(ctx, kubernetes_version, &s, &(struct err){0}); /* it tells the kind in any case */
+    return s.kind != BY_CRICTL;
+}
+
 int image_program_run(struct exec_ctx *ctx, const struct image_program *p, struct err *err)
 {
     static unsigned runs;

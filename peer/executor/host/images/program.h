@@ -20,6 +20,9 @@ struct image_program {
     bool isolated;                              /* it has only a loopback interface */
 };
 
+/* Whether this host's runtime can run a program outside a pod. CRI-O cannot. */
+bool image_program_is_possible(struct exec_ctx *ctx, const char *kubernetes_version);
+
 /* KPEER_ESTATE: this host's runtime cannot do so; KPEER_EIO: the program failed, in its own words. */
 int image_program_run(struct exec_ctx *ctx, const struct image_program *p, struct err *err);
 

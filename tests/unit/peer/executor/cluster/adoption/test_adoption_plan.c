@@ -53,9 +53,13 @@ struct edit {
 struct variant {
     const char *name;
     struct edit edits[EDITS_MAX];
-    const char *node;               /* its Node, as the API server returns it */
-    const char *nodes;              /* the items of their list */
-    const char *pools;              /* the items of Calico's IP pools */
+    const char *node;            /* its Node, as the API server returns it */
+    const char *nodes;           /* the items of their list */
+    const char *pools;           /* the items of Calico's IP pools */
+    const char *pool_group;      /* of those pools; NULL: any */
+    const char *cilium;          /* its ConfigMap */
+    const char *other_pod_range; /* that the plan must have; NULL: none */
+    bool lacks_etcdctl;
     const char *pod_cidr;           /* that the plan must have; NULL: any */
     const char *addresses;          /* of the host, with a space after each; NULL: OWN */
     const char *expired;            /* a certificate */
@@ -96,6 +100,10 @@ json_t *__wrap_api_read_as_admin(const struct exec_ctx *ctx, const char *path)
 {
     const char *items = strstr(path, "/ippools") ? current->pools : current->nodes;
 
+    if (strstr(path, "/cilium-config"))
+        return current->cilium ? json_loads(current->cilium, 0, NULL) : NULL;
+    if (items == current->pools && current->pool_group && !strstr(path, current->pool_group))
+        return NULL;
     return items ? json_pack("{s:o}", "items", json_loads(items, 0, NULL)) : NULL;
 }
 
@@ -241,6 +249,10 @@ static void check_variant(const struct variant *variant)
         check_symptoms(variant, json_object_get(plan, "symptoms"));
     if (variant->pod_cidr)
         assert_string_equal(jpath_text(plan, "settings.pod_cidr"), variant->pod_cidr);
+    assert_string_equal(jpath_text(plan, "other_pod_range"),
+                        variant->other_pod_range ? variant->other_pod_range : "");
+    if (!variant->refusal && jpath_flag(plan, "can_run_etcdctl") == variant->lacks_etcdctl)
+        fail_msg("%s: the plan is wrong about backups", variant->name);
 }
 
 static void test_refused_clusters_stay_unchanged(void **state)
@@ -340,6 +352,13 @@ static void test_symptoms_name_causes_first(void **state)
         check_variant(&variants[i]);
 }
 
+#define CILIUM(ipam) "{\"data\":{\"ipam\":\"" ipam "\",\"cluster-pool-ipv4-cidr\":\"10.0.0.0/8\"}}"
+
+static void test_a_plan_promises_no_backups_with_crio(void **state)
+{
+    check_variant(&(struct variant){"CRI-O", {{"/run/crio/crio.sock", NULL, ""}}, .lacks_etcdctl = true});
+}
+
 static void test_pod_range_comes_from_kubeadm_or_calico(void **state)
 {
     static const char pools[] =
@@ -351,6 +370,10 @@ static void test_pod_range_comes_from_kubeadm_or_calico(void **state)
          .pools = pools,
          .pod_cidr = "10.10.0.0/16"},
         {"Calico's pool", .pools = pools, .pod_cidr = "172.16.0.0/16"},
+        {"Calico's new group", .pools = pools, .pool_group = "/projectcalico.org/v3/",
+         .pod_cidr = "172.16.0.0/16"},
+        {"Cilium's default", .cilium = CILIUM("cluster-pool"), .other_pod_range = "10.0.0.0/8"},
+        {"Cilium with the Nodes' ranges", .cilium = CILIUM("kubernetes")},
         {"no range", .pod_cidr = ""},
     };
 
@@ -364,6 +387,7 @@ int main(void)
         cmocka_unit_test(test_refused_clusters_stay_unchanged),
         cmocka_unit_test(test_common_clusters_are_accepted),
         cmocka_unit_test(test_symptoms_name_causes_first),
+        cmocka_unit_test(test_a_plan_promises_no_backups_with_crio),
         cmocka_unit_test(test_pod_range_comes_from_kubeadm_or_calico),
     };
 
