@@ -77,7 +77,7 @@ Each entry below describes the state in which the check passes. kpeer only repor
 	warning if Linux 6.17 or later runs a containerd from before February 2026, whose profile denies Unix sockets.
 	Listed only in these cases.
 *runtime-version*
-	A warning in three cases: Kubernetes 1.37 runs on containerd 1; the host has containerd 2.4.0, whose ctr cannot mount directories; or
+	A warning if the host has containerd 2.4.0, whose ctr cannot mount directories, or if
 	_packages.runtime_ has no effect because another runtime is installed. Listed only in those cases.
 *kmsg*
 	The kubelet can read _/dev/kmsg_, which many containers lack.

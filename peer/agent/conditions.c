@@ -42,6 +42,36 @@ static void note_end_of_support(const struct agent *a, struct conditions *list)
         conditions_add(list, probe_condition(PROBE_END_OF_SUPPORT), notice.next, "%s", notice.cause);
 }
 
+/* One note for all hosts. */
+static void note_unsupported_runtime(const struct agent *a, struct conditions *list)
+{
+    struct member_view first = {0};
+    size_t count = 0;
+    struct tm now;
+
+    if (!node_record(a->node) || executor_ignores(&a->cfg->executor, probes[PROBE_RUNTIME_SUPPORT].check) ||
+        !gmtime_r(&(time_t){time(NULL)}, &now))
+        return;
+    for (size_t i = 0; i < node_member_count(a->node); i++) {
+        struct member_view member;
+
+        node_member_view(a->node, i, clock_ms(), &member);
+        if (member.state == STATE_LEFT ||
+            !kubernetes_runtime_is_unsupported(member.runtime, now.tm_year + 1900, now.tm_mon + 1))
+            continue;
+        if (count == 0 || strcmp(member.name, first.name) < 0)
+            first = member;
+        count++;
+    }
+    if (count)
+        conditions_add(list, probe_condition(PROBE_RUNTIME_SUPPORT),
+                       "see \"Upgrade containerd\" in upgrading.md: set packages.runtime: containerd.io, "
+                       "then on one host at "
+                       "a time: `sudo kpeer preflight --fix`",
+                       "%s on %s%s gets fixes only from your distribution, not from its project",
+                       first.runtime, first.name, count > 1 ? TEXTF(" (and on %zu more)", count - 1) : "");
+}
+
 static void collect_conditions(const struct agent *a, struct conditions *list)
 {
     json_auto_t *conflicts = agent_setting_conflicts(a);
@@ -53,6 +83,7 @@ static void collect_conditions(const struct agent *a, struct conditions *list)
     report_backup_conditions(a->node, list);
     unavailable_add_condition(unavailable, list);
     note_end_of_support(a, list);
+    note_unsupported_runtime(a, list);
     if (!a->cfg->dry_run && faccessat(AT_FDCWD, "/run/reboot-required", F_OK, 0) == 0)
         conditions_add(list, probe_condition(PROBE_REBOOT_REQUIRED), "`sudo kpeer reboot --needed`",
                        "installed updates need a reboot");

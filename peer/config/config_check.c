@@ -186,7 +186,7 @@ static bool names_probe(const char *name, enum probe_id id)
 
     if (id < PROBE_LOGS)
         return probe->flags && (is_named || strcasecmp(name, TEXTF("health-%s", probe->check)) == 0);
-    if (id == PROBE_END_OF_SUPPORT)
+    if (id == PROBE_END_OF_SUPPORT || id == PROBE_RUNTIME_SUPPORT)
         return is_named;
     return is_named && (probe->flags & PROBE_WARNS) &&
            (probe->source == CONDITION_HEALTH || probe->source == CONDITION_PREFLIGHT);

@@ -7,15 +7,15 @@
 
 #define CONTAINERD    "containerd "
 #define NEWEST_TESTED 36 /* raise it when a real cluster has run with a newer one (docs/limits.md) */
-#define NEWEST_DATED  37 /* the end of support of later ones is an estimate */
+#define NEWEST_DATED  38 /* the end of support of later ones is an estimate */
 #define NOTICE_MONTHS 3
 
 /*
  * Sources: kubeadm's and the kubelet's release notes, containerd's RELEASES.md.
  *
  * containerd: the kubelet speaks CRI v1alpha2 up to 1.22, either one up to 1.25, and v1 alone from 1.26 on;
- * containerd 1.6 has both, 2.0 only v1. From 1.38 on the kubelet asks the runtime for its cgroup driver,
- * which only 2.0 answers.
+ * containerd 1.6 has both, 2.0 only v1. A later kubelet than 1.38 is to need containerd 2.0, which tells it
+ * the cgroup driver, and to reject cgroupDriver in its configuration (kubernetes#136731).
  *
  * The slow kubelet ended with kubernetes/kubernetes#114367.
  */
@@ -41,7 +41,7 @@ static const struct kubernetes table[] = {
     {35,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     true,         false},
     {36,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     true,         false},
     {37,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     true,         false},
-    {38,     KUBEADM_V1BETA4, {2, 0, 0},       {0, 0, 0}, false, false,     true,       false,     false,     true,         false},
+    {38,     KUBEADM_V1BETA4, {1, 6, 0},       {0, 0, 0}, false, false,     true,       false,     false,     true,         false},
     /* clang-format on */
 };
 
@@ -135,4 +135,21 @@ bool kubernetes_support_ends(const char *version, int year, int month, struct su
     text_format(out->next, sizeof out->next, "%s`sudo kpeer upgrade 1.%u`",
                 v.minor < NEWEST_TESTED ? "" : "install the newest kpeer, then: ", v.minor + 1);
     return now >= end - NOTICE_MONTHS;
+}
+
+/* Source: containerd's RELEASES.md. The versions before and between these have reached their end of life. */
+bool kubernetes_runtime_is_unsupported(const char *runtime, int year, int month)
+{
+    static const struct {
+        struct version release;
+        int last_year, last_month;
+    } releases[] = {{{2, 0, 0}, 2027, 3}, {{2, 3, 0}, 2028, 4}, {{2, 4, 0}, 2027, 5}};
+    struct version v;
+
+    if (!containerd_version(runtime, &v))
+        return false;
+    for (size_t i = 0; i < COUNT_OF(releases); i++)
+        if (v.major == releases[i].release.major && v.minor == releases[i].release.minor)
+            return year * 12 + month > releases[i].last_year * 12 + releases[i].last_month;
+    return version_compare(&v, &releases[COUNT_OF(releases) - 1].release) < 0;
 }

@@ -71,6 +71,9 @@ struct support_notice {
 /* Whether its support has ended by this month (1 to 12), or will within three months. */
 bool kubernetes_support_ends(const char *version, int year, int month, struct support_notice *out);
 
+/* Whether the runtime is a containerd whose project no longer supports it in this month. */
+bool kubernetes_runtime_is_unsupported(const char *runtime, int year, int month);
+
 /* Whether a runtime ("containerd 1.7.24") works with it. One that is not containerd, or does not tell its
  * version, is taken to. */
 bool kubernetes_works_with(const struct kubernetes *k, const char *runtime);

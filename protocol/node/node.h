@@ -387,6 +387,7 @@ struct member_view {
     enum phase phase;
     char version[STEP_VERSION_BYTES];
     char kubernetes_version[STEP_VERSION_BYTES];
+    char runtime[STEP_NAME_BYTES];
     bool self;
     uint64_t last_heard_ms;      /* ago; 0 for ourselves */
     uint64_t phase_ms;           /* how long it has been in this phase, as far as seen from here */

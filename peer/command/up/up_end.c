@@ -98,11 +98,12 @@ static void print_exposure(struct up *up)
         progress_say(&up->progress, TINT_NONE, "note: %s", l.line);
 }
 
-/* A new worker gets the control plane's images later, and a restored cluster has no volumes to back up yet.
- */
+/* A new worker gets the control plane's images later, a restored cluster has no volumes to back up yet, and
+ * most distributions have an old containerd. */
 static bool is_expected(const struct up *up, const json_t *note)
 {
-    if (jpath_is(note, "name", probes[PROBE_STANDBY_IMAGES].check))
+    if (jpath_is(note, "name", probes[PROBE_STANDBY_IMAGES].check) ||
+        jpath_is(note, "name", probes[PROBE_RUNTIME_SUPPORT].check))
         return true;
     return up->restores && jpath_is(note, "name", "backup-pending");
 }

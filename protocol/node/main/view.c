@@ -97,6 +97,7 @@ void view_member(const struct node *n, const struct member *m, uint64_t now_ms, 
     out->phase = m->profile.phase;
     memcpy(out->version, m->profile.version, sizeof out->version);
     memcpy(out->kubernetes_version, m->profile.facts.kubernetes_version, sizeof out->kubernetes_version);
+    memcpy(out->runtime, m->profile.facts.runtime, sizeof out->runtime);
     out->self = m->self;
     uint64_t heard_ms = m->heard_ms ? m->heard_ms : n->start_ms;
     out->last_heard_ms = m->self || now_ms < heard_ms ? 0 : now_ms - heard_ms;

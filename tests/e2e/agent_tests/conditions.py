@@ -46,8 +46,11 @@ def test_a_warning_is_in_every_view_until_its_check_passes(trial: Trial) -> None
 
     for view in ("status", "why", "up"):  # the stand-ins are Kubernetes 1.20
         other.kpeer(view).expect(0, r"Kubernetes 1\.20 ended in 2022-02 \[end-of-support", r"kpeer upgrade 1\.21")
-    other.kpeer("config", "set", "ignore_preflight=end-of-support").expect(0)
-    wait_until("the note is hidden", lambda: not listed(other, "end-of-support"), 30)
+    assert len(listed(other, "runtime-support")) == 1
+    other.kpeer("status").expect(0, r"containerd 1\.6\.20\S* on node1 \(and on 1 more\)", "preflight --fix")
+    other.kpeer("config", "set", "ignore_preflight=end-of-support,runtime-support").expect(0)
+    wait_until("the notes are hidden",
+               lambda: not listed(other, "end-of-support") and not listed(other, "runtime-support"), 30)
 
 
 def test_setting_a_notification_url_tests_it(trial: Trial) -> None:

@@ -26,7 +26,7 @@ CUT_SECONDS = 20
 WARNING = re.compile(r"^.*(warning|\bcause:|\bnote:|\btry:|\berror\b|\bfailed\b|unhealthy|has problems).*$",
                      re.I | re.M)
 CGROUP_V1 = re.compile(r".*this host has cgroup v1.*\n +try: .*unified_cgroup_hierarchy.*")
-END_OF_SUPPORT = re.compile(r".*\[end-of-support.*\n +try: .*kpeer upgrade.*")
+END_OF_SUPPORT = re.compile(r".*\[(end-of-support.*\n +try: .*kpeer upgrade|runtime-support.*\n +try: ).*")
 # From "Installing kubeadm" in Kubernetes' documentation; the bare hosts have neither curl nor gpg.
 INSTALL_KUBEADM = """set -e
 repository=https://pkgs.k8s.io/core:/stable:/v{minor}/deb

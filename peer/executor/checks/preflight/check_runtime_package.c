@@ -1,4 +1,4 @@
-/* Whether the container runtime is the one that packages.runtime names, and one that upstream supports. */
+/* Whether the container runtime is the one that packages.runtime names, and one that kpeer can use. */
 #include <string.h>
 
 #include "peer/base/text.h"
@@ -7,13 +7,11 @@
 #include "peer/executor/checks/preflight/cri.h"
 #include "peer/executor/checks/preflight/runtime.h"
 #include "peer/executor/host/packages/packages.h"
-#include "protocol/base/kubernetes.h"
 
 #define FIX           "`sudo kpeer preflight --fix`"
 #define ONE_AT_A_TIME "on one host at a time: " FIX
 #define START_MS      60000
 #define POLL_MS       500
-#define LAST_1_MINOR  37 /* the last Kubernetes that runs on containerd 1 */
 
 static bool is_swap_due(struct exec_ctx *ctx)
 {
@@ -104,8 +102,6 @@ static bool is_setting_ignored(const struct check_run *s)
 
 static void look_runtime_version(struct check_run *s)
 {
-    const struct kubernetes *rules = kubernetes_of(s->facts->kubernetes_version);
-
     if (!s->facts->runtime[0] || is_swap_due(s->ctx))
         return;
     if (is_setting_ignored(s))
@@ -114,13 +110,6 @@ static void look_runtime_version(struct check_run *s)
     else if (text_after(s->facts->runtime, "containerd 2.4.0")) /* containerd#14185 */
         check_tell(s, FINDING_WARN, "install a later containerd, or 2.3",
                    "the ctr of containerd 2.4.0 cannot run etcdctl, so a master's backups and restores fail");
-    else if (rules && rules->minor >= LAST_1_MINOR && text_after(s->facts->runtime, "containerd 1."))
-        check_tell(
-            s, FINDING_WARN,
-            packages_has(s->ctx, "containerd")
-                ? TEXTF("set packages.runtime: containerd.io, then " ONE_AT_A_TIME "%s", swap_caution(s))
-                : "upgrade containerd the way it was installed",
-            "the next Kubernetes, 1.38, does not work with %s", s->facts->runtime);
 }
 
 const struct check check_runtime_version = {

@@ -52,8 +52,8 @@ static void test_runtimes(void **state)
         unsigned newest; /* 0: that of the table */
         bool old;        /* works with 1.20 */
     } cases[] = {
-        {"containerd 1.6.20~ds1", 37, true},
-        {"containerd 1.7.24", 37, true},
+        {"containerd 1.6.20~ds1", 38, true},
+        {"containerd 1.7.24", 38, true},
         {"containerd 1.5.11", 25, true},
         {"containerd 2.0.0", 0, false},
         {"containerd 2.3.4+unknown", 0, false},
@@ -111,12 +111,31 @@ static void test_end_of_support(void **state)
     }
 }
 
+static void test_the_end_of_a_containerd(void **state)
+{
+    static const struct {
+        const char *runtime;
+        int year, month;
+        bool has_ended;
+    } cases[] = {
+        {"containerd 1.6.20~ds1", 2027, 1, true}, {"containerd 1.7.36", 2027, 1, true},
+        {"containerd 2.0.15", 2027, 3, false},    {"containerd 2.0.15", 2027, 4, true},
+        {"containerd 2.2.10", 2027, 1, true},     {"containerd 2.3.9", 2028, 4, false},
+        {"containerd 2.4.4", 2027, 6, true},      {"containerd 2.5.0", 2030, 1, false},
+        {"cri-o 1.20.0", 2030, 1, false},         {"", 2030, 1, false},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        if (kubernetes_runtime_is_unsupported(cases[i].runtime, cases[i].year, cases[i].month) !=
+            cases[i].has_ended)
+            fail_msg("%s in %d-%d", cases[i].runtime, cases[i].year, cases[i].month);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_rows),
-        cmocka_unit_test(test_newer_than_the_table),
-        cmocka_unit_test(test_runtimes),
+        cmocka_unit_test(test_the_end_of_a_containerd), cmocka_unit_test(test_rows),
+        cmocka_unit_test(test_newer_than_the_table),    cmocka_unit_test(test_runtimes),
         cmocka_unit_test(test_end_of_support),
     };
 

@@ -96,10 +96,12 @@ static void test_runtime(void **state)
     w.cfg.packages.runtime = RUNTIME_CONTAINERD;
     assert_string_equal(run_check(&check_runtime_version, facts), "");
     strcpy(facts.kubernetes_version, "v1.37.1");
-    assert_non_null(strstr(run_check(&check_runtime_version, facts), "packages.runtime: containerd.io"));
-    assert_null(strstr(run_check(&check_runtime_version, facts), "drain"));
+    assert_string_equal(run_check(&check_runtime_version, facts), "");
+    w.cfg.packages.runtime = RUNTIME_CONTAINERD_IO;
+    assert_null(strstr(run_check(&check_runtime_package, facts), "drain"));
     strcpy(facts.runtime, "containerd 1.6.20~ds1");
-    assert_non_null(strstr(run_check(&check_runtime_version, facts), "drain the host first"));
+    assert_non_null(strstr(run_check(&check_runtime_package, facts), "drain the host first"));
+    w.cfg.packages.runtime = RUNTIME_CONTAINERD;
     strcpy(facts.runtime, "containerd 2.4.0");
     assert_non_null(strstr(run_check(&check_runtime_version, facts), "later containerd"));
     strcpy(facts.runtime, "containerd 2.2.1");

@@ -345,14 +345,14 @@ static void test_an_etcd_that_needs_a_patch_first(void **state)
 static void test_the_checks_judge_the_target(void **state)
 {
     json_auto_t *nodes = json_pack("[{s:{s:s},s:{s:{s:s},s:[{s:s,s:s}]}}]", "metadata", "name", "node2",
-                                   "status", "nodeInfo", "containerRuntimeVersion", "containerd://1.7.24~ds1",
+                                   "status", "nodeInfo", "containerRuntimeVersion", "containerd://1.5.9",
                                    "conditions", "type", "Ready", "status", "True");
     char warnings[ERR_TEXT_BYTES] = "";
     struct err why = {0};
 
-    assert_int_equal(upgrade_check_target(nodes, "v1.37.2", warnings, &why), 0);
+    assert_int_equal(upgrade_check_target(nodes, "v1.25.2", warnings, &why), 0);
     assert_string_equal(warnings, "");
-    assert_int_equal(upgrade_check_target(nodes, "v1.38.1", warnings, &why), KPEER_EPREFLIGHT);
+    assert_int_equal(upgrade_check_target(nodes, "v1.26.1", warnings, &why), KPEER_EPREFLIGHT);
     assert_non_null(strstr(why.text, "on node2"));
     assert_int_equal(upgrade_check_target(NULL, "v1.60.1", warnings, &why), 0);
     assert_non_null(strstr(warnings, "newer than this kpeer"));

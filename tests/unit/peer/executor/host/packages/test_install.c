@@ -421,11 +421,14 @@ static void test_containerd_of_docker(void **state)
         w.cfg.packages.runtime = RUNTIME_CONTAINERD_IO;
         strcpy(w.cfg.packages.runtime_url, "http://docker.test/{distribution}");
         world_write(&w, "/etc/os-release", cases[i].os, 0644);
-        set_repository(cases[i].folder, "gpg", renewed_key, "containerd.io 1.7.28-1~debian.13~trixie\n");
+        set_repository(cases[i].folder, "gpg", renewed_key, "containerd.io 1.5.11-1~debian.13~trixie\n");
+        set_repository(
+            "pkgs.test_v1.25_deb", "Release.key", renewed_key,
+            "kubeadm 1.25.2-1.1\nkubelet 1.25.2-1.1\nkubectl 1.25.2-1.1\ncri-tools 1.25.0-1.1\n" CNI);
         w.ctx.minor = kubernetes_newest();
         install();
         assert_true(installed("containerd.io", "1"));
-        assert_true(installed("kubeadm", "1.37.2-1.1"));
+        assert_true(installed("kubeadm", "1.25.2-1.1"));
         assert_true(world_has(&w, "/etc/apt/sources.list.d/kpeer-runtime.list", cases[i].line));
         assert_true(world_has(&w, "/etc/apt/sources.list.d/kpeer-runtime.list",
                               "signed-by=/etc/apt/keyrings/kpeer-runtime.gpg"));
@@ -456,9 +459,9 @@ static void test_a_containerd_that_is_too_old(void **state)
 
 static void test_a_containerd_that_would_be_rejected(void **state)
 {
-    set_containerd("1.7.24~ds1-6+b4");
+    set_containerd("1.5.9-0ubuntu3");
     strcpy(w.cfg.kubernetes_version, "v1.38");
-    is_told("set packages.runtime: containerd.io, or kubernetes: \"1.37\"");
+    is_told("set packages.runtime: containerd.io, or kubernetes: \"1.25\"");
     assert_false(world_has(&w, "/packages", "containerd") || world_has(&w, "/packages", "kubeadm"));
     w.cfg.packages.runtime = RUNTIME_CONTAINERD_IO;
     strcpy(w.cfg.packages.runtime_url, "http://docker.test/{distribution}");
