@@ -53,11 +53,10 @@ static void print_findings(struct progress *p, const json_t *plan)
 
 static void print_limits(struct progress *p, const json_t *plan)
 {
-    if (!jpath_flag(plan, "can_run_etcdctl"))
+    if (!jpath_flag(plan, "can_restore_etcd"))
         progress_say(p, TINT_WARN, "  warning: with this runtime, this host cannot %s",
-                     jpath_flag(plan, "master")
-                         ? "back up or restore the cluster, add masters, or follow a new address"
-                         : "become a master or restore the cluster");
+                     jpath_flag(plan, "master") ? "restore the cluster, add masters, or follow a new address"
+                                                : "become a master or restore the cluster");
     if (*jpath_text(plan, "other_pod_range"))
         progress_say(
             p, TINT_WARN,
@@ -83,10 +82,10 @@ static void print_changes(struct progress *p, const json_t *plan)
         progress_say(p, TINT_WARN,
                      "  warning: before Kubernetes 1.35, that takes this host's pods out of their Services "
                      "until their readiness probes pass again");
-    if (jpath_flag(plan, "master"))
+    if (jpath_flag(plan, "master")) {
         progress_say(p, TINT_NONE, "  run an idle probe pod on each Node, in the namespace kpeer-system");
-    if (jpath_flag(plan, "master") && jpath_flag(plan, "can_run_etcdctl"))
         progress_say(p, TINT_NONE, "  back up the cluster every hour");
+    }
     print_limits(p, plan);
     progress_say(p, TINT_NONE, "%sthe pod network, the runtime and the firewall stay as they are",
                  has_cure(plan) ? "" : "no container restarts; ");

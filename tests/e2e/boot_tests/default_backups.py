@@ -21,13 +21,16 @@ def lease_holders(master: Host) -> list[str]:
 
 
 def test_ten_backups_fail_no_request(trial: Trial) -> None:
-    """Each kernel runs on one CPU of this machine. With two, its scheduler would think that a backup had its own."""
+    """Each kernel runs on one CPU of this machine. With two, its scheduler would think that a backup had its own.
+
+    The client runs on the worker. It requests no CPU, so on a master with one CPU it would wait for the API server
+    and the kubelet, and count its own delay against the services."""
     lab = trial.full(2, own_kernel=True, cpus="1")
     master, worker = lab.hosts
     master.configure("role: master\npods_on_masters: true\nignore_preflight: [cpu]\n")
     for job in [host.up("--expect", "2", "--timeout", f"{SECONDS * SLACK}s") for host in lab.hosts]:
         job.wait(SECONDS).expect(0)
-    with Workload(master, worker, master, interval=INTERVAL) as workload:
+    with Workload(master, worker, worker, interval=INTERVAL) as workload:
         workload.poll()
         workload.closed.set()  # Polling the files of such a host takes much of its CPU time.
         holders, began = lease_holders(master), time.time()
@@ -44,6 +47,6 @@ def test_ten_backups_fail_no_request(trial: Trial) -> None:
             failed = [each for each in workload.requests(name) if each.ended > began and each.result != "ok"]
             if failed:
                 trial.note(f"{name} failed after {' '.join(f'{each.ended - began:.0f}' for each in failed)} s")
+        assert lease_holders(master) == holders
         assert not report.harm(), report
         assert all(each.requests and each.share == 1 for each in report.services.values()), report
-        assert lease_holders(master) == holders

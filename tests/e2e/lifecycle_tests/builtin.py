@@ -88,6 +88,14 @@ def check_damage_is_repaired(bed: Bed) -> None:
     assert pack.read_bytes() == intact
 
 
+def check_backup_needs_no_new_container(bed: Bed) -> None:
+    """With CRI-O, nothing can start a container outside a pod."""
+    ctr = bed.master.sh("command -v ctr").expect(0).out.strip()
+    bed.master.run("mv", ctr, "/root/ctr").expect(0)
+    assert_copies(bed, back_up(bed), *bed.workers)
+    bed.master.run("mv", "/root/ctr", ctr).expect(0)
+
+
 def check_deletions_reach_the_copies(bed: Bed, writer: Writer) -> None:
     before = files_of(bed.master)
     bed.kpeer("config", "set", "backup.keep=1", "backup.keep_daily=0").expect(0)
@@ -129,6 +137,7 @@ def test_every_claim_is_backed_up_with_no_set_up(trial: Trial) -> None:
 
         check_empty_master_erases_nothing(bed, shop)
         check_damage_is_repaired(bed)
+        check_backup_needs_no_new_container(bed)
         check_deletions_reach_the_copies(bed, shop)
         check_a_repository_replaces_it(bed, shop)
 

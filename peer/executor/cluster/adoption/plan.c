@@ -302,7 +302,7 @@ int adoption_plan(struct exec_ctx *ctx, const struct step *step, struct step_res
     json_auto_t *plan = make_plan(ctx, &facts, address);
     add_node_ip(&subject, plan);
     put_text(plan, "runtime", name_runtime(ctx, &host));
-    json_object_set_new(plan, "can_run_etcdctl",
+    json_object_set_new(plan, "can_restore_etcd",
                         json_boolean(image_program_is_possible(ctx, host.kubernetes_version)));
     json_object_set_new(plan, "blocked_port", find_firewall_advice(ctx, result));
     json_object_set_new(plan, "packages", adoption_find_missing_tools(ctx));

@@ -11,13 +11,17 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/executor/host/images/parse_images.h"
 #include "peer/executor/host/images/program.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/base/patience.h"
+#include "peer/executor/base/system/process.h"
 #include "peer/executor/host/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 #include "protocol/wire/planes.h"
 
 #define WORDS_MAX 12
+#define TOOLS     "/usr/local/bin" /* in etcd's image */
 #define MANIFEST  "/etc/kubernetes/manifests/etcd.yaml"
 
 #define SUM_BYTES crypto_hash_sha256_BYTES
@@ -35,6 +39,33 @@ int etcd_image(struct exec_ctx *ctx, char image[static PARSE_IMAGE_BYTES], struc
         return 0;
     int rc = kubeadm_image(ctx, "etcd", image, err);
     return rc || image[0] ? rc : err_set(err, KPEER_ENOTFOUND, "kubeadm lists no etcd image");
+}
+
+/* While etcd runs, its tools are started straight from its container's files. That works with any runtime.
+ * A new container would also cost much more CPU time, which applications on a slow master would lack. */
+static int run_tool(struct exec_ctx *ctx, const struct image_program *p, struct err *err)
+{
+    const pid_t member = ctx->dry_run ? 0 : process_find(ctx, "etcd", ETCD_PKI);
+    const char *tool = TEXTF("/proc/%d/root" TOOLS "/%s", (int)member, p->argv[0]);
+    struct spawn_request request = {
+        .program = tool, .argv = p->argv, .env = (const char *const[]){p->env, NULL}};
+    cleanup_result struct spawn_result res = {0};
+    struct patience_run patience = {0};
+    char cause[ERR_TEXT_BYTES];
+
+    patience_set(&patience, ctx, IMAGE_PROGRAM_LIMIT_MS, &request);
+    int rc = member ? spawn_run(&request, &res, err) : KPEER_ENOTFOUND;
+    if (rc == KPEER_ENOTFOUND)
+        return image_program_run(ctx, p, err);
+    if (rc)
+        return rc;
+    if (res.exit_status != 0) {
+        parse_images_cause(res.errout, cause, sizeof cause);
+        return err_set(err, KPEER_EIO, "%s failed: %s", p->argv[0], cause);
+    }
+    if (p->out && !(*p->out = strndup(res.out, res.out_bytes)))
+        return err_set(err, KPEER_ENOMEM, "out of memory");
+    return 0;
 }
 
 int etcd_check(const char *path, struct err *err)
@@ -159,9 +190,9 @@ int etcd_snapshot_revision(struct exec_ctx *ctx, const char *folder, long long *
     const struct image_program p = {
         .image = image, .env = ETCD_API, .folders = {folder}, .argv = argv, .out = &text};
     int rc = etcd_image(ctx, image, err);
-    if (rc == 0 && image_program_run(ctx, &p, err) != 0) {
+    if (rc == 0 && run_tool(ctx, &p, err) != 0) {
         argv[0] = "etcdctl";
-        rc = image_program_run(ctx, &p, err);
+        rc = run_tool(ctx, &p, err);
     }
     json_auto_t *status = rc ? NULL : json_loads(text, 0, NULL);
     if (rc == 0 && json_unpack(status, "{s:I}", "revision", revision) != 0)
@@ -187,5 +218,5 @@ int etcd_control(struct exec_ctx *ctx, const struct planes *planes, const char *
         argv[n++] = words[i];
     const struct image_program p = {
         .image = image, .env = ETCD_API, .folders = {pki, folder}, .argv = argv, .out = out};
-    return image_program_run(ctx, &p, err);
+    return run_tool(ctx, &p, err);
 }

@@ -9,8 +9,6 @@
 #include "peer/executor/host/kubeadm/kubeadm.h"
 #include "protocol/base/mem.h"
 
-#define LIMIT_MS 600000
-
 /* Neither takes a path with a comma or a colon in it. */
 static int write_mounts(const struct runtime *s, const struct image_program *p,
                         char out[static IMAGE_PROGRAM_FOLDERS][PATH_MAX * 2 + 64], struct err *err)
@@ -74,7 +72,7 @@ int image_program_run(struct exec_ctx *ctx, const struct image_program *p, struc
     for (size_t i = 0; p->argv[i] && n + 1 < COUNT_OF(words); i++)
         words[n++] = p->argv[i];
     words[n] = NULL;
-    const struct runtime_call call = {.words = words, .limit_ms = LIMIT_MS};
+    const struct runtime_call call = {.words = words, .limit_ms = IMAGE_PROGRAM_LIMIT_MS};
     rc = runtime_run(&s, &call, &res, err);
     if (rc == KPEER_EIO) /* the runtime's own hints are about registries */
         err_hint(err, "check whether its server runs: `sudo journalctl -u kubelet -n 50`");

@@ -8,7 +8,8 @@
 #include "peer/executor/base/context.h"
 #include "protocol/base/err.h"
 
-#define IMAGE_PROGRAM_FOLDERS 2
+#define IMAGE_PROGRAM_FOLDERS  2
+#define IMAGE_PROGRAM_LIMIT_MS 600000
 
 struct image_program {
     const char *image;

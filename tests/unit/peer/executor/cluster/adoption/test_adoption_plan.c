@@ -59,7 +59,7 @@ struct variant {
     const char *pool_group;      /* of those pools; NULL: any */
     const char *cilium;          /* its ConfigMap */
     const char *other_pod_range; /* that the plan must have; NULL: none */
-    bool lacks_etcdctl;
+    bool cannot_restore;
     const char *pod_cidr;           /* that the plan must have; NULL: any */
     const char *addresses;          /* of the host, with a space after each; NULL: OWN */
     const char *expired;            /* a certificate */
@@ -251,8 +251,8 @@ static void check_variant(const struct variant *variant)
         assert_string_equal(jpath_text(plan, "settings.pod_cidr"), variant->pod_cidr);
     assert_string_equal(jpath_text(plan, "other_pod_range"),
                         variant->other_pod_range ? variant->other_pod_range : "");
-    if (!variant->refusal && jpath_flag(plan, "can_run_etcdctl") == variant->lacks_etcdctl)
-        fail_msg("%s: the plan is wrong about backups", variant->name);
+    if (!variant->refusal && jpath_flag(plan, "can_restore_etcd") == variant->cannot_restore)
+        fail_msg("%s: the plan is wrong about restores", variant->name);
 }
 
 static void test_refused_clusters_stay_unchanged(void **state)
@@ -354,9 +354,9 @@ static void test_symptoms_name_causes_first(void **state)
 
 #define CILIUM(ipam) "{\"data\":{\"ipam\":\"" ipam "\",\"cluster-pool-ipv4-cidr\":\"10.0.0.0/8\"}}"
 
-static void test_a_plan_promises_no_backups_with_crio(void **state)
+static void test_a_plan_promises_no_restore_with_crio(void **state)
 {
-    check_variant(&(struct variant){"CRI-O", {{"/run/crio/crio.sock", NULL, ""}}, .lacks_etcdctl = true});
+    check_variant(&(struct variant){"CRI-O", {{"/run/crio/crio.sock", NULL, ""}}, .cannot_restore = true});
 }
 
 static void test_pod_range_comes_from_kubeadm_or_calico(void **state)
@@ -387,7 +387,7 @@ int main(void)
         cmocka_unit_test(test_refused_clusters_stay_unchanged),
         cmocka_unit_test(test_common_clusters_are_accepted),
         cmocka_unit_test(test_symptoms_name_causes_first),
-        cmocka_unit_test(test_a_plan_promises_no_backups_with_crio),
+        cmocka_unit_test(test_a_plan_promises_no_restore_with_crio),
         cmocka_unit_test(test_pod_range_comes_from_kubeadm_or_calico),
     };
 
