@@ -41,6 +41,7 @@ The steps are:
 . kpeer upgrades Flannel and the NetworkPolicy controller. See ADD-ONS.
 . Each host of kpeer 0.8.0 or earlier gets reserved memory and the other defaults of a new host, unless it is adopted.
   That restarts its kubelet and containerd, but no pod. See kpeer's docs/resources.md.
+. The master takes another backup. If that fails, the upgrade still succeeds, and *kpeer status* reports the failure.
 
 Each host checks its free disk space after the download, and again before its drain. If the kubelet has deleted any of
 the downloaded images, the host downloads them again. Workers also do this before a master is drained, because
@@ -60,6 +61,9 @@ unchanged if containerd's unit lacks _KillMode=process_, because restarting cont
 
 Hosts whose kubelet uses Docker cannot be upgraded beyond 1.23. kpeer refuses downgrades. Unless you add *--force*, it
 also refuses if the cluster has pods that no controller (such as a Deployment) would recreate.
+
+After an upgrade to another minor version, an earlier backup can still restore a namespace or a volume, or recreate the
+cluster with its old version on new hosts. The running cluster cannot be rolled back to it.
 
 With *-o json* it prints one object: _version_ (of the control plane), _way_ (the versions on the upgrade path), and
 _hosts_, in upgrade order, with _name_, _version_, _role_ and _ready_. _message_, if present, has the warnings and

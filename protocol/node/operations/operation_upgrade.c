@@ -307,6 +307,9 @@ static const struct operation_step steps[] = {
      .applies = has_outdated_addons, .next = begin_rollout},
 
     {FOR_EACH, TASK_HOST_DEFAULTS, .judge = report_defaults},
+    /* A rollback needs a backup of the same minor version. */
+    {FOR_CLUSTER, TASK_BACKUP, "backing up the upgraded cluster", .optional = true, .applies = has_work,
+     .judge = operation_ignore_failure},
 };
 
 static const struct operation_step cleanup[] = {

@@ -4,6 +4,7 @@ $LAB_KUBERNETES chooses: a version (1.34.3), a directory with the programs of an
 source package. A version comes from conda-forge if micromamba is on the PATH, and otherwise from upstream. The default
 is CURRENT, or Debian's on a machine that has no micromamba and on which choose() has not reached upstream. Only
 choose() uses the network. Each Kubernetes has its own cache. $LAB_RELEASE names the Debian release of full hosts.
+Beside a directory, $LAB_KUBERNETES_NEXT may name one with the next minor version, for upgrades.
 """
 
 import functools
@@ -91,9 +92,15 @@ def version():
     return DEBIAN if origin() == "debian" else _choice()
 
 
-def given():
-    """The paths of the programs in the folder; none without one."""
-    return tuple(str(folder() / name) for name in PROGRAMS if (folder() / name).exists()) if folder() else ()
+def _next_folder():
+    named = os.environ.get("LAB_KUBERNETES_NEXT")
+    return pathlib.Path(named).absolute() if named and folder() else None
+
+
+def given(number=None):
+    """The paths of the given programs of a version, by default the lab's own; none if they come from elsewhere."""
+    source = folder() if number in (None, version()) else _next_folder()
+    return tuple(str(source / name) for name in PROGRAMS if (source / name).exists()) if source else ()
 
 
 def policy_controller():
@@ -137,6 +144,8 @@ def _ask_images():
 
 def _real(step):
     """The real version so many minor versions away, in a list of at most one."""
+    if step == 1 and _next_folder():
+        return [_ask_version(_next_folder() / "kubeadm")]
     wanted = f"1.{int(version().split('.')[1]) + step}"
     return [each for each in UPGRADES if minor(each) == wanted and origin() in ("conda-forge", "upstream")]
 

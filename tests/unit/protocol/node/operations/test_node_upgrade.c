@@ -279,6 +279,7 @@ static void test_two_versions_asked_for_on_a_worker(void **state)
     assert_int_equal(strncmp(at, wanted, strlen(wanted)), 0);
     snprintf(wanted, sizeof wanted, "; %s v1.22.2; ", w->peer[master].cfg.name);
     assert_non_null(strstr(at, wanted));
+    assert_string_equal(strrchr(c->log, ';'), "; backup");
     assert_true(c->progress[worker][0]);
     /* A host that joins later gets this version. */
     assert_string_equal(node_record(w->peer[worker].node)->kubernetes_version, "v1.22.2");
