@@ -9,8 +9,9 @@ from harness.workload import Workload
 
 SECONDS = 900
 BACKUPS = 10
-# PostgreSQL forks for each request, which takes 0.1 s here. At the usual rate, requests fail without a backup.
-INTERVAL = "1s"
+# PostgreSQL forks for each request, which takes 0.15 s of CPU time here. While the kubelet is busy, the pods get only
+# 28% of the CPU, so two requests that overlap exceed the client's timeout of 1 s, even without a backup.
+INTERVAL_SECONDS = 3
 LEASES = ("kube-controller-manager", "kube-scheduler")
 
 
@@ -30,7 +31,7 @@ def test_ten_backups_fail_no_request(trial: Trial) -> None:
     master.configure("role: master\npods_on_masters: true\nignore_preflight: [cpu]\n")
     for job in [host.up("--expect", "2", "--timeout", f"{SECONDS * SLACK}s") for host in lab.hosts]:
         job.wait(SECONDS).expect(0)
-    with Workload(master, worker, worker, interval=INTERVAL) as workload:
+    with Workload(master, worker, worker, interval_seconds=INTERVAL_SECONDS) as workload:
         workload.poll()
         workload.closed.set()  # Polling the files of such a host takes much of its CPU time.
         holders, began = lease_holders(master), time.time()

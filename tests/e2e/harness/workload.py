@@ -76,16 +76,16 @@ def has_ended(pod: Object) -> bool:
 
 class Workload:
     """`master` runs kubectl. `servers` gets the databases, the Job, the single pods and one pod of the pair. `clients`
-    gets the client and Traefik. `static_volumes` is for a cluster without a default StorageClass. `interval` is the
-    time between two requests to a service.
+    gets the client and Traefik. `static_volumes` is for a cluster without a default StorageClass. `interval_seconds`
+    is the time between two requests to a service.
 
     Images are loaded on the hosts without taints. Call load_images for a host that gets pods later."""
 
     def __init__(self, master: Host, servers: Host, clients: Host, static_volumes: bool = False,
-                 interval: str = "300ms") -> None:
+                 interval_seconds: float = 0.3) -> None:
         assert (BUILT / "workload.tar").exists(), f"no images in {BUILT}: run tests/lab/full/build --workload"
         self.master, self.servers, self.clients, self.static_volumes = master, servers, clients, static_volumes
-        self.interval = interval
+        self.interval_seconds = interval_seconds
         self.has_traefik = (BUILT / "traefik.tar").exists()
         self.services = (*DATABASES, "pair", "stateless", "solo", *(["traefik"] if self.has_traefik else []))
         self.addresses: dict[str, str] = {}
@@ -127,7 +127,7 @@ class Workload:
         text = string.Template(pathlib.Path(__file__).with_suffix(".yaml").read_text()).substitute(
             servers=self.servers.name, clients=self.clients.name, records=RECORDS,
             policy="policy/v1beta1" if kubernetes.origin() == "debian" else "policy/v1",
-            client_args=json.dumps(["client", self.interval, *urls]))
+            client_args=json.dumps(["client", f"{self.interval_seconds}s", *urls]))
         items = yaml.safe_load(text)["items"]
         return [each for each in items if self.has_traefik or each["metadata"]["name"] != "traefik"]
 
@@ -200,8 +200,9 @@ class Workload:
 
     def silent_services(self) -> list[str]:
         now = time.time()
+        since = now - max(2, 2 * self.interval_seconds)
         return [f"{name}: {requests[-1].result if requests else 'no requests'}" for name in self.services
-                if availability(requests := self.requests(name), now - 2, now).share < 1]
+                if availability(requests := self.requests(name), since, now).share < 1]
 
     def problems(self) -> list[str]:
         """Why the workload has not recovered. A failed Job stays failed, so only check reports that."""

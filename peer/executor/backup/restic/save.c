@@ -122,7 +122,7 @@ static int copy_paused(struct group *g, struct err *err)
         copy_all(g, clock_ms() + (uint64_t)limit_ms * 3 / 4, err))
         return err->code == KPEER_ETIMEOUT ? report_short_pause(g, err) : err->code;
     g->upload->short_pause_ms = 0;
-    priority_begin_pause(g->ctx);
+    priority_begin_pause();
     int code = freeze_begin(&freeze, g->ctx, pods, limit_ms, err);
     int64_t frozen_ns = changes_clock();
     if (!code)
@@ -134,7 +134,7 @@ static int copy_paused(struct group *g, struct err *err)
     if (code == KPEER_ETIMEOUT || (!code && !freeze_holds(&freeze)))
         code = report_short_pause(g, err);
     uint64_t paused_ms = freeze_end(&freeze);
-    priority_end_pause(g->ctx);
+    priority_end_pause();
     g->paused_ms = paused_ms > g->paused_ms ? paused_ms : g->paused_ms;
     g->next_pause_ms = clock_ms() + (uint64_t)g->rest_ms;
     for (size_t i = 0; i < g->count; i++)

@@ -3,6 +3,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -12,6 +14,8 @@
 
 #define VERSION_1 "/sys/fs/cgroup/cpu/kpeer-backup"
 #define VERSION_2 "/sys/fs/cgroup/kpeer-backup"
+
+#define WAIT_SECONDS 60
 
 static struct executor_config cfg;
 static struct exec_ctx ctx;
@@ -37,9 +41,42 @@ static void test_a_backup_has_a_low_weight_except_in_a_pause(void **state)
     priority_lower_for_backup(&ctx);
     assert_string_equal(get_file(VERSION_2 "/cgroup.procs"), "0");
     assert_string_equal(get_file(VERSION_2 "/cpu.weight"), "10");
-    priority_begin_pause(&ctx);
+    priority_begin_pause();
     assert_string_equal(get_file(VERSION_2 "/cpu.weight"), "100");
-    priority_end_pause(&ctx);
+    priority_end_pause();
+    assert_string_equal(get_file(VERSION_2 "/cpu.weight"), "10");
+}
+
+static void put_waited_seconds(int seconds)
+{
+    put_file(VERSION_2 "/cpu.pressure",
+             TEXTF("some avg10=0.00 avg60=0.00 avg300=0.00 total=7\n"
+                   "full avg10=0.00 avg60=0.00 avg300=0.00 total=%d000000\n",
+                   seconds),
+             0600);
+}
+
+static void test_a_backup_is_idle_until_it_starves(void **state)
+{
+    make_version_2();
+    put_file(VERSION_2 "/cpu.weight", "100", 0600);
+    put_file(VERSION_2 "/cpu.idle", "0", 0600);
+    put_waited_seconds(0);
+    priority_lower_for_backup(&ctx);
+    assert_string_equal(get_file(VERSION_2 "/cgroup.procs"), "0");
+    assert_string_equal(get_file(VERSION_2 "/cpu.idle"), "1");
+    priority_begin_pause();
+    assert_string_equal(get_file(VERSION_2 "/cpu.idle"), "0");
+    priority_end_pause();
+    assert_string_equal(get_file(VERSION_2 "/cpu.idle"), "1");
+
+    for (int i = 1; i <= WAIT_SECONDS && strcmp(get_file(VERSION_2 "/cpu.weight"), "10") != 0; i++) {
+        put_waited_seconds(2 * i);
+        sleep(1);
+    }
+    priority_begin_pause();
+    priority_end_pause();
+    assert_string_equal(get_file(VERSION_2 "/cpu.idle"), "0");
     assert_string_equal(get_file(VERSION_2 "/cpu.weight"), "10");
 }
 
@@ -73,6 +110,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_backup_has_a_low_weight_except_in_a_pause, set_up,
                                         remove_root),
+        cmocka_unit_test_setup_teardown(test_a_backup_is_idle_until_it_starves, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_version_1_has_shares, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_without_the_controller_it_stays_in_the_service, set_up,
                                         remove_root),
