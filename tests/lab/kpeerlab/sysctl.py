@@ -22,6 +22,8 @@ RAISED = {
     "net/ipv6/neigh/default/gc_thresh1": 16384,
     "net/ipv6/neigh/default/gc_thresh2": 32768,
     "net/ipv6/neigh/default/gc_thresh3": 65536,
+    # A host with its own kernel may need a mapping for each page of a process. At the limit, that process hangs.
+    "vm/max_map_count": 1048576,
 }
 
 # kube-proxy wants this one to be exactly what it works out from the number of processors, and ends when it may
