@@ -76,6 +76,22 @@ uint64_t pod_usage_all_memory_bytes(const struct exec_ctx *ctx)
     return measure_cgroup(ctx, ALL_PODS);
 }
 
+bool pod_usage_had_oom_kill(const struct exec_ctx *ctx, const json_t *pod)
+{
+    const char *uid = find_uid(pod);
+    char pattern[PATH_MAX + 1];
+    glob_t found = {0};
+
+    if (!uid)
+        return false;
+    (void)glob(TEXTF("%s/{%s," ALL_PODS "}/memory.events", exec_at(ctx, "/sys/fs/cgroup"),
+                     pod_usage_cgroup_pattern(pattern, uid)),
+               GLOB_BRACE, NULL, &found); /* in the order of the braces */
+    cleanup_free char *events = found.gl_pathc ? file_text(found.gl_pathv[0], PATH_MAX) : NULL;
+    globfree(&found);
+    return events && strstr(events, "\noom_kill ") && !strstr(events, "\noom_kill 0\n");
+}
+
 /* The container's root is an overlay mount, whose option upperdir is the writable layer. */
 static void add_writable_layer(const char *mounts, const json_t *status, json_t *paths)
 {

@@ -17,6 +17,10 @@ uint64_t pod_usage_memory_bytes(const struct exec_ctx *ctx, const json_t *pod);
 /* The same for all pods together. */
 uint64_t pod_usage_all_memory_bytes(const struct exec_ctx *ctx);
 
+/* Whether the kernel has ever killed one of its processes for lack of memory. An ended pod has no cgroup, so
+ * then the answer is for all pods. It needs cgroup v2. */
+bool pod_usage_had_oom_kill(const struct exec_ctx *ctx, const json_t *pod);
+
 /* Appends the directories that are the pod's ephemeral storage to the array `paths`: its emptyDir volumes,
  * its logs, and with containerd its containers' writable layers. They need not exist. */
 void pod_usage_list_directories(const struct exec_ctx *ctx, const json_t *pod, json_t *paths);

@@ -17,6 +17,7 @@
 #define MEMORY_SHARE 10 /* a consumer stands out if it has more than one of so many parts */
 #define DISK_SHARE   50
 #define MEASURE_MS   500
+#define EXIT_KILLED  137
 
 #define LIMIT_MEMORY "give that pod a memory limit (resources.limits.memory), or run it on a larger host"
 #define LIMIT_DISK                                                                                           \
@@ -86,13 +87,18 @@ static void rank_evicted(struct ranking *ranking, const json_t *pod, const char 
                   TEXTF("%s used %s, and was evicted", POD_NAME(pod), TEXT_SIZE(bytes)));
 }
 
-static bool was_killed(const json_t *status, time_t since)
+/* With cgroup v2, containerd can miss the kernel's event, and then reports only the exit code. */
+static bool was_killed(const struct exec_ctx *ctx, const json_t *pod, const json_t *status, time_t since)
 {
     const json_t *end = jpath_at(status, "state.terminated");
 
     if (!end)
         end = jpath_at(status, "lastState.terminated");
-    return jpath_is(end, "reason", "OOMKilled") && timestamp_parse(jpath_text(end, "finishedAt")) >= since;
+    if (!end || timestamp_parse(jpath_text(end, "finishedAt")) < since)
+        return false;
+    return jpath_is(end, "reason", "OOMKilled") ||
+           (jpath_number(end, "exitCode") == EXIT_KILLED && !jpath_at(pod, "status.reason") &&
+            pod_usage_had_oom_kill(ctx, pod));
 }
 
 static bool has_memory_limit(const json_t *pod, const char *container)
@@ -102,13 +108,13 @@ static bool has_memory_limit(const json_t *pod, const char *container)
                     "resources.limits.memory");
 }
 
-struct consumer consumers_find_killed(const json_t *pods, time_t since)
+struct consumer consumers_find_killed(const struct exec_ctx *ctx, const json_t *pods, time_t since)
 {
     struct consumer killed = {.text = ""};
 
     json_each (pod, json_object_get(pods, "items"))
         json_each (status, jpath_at(pod, "status.containerStatuses")) {
-            if (!was_killed(status, since) || has_memory_limit(pod, jpath_text(status, "name")))
+            if (!was_killed(ctx, pod, status, since) || has_memory_limit(pod, jpath_text(status, "name")))
                 continue;
             text_format(killed.text, sizeof killed.text,
                         "%s has no memory limit, and was killed when memory ran out", POD_NAME(pod));
@@ -132,7 +138,7 @@ struct consumer consumers_of_memory(const struct exec_ctx *ctx, const json_t *po
     }
     double running_bytes = ranking.bytes;
     rank_evicted(&ranking, find_first_evicted(pods, "memory", since), LIMIT_MEMORY);
-    const struct consumer killed = consumers_find_killed(pods, since);
+    const struct consumer killed = consumers_find_killed(ctx, pods, since);
     return killed.text[0] && ranking.bytes <= running_bytes ? killed : ranking.first;
 }
 

@@ -20,6 +20,6 @@ struct consumer consumers_of_memory(const struct exec_ctx *ctx, const json_t *po
 struct consumer consumers_of_disk(struct exec_ctx *ctx, const json_t *pods, time_t since);
 
 /* A pod without a memory limit that the kernel has killed from `since` on. */
-struct consumer consumers_find_killed(const json_t *pods, time_t since);
+struct consumer consumers_find_killed(const struct exec_ctx *ctx, const json_t *pods, time_t since);
 
 #endif

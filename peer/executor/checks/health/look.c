@@ -23,7 +23,7 @@
 #include "peer/executor/apps/loadbalancer/filtering.h"
 #include "peer/executor/apps/loadbalancer/floating.h"
 #include "peer/executor/host/network/dns.h"
-#include "peer/executor/host/node/plane_memory.h"
+#include "peer/executor/host/node/memory_min.h"
 #include "peer/executor/checks/preflight/host.h"
 #include "peer/executor/host/firewall/members_only.h"
 
@@ -69,7 +69,7 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     if (runs) {
         health_etcd(&h);
         disk_priority_raise_etcd(ctx);
-        plane_memory_protect(ctx, h.pods);
+        memory_min_protect(ctx, h.pods);
     }
     if (proven && certified)
         health_node(&h, runs);

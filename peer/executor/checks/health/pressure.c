@@ -181,7 +181,7 @@ static void report_pressure(struct health *h, const struct pressure *pressure, c
 /* The kernel can be faster than the kubelet, which then never reports MemoryPressure. */
 static void report_killed_pod(struct health *h, time_t now)
 {
-    const struct consumer killed = consumers_find_killed(h->pods, now - KILL_SHOWN_S);
+    const struct consumer killed = consumers_find_killed(h->ctx, h->pods, now - KILL_SHOWN_S);
 
     if (killed.text[0] && h->ctx->kind == STEP_HEALTH)
         probe_add(h->result, probe_finding(PROBE_POD_MEMORY, FINDING_WARN, killed.text, killed.next));

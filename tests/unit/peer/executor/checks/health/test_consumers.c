@@ -146,6 +146,21 @@ static void test_a_kill_without_pressure_is_a_warning(void **state)
     assert_string_equal(check("MemoryPressure", "False", KILLED("hog", "", YESTERDAY)), "");
 }
 
+static void test_a_kill_that_the_runtime_has_missed(void **state)
+{
+    static const char pod[] =
+        POD("hog", "f",
+            "status: {containerStatuses: [{name: a, state: {terminated: {reason: Error, exitCode: 137, "
+            "finishedAt: '" LATER "'}}}]}");
+
+    put_file("/sys/fs/cgroup/kubepods.slice/memory.events", "oom 0\noom_kill 0\n", 0600);
+    assert_string_equal(check("MemoryPressure", "False", pod), "");
+    put_file("/sys/fs/cgroup/kubepods.slice/memory.events", "oom 1\noom_kill 1\n", 0600);
+    expect(check("MemoryPressure", "False", pod), "shop/hog has no memory limit");
+    put_file(SLICES "f.slice/memory.events", "oom 0\noom_kill 0\n", 0600);
+    assert_string_equal(check("MemoryPressure", "False", pod), "");
+}
+
 static void test_a_claim_takes_the_disk(void **state)
 {
     large_bytes = MIB(HUGE_MIB);
@@ -224,6 +239,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_running_pod_takes_the_memory, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_the_pod_that_took_the_memory_is_gone, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_a_kill_without_pressure_is_a_warning, set_up, remove_root),
+        cmocka_unit_test_setup_teardown(test_a_kill_that_the_runtime_has_missed, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_a_claim_takes_the_disk, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_a_pod_takes_the_disk, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_a_claim_far_beyond_its_size, set_up, remove_root),
