@@ -12,9 +12,7 @@ from lifecycle_tests.resources import DEFAULTS_HOOK, await_ready, check_reboot, 
 
 SECONDS = 900
 SILENCE_SECONDS = 2
-POLL_SECONDS = 5
 NODE_PORT = 30080
-BEST_EFFORT = "/sys/fs/cgroup/kubepods.slice/kubepods-besteffort.slice"
 # On these hosts, dd is faster than tail, because its page faults happen within one system call.
 HOGS = {"slow": "tail /dev/zero", "quick": "dd if=/dev/zero of=/dev/null bs=4000M count=1"}
 
@@ -78,12 +76,6 @@ def start_neighbour(host: Host) -> None:
     await_ready(host, "neighbour", seconds=SECONDS)
 
 
-def is_protected(host: Host, name: str) -> bool:
-    uid = host.kubectl("get", "pod", name, "-o", "jsonpath={.metadata.uid}").expect(0).out.replace("-", "_")
-    time.sleep(POLL_SECONDS)
-    return host.sh(f"cat {BEST_EFFORT}/*-pod{uid}.slice/memory.min").expect(0).out != "0\n"
-
-
 def measure_with_defaults(trial: Trial, host: Host) -> list[Outcome]:
     outcomes = []
     for name, script in HOGS.items():
@@ -99,8 +91,6 @@ def measure_without_defaults(trial: Trial, host: Host) -> None:
     reserved = read_allocatable_mib(host)
     host.remove(DEFAULTS_HOOK)
     host.sh("systemctl daemon-reload && systemctl restart kubelet").expect(0)
-    for name in ("besteffort", "burstable"):
-        host.run("systemctl", "set-property", "--runtime", f"kubepods-{name}.slice", "MemoryMin=0").expect(0)
     wait_until("nothing is reserved", lambda: read_allocatable_mib(host) > reserved, SECONDS)
     for name, script in HOGS.items():
         trial.note(f"{name}, with kubeadm's settings: {run_hog(host, name, script)}")
@@ -110,7 +100,6 @@ def measure_without_defaults(trial: Trial, host: Host) -> None:
 def test_a_pod_that_takes_all_memory_is_the_only_one_killed(trial: Trial) -> None:
     host = form(trial)
     start_neighbour(host)
-    wait_until("the neighbour is protected", lambda: is_protected(host, "neighbour"), SECONDS)
     outcomes = measure_with_defaults(trial, host)
     measure_without_defaults(trial, host)
     for outcome in outcomes:

@@ -23,7 +23,6 @@
 #include "peer/executor/apps/loadbalancer/filtering.h"
 #include "peer/executor/apps/loadbalancer/floating.h"
 #include "peer/executor/host/network/dns.h"
-#include "peer/executor/host/node/memory_min.h"
 #include "peer/executor/checks/preflight/host.h"
 #include "peer/executor/host/firewall/members_only.h"
 
@@ -69,7 +68,6 @@ int health_look(struct exec_ctx *ctx, const struct step *step, struct step_resul
     if (runs) {
         health_etcd(&h);
         disk_priority_raise_etcd(ctx);
-        memory_min_protect(ctx, h.pods);
     }
     if (proven && certified)
         health_node(&h, runs);
