@@ -291,13 +291,13 @@ static void test_versions_that_do_not_fit(void **state)
     make_tool(h, TOOL_KUBELET, "Kubernetes v1.999.0");
     expect(h, STEP_ROLE_WORKER, "kubeadm", FINDING_WARN);
     assert_non_null(strstr(finding(h, "kubeadm")->detail, "v1.999.0 is newer than this kpeer"));
-    strcpy(h->facts.runtime, "containerd 1.7.24");
+    strcpy(h->facts.runtime, "containerd 1.5.9");
     assert_int_equal(host_checks(&h->ctx, STEP_ROLE_WORKER, &h->facts, h->findings, &h->count, &h->red, NULL),
                      0);
     assert_int_equal(finding(h, "kubeadm")->level, FINDING_RED);
-    assert_non_null(strstr(finding(h, "kubeadm")->detail, "does not work with containerd 1.7.24"));
-    assert_non_null(strstr(finding(h, "kubeadm")->next, "set kubernetes: \"1.37\" in kpeer.yaml"));
-    strcpy(h->facts.kubernetes_version, "v1.37.0");
+    assert_non_null(strstr(finding(h, "kubeadm")->detail, "does not work with containerd 1.5.9"));
+    assert_non_null(strstr(finding(h, "kubeadm")->next, "set kubernetes: \"1.25\" in kpeer.yaml"));
+    strcpy(h->facts.kubernetes_version, "v1.25.0");
     assert_int_equal(host_checks(&h->ctx, STEP_ROLE_WORKER, &h->facts, h->findings, &h->count, &h->red, NULL),
                      0);
     assert_int_equal(finding(h, "kubeadm")->level, FINDING_GREEN);
