@@ -13,7 +13,8 @@
 /* By operation, the steps and the cleanup, as "SCOPE.TASK+MAKES-CLEARS". Only append to a released row. */
 static const char *const released[OPERATION_KIND_COUNT][2] = {
     [OPERATION_UPGRADE] =
-        {"0.5 0.4 1.3 0.6 2.2 1.7 0.1 2.7 4.7 3.8+1 3.9+2-2 3.10-1 1.11 0.89 1.90 0.91 2.96 0.1", "2.9-2 2.10-1"},
+        {"0.5 0.4 1.3 0.6 2.2 1.7 0.1 2.7 4.7 3.8+1 3.9+2-2 3.10-1 1.11 0.89 1.90 0.91 2.96 0.1",
+         "2.9-2 2.10-1"},
     [OPERATION_PROGRAM] = {"1.12 2.13+1-1", "2.13-1"},
     [OPERATION_CONFIG] = {"1.14 0.15+1 0.1+6 2.0 4.19 3.20+8 0.21+16 0.22+32 0.23+64 2.24+128 0.0-252",
                           "0.17-4 0.21-16 0.22-32 0.23-64 2.24-128 2.0 4.19 3.20-8 0.18-2 0.16-1"},
