@@ -18,7 +18,7 @@ progress.
 _version_ is a patch version such as _1.37.2_, or a minor version such as _1.37_, which means its newest patch.
 
 Without _version_, kpeer chooses the newest version in the package repository that works with the container runtimes
-of all hosts. It goes no further than 1.36, the newest version that kpeer was tested with. A cluster that is already
+of all hosts. It goes no further than 1.37, the newest version that kpeer was tested with. A cluster that is already
 newer gets the newest patch of its own minor version. kpeer chooses a new minor version only once its repository has
 all packages and at least one patch release.
 

@@ -210,7 +210,7 @@ arguments of apt while it downloads a signing key. To avoid that, put a mirror's
 	Flag *--kubernetes*. Scope: _fixed_. Example: _kubernetes: 1.23.3_.
 
 	If this is unset, hosts without kubeadm install the newest version that works with the container runtimes of all hosts. They go no further than
-	1.36, the newest version that kpeer was tested with. *kpeer status* shows the choice and the reason. kpeer uses the previous minor
+	1.37, the newest version that kpeer was tested with. *kpeer status* shows the choice and the reason. kpeer uses the previous minor
 	version while the newest one has only its .0 release, or while its repository lacks cri-tools or kubernetes-cni. The latter also applies to _stable_.
 	If a host's runtime is too old for every version in the repository, kpeer ignores that runtime in its choice, and you have to upgrade the runtime.
 

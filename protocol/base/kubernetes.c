@@ -6,7 +6,7 @@
 #include "protocol/base/mem.h"
 
 #define CONTAINERD    "containerd "
-#define NEWEST_TESTED 36 /* raise it when a real cluster has run with a newer one (docs/limits.md) */
+#define NEWEST_TESTED 37 /* raise it when a real cluster has run with a newer one (docs/limits.md) */
 #define NEWEST_DATED  38 /* the end of support of later ones is an estimate */
 #define NOTICE_MONTHS 3
 

@@ -7,7 +7,7 @@ from harness.document import block, furnish, invite, lines, play
 from harness.lab import KEY, wait_until
 from harness.run import seldom
 
-VERSION = "v1.36.3"  # a patch release of the tutorial's minor version
+VERSION = "v1.37.3"  # a patch release of the tutorial's minor version
 # The machine below the lab may have cgroup v1, which this version refuses.
 TUTORIAL_CONFIG = "ignore_preflight: [cgroups]\n"
 

@@ -35,7 +35,7 @@ def test_an_expired_key_copy_below_an_incomplete_minor_version(trial):
     assert_installed(host, done, "1.31.5-1.1")
     assert "has no cri-tools" in done.text and "expire" not in done.text, done
     assert "/v1.31/" in host.get("/etc/apt/sources.list.d/kpeer-kubernetes.list")
-    assert set(answers(lab, "/v1.36/deb/Release.key")) == {"302", "403"}, lab.mirrors.requests()
+    assert set(answers(lab, "/v1.37/deb/Release.key")) == {"302", "403"}, lab.mirrors.requests()
     assert answers(lab, "/kubeadm_1.31.5-1.1_amd64.deb") == ["302", "200"], lab.mirrors.requests()
     host.run("apt-get", "-o", "APT::Update::Error-Mode=any", "update").expect(0)
 
@@ -67,7 +67,7 @@ def test_a_directory_until_the_key_is_renewed(trial: Trial) -> None:
     commands = section.split("```")[1].removeprefix("sh").replace("https://pkgs.k8s.io", lab.mirrors.url)
     furnish(host)
     debian.use_complete_mirror(host)
-    host.run("bash", "-ec", commands.replace("v1.36", "v1.31"), seconds=SECONDS).expect(0)
+    host.run("bash", "-ec", commands.replace("v1.37", "v1.31"), seconds=SECONDS).expect(0)
     configure(lab, "kubernetes: 1.31\npackages:\n  folder: /srv/debs\n")
     assert_installed(host, fix(host), "1.31.5-1.1")
 

@@ -90,7 +90,7 @@ static void test_end_of_support(void **state)
         {"v1.35.9", 2026, 10, NULL, NULL},
         {"v1.35.9", 2026, 11, "1.35 end in 2027-02", "`sudo kpeer upgrade 1.36`"},
         {"1.36", 2027, 2, NULL, NULL},
-        {"1.36", 2027, 3, "1.36 end in 2027-06", "install the newest kpeer, then: `sudo kpeer upgrade 1.37`"},
+        {"1.36", 2027, 3, "1.36 end in 2027-06", "`sudo kpeer upgrade 1.37`"},
         {"1.37", 2027, 11, "1.37 ended in 2027-10",
          "install the newest kpeer, then: `sudo kpeer upgrade 1.38`"},
         {"1.60", 2035, 2, NULL, NULL},

@@ -253,9 +253,9 @@ static void test_what_the_group_has_chosen(void **state)
     assert_true(installed("kubeadm", "1.35.2-1.1"));
 }
 
-#define KUBE_1_36(patch)                                                                                     \
-    "kubeadm 1.36." patch "-1.1\nkubelet 1.36." patch "-1.1\nkubectl 1.36." patch "-1.1\n"
-#define CRI_TOOLS "cri-tools 1.36.0-1.1\n"
+#define KUBE_1_37(patch)                                                                                     \
+    "kubeadm 1.37." patch "-1.1\nkubelet 1.37." patch "-1.1\nkubectl 1.37." patch "-1.1\n"
+#define CRI_TOOLS "cri-tools 1.37.0-1.1\n"
 #define CNI       "kubernetes-cni 1.7.1-1.1\n"
 
 /* What a new host installs, by the newest repositories, its configuration and the group's choice. */
@@ -263,35 +263,35 @@ static void test_which_minor_version_is_taken(void **state)
 {
     static const struct {
         const char
-            *packages; /* of the last repository, 1.36; NULL: all are complete, up to the newest known */
+            *packages; /* of the last repository, 1.37; NULL: all are complete, up to the newest known */
         const char *configured;
         unsigned group;
         bool has_older;
         const char *expected;
     } cases[] = {
-        {NULL, "", 0, true, "1.36.2-1.1"},
-        {NULL, "v1.37", 0, true, "1.37.2-1.1"},
-        {KUBE_1_36("1"), "", 0, true, "1.35.2-1.1"},
-        {KUBE_1_36("1") CRI_TOOLS, "", 0, true, "1.35.2-1.1"},
-        {KUBE_1_36("1") CNI, "stable", 0, true, "1.35.2-1.1"},
-        {KUBE_1_36("1") CNI, "", 36, true, "1.36.1-1.1"},
-        {KUBE_1_36("1") CNI, "", 0, false, "1.36.1-1.1"},
-        {KUBE_1_36("0") CRI_TOOLS CNI, "", 0, true, "1.35.2-1.1"},
-        {KUBE_1_36("0") CRI_TOOLS CNI, "", 0, false, "1.36.0-1.1"},
-        {KUBE_1_36("0") CRI_TOOLS CNI, "", 36, true, "1.36.0-1.1"},
-        {KUBE_1_36("0") CRI_TOOLS CNI, "stable", 0, true, "1.36.0-1.1"},
+        {NULL, "", 0, true, "1.37.2-1.1"},
+        {NULL, "v1.38", 0, true, "1.38.2-1.1"},
+        {KUBE_1_37("1"), "", 0, true, "1.36.2-1.1"},
+        {KUBE_1_37("1") CRI_TOOLS, "", 0, true, "1.36.2-1.1"},
+        {KUBE_1_37("1") CNI, "stable", 0, true, "1.36.2-1.1"},
+        {KUBE_1_37("1") CNI, "", 37, true, "1.37.1-1.1"},
+        {KUBE_1_37("1") CNI, "", 0, false, "1.37.1-1.1"},
+        {KUBE_1_37("0") CRI_TOOLS CNI, "", 0, true, "1.36.2-1.1"},
+        {KUBE_1_37("0") CRI_TOOLS CNI, "", 0, false, "1.37.0-1.1"},
+        {KUBE_1_37("0") CRI_TOOLS CNI, "", 37, true, "1.37.0-1.1"},
+        {KUBE_1_37("0") CRI_TOOLS CNI, "stable", 0, true, "1.37.0-1.1"},
     };
     char path[128];
 
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         assert_int_equal(begin(state), 0);
-        for (unsigned m = 34; cases[i].packages && m <= kubernetes_newest(); m++) {
+        for (unsigned m = 35; cases[i].packages && m <= kubernetes_newest(); m++) {
             snprintf(path, sizeof(path), "%s/web/pkgs.test_v1.%u_deb", w.root, m);
-            if (m > 36 || !cases[i].has_older)
+            if (m > 37 || !cases[i].has_older)
                 world_remove(path);
         }
         if (cases[i].packages)
-            set_repository("pkgs.test_v1.36_deb", "Release.key", renewed_key, cases[i].packages);
+            set_repository("pkgs.test_v1.37_deb", "Release.key", renewed_key, cases[i].packages);
         strcpy(w.cfg.kubernetes_version, cases[i].configured);
         w.ctx.minor = cases[i].group;
         install();
@@ -308,13 +308,13 @@ static void test_which_minor_version_an_upgrade_takes(void **state)
 {
     char found[STEP_VERSION_BYTES];
 
-    set_repository("pkgs.test_v1.36_deb", "Release.key", renewed_key, KUBE_1_36("1") CNI);
-    world_write(&w, "/packages", "kubeadm\t1.35.1-1.1\thold ok installed\n", 0644);
-    assert_int_equal(other_find(&w.ctx, "", 36, found, NULL), 0);
-    assert_string_equal(found, "v1.35.2");
-    world_write(&w, "/packages", "kubeadm\t1.36.0-1.1\thold ok installed\n", 0644);
-    assert_int_equal(other_find(&w.ctx, "", 36, found, NULL), 0);
-    assert_string_equal(found, "v1.36.1");
+    set_repository("pkgs.test_v1.37_deb", "Release.key", renewed_key, KUBE_1_37("1") CNI);
+    world_write(&w, "/packages", "kubeadm\t1.36.1-1.1\thold ok installed\n", 0644);
+    assert_int_equal(other_find(&w.ctx, "", 37, found, NULL), 0);
+    assert_string_equal(found, "v1.36.2");
+    world_write(&w, "/packages", "kubeadm\t1.37.0-1.1\thold ok installed\n", 0644);
+    assert_int_equal(other_find(&w.ctx, "", 37, found, NULL), 0);
+    assert_string_equal(found, "v1.37.1");
 }
 
 static void test_what_somebody_installed_stays(void **state)
@@ -454,7 +454,7 @@ static void test_a_containerd_that_is_too_old(void **state)
     w.cfg.packages.runtime = RUNTIME_CONTAINERD_IO;
     strcpy(w.cfg.packages.runtime_url, "http://docker.test/{distribution}");
     install();
-    assert_true(installed("containerd.io", "1") && installed("kubeadm", "1.36.2-1.1"));
+    assert_true(installed("containerd.io", "1") && installed("kubeadm", "1.37.2-1.1"));
 }
 
 static void test_a_containerd_that_would_be_rejected(void **state)
