@@ -135,6 +135,7 @@ def test_an_existing_host_gets_the_defaults_at_an_upgrade(trial: Trial) -> None:
     all_ready([host], BACK_SECONDS)
     wait_until("the new agent has verified its Node", lambda: host.has(SHUTDOWN_HOOK), 120)
     host.kpeer("repair", "--dry-run", seconds=FORM_SECONDS).expect(0)
+    wait_until("its test pod is gone", lambda: "kpeer-new-pod" not in host.kubectl("get", "pods", "-A").out, 120)
     version = f"v{kubernetes.version()}"
     host.kpeer("upgrade", version, "--dry-run", seconds=FORM_SECONDS).expect(0)
     assert read_kubelet_pid(host) == kubelet and read_kubelet_settings(host)["shutdownGracePeriod"] == "2m0s"
