@@ -78,9 +78,9 @@ def offer_images(host, version):
         host.path(f"{IMAGES}/{archive.stem}-{version}.tar").symlink_to(f"/opt/versions/{version}/images/{archive.name}")
 
 
-def formed(trial, count=3, *flags, versions=(OWN, NEXT), before=lambda lab: None):
+def formed(trial, count=3, *flags, versions=(OWN, NEXT), before=lambda lab: None, **options):
     """A cluster of the first version, whose hosts can then get the others."""
-    lab = trial.bare(count, mirrors=True, bind=f"{VERSIONS}:/opt/versions", config=CONFIG)
+    lab = trial.bare(count, mirrors=True, bind=f"{VERSIONS}:/opt/versions", config=CONFIG, **options)
     offer(lab, versions[0])
     for host in lab.hosts:
         offer_images(host, versions[0])

@@ -6,6 +6,7 @@ import re
 import subprocess
 import time
 
+from harness import debian
 from harness.containerd_packages import offer_ubuntu_2
 from harness.lab import Host, Lab, wait_until
 from harness.run import Trial
@@ -15,6 +16,7 @@ from .masters import await_masters
 from .upgrade import NEXT, OWN, UPGRADE_SECONDS, VERSIONS, assert_upgraded, formed, master_of, versions
 
 SECONDS = 300
+DISK = "12G"  # This machine's disk may have no room for the built-in repository.
 DROP_IN = "/etc/systemd/system/kubelet.service.d/90-test.conf"
 ONLY_OWN_KUBELET = f"[Service]\nExecStartPre=/bin/sh -c '/usr/bin/kubelet --version | grep -qF v{OWN}'\n"
 
@@ -53,6 +55,8 @@ def check_backups(master: Host, earlier: str) -> None:
 
 
 def check_upgrade(trial: Trial, lab: Lab) -> None:
+    for host in lab.hosts:
+        debian.add(host, "restic")
     master = master_of(lab)
     master.kubectl("create", "namespace", "blog").expect(0)
     master.kubectl("-n", "blog", "create", "configmap", "posts").expect(0)
@@ -72,11 +76,11 @@ def check_upgrade(trial: Trial, lab: Lab) -> None:
 
 
 def test_one_master(trial: Trial) -> None:
-    check_upgrade(trial, formed(trial))
+    check_upgrade(trial, formed(trial, disk=DISK))
 
 
 def test_three_masters_with_containerd_2(trial: Trial) -> None:
-    lab = formed(trial, 3, "--masters", "3", before=lambda lab: offer_ubuntu_2(*lab.hosts))
+    lab = formed(trial, 3, "--masters", "3", before=lambda lab: offer_ubuntu_2(*lab.hosts), disk=DISK)
     await_masters(trial, lab.hosts, 3)
     trial.note(lab.hosts[0].run("containerd", "--version").expect(0).out.strip())
     check_upgrade(trial, lab)
