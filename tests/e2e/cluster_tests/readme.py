@@ -27,6 +27,7 @@ WARNING = re.compile(r"^.*(warning|\bcause:|\bnote:|\btry:|\berror\b|\bfailed\b|
                      re.I | re.M)
 CGROUP_V1 = re.compile(r".*this host has cgroup v1.*\n +try: .*unified_cgroup_hierarchy.*")
 END_OF_SUPPORT = re.compile(r".*\[(end-of-support.*\n +try: .*kpeer upgrade|runtime-support.*\n +try: ).*")
+APPARMOR = re.compile(r".*AppArmor may deny Unix sockets.*\n +try: .*install containerd.*")
 # From "Installing kubeadm" in Kubernetes' documentation; the bare hosts have neither curl nor gpg.
 INSTALL_KUBEADM = """set -e
 repository=https://pkgs.k8s.io/core:/stable:/v{minor}/deb
@@ -95,11 +96,13 @@ def page(lab, url):
 
 
 def assert_no_warnings(lab: Lab, *results: Done) -> None:
-    """Except that the lab's Kubernetes is old, and that the lab may force it to run on cgroup v1."""
+    """Except that the lab's Kubernetes is old, that the lab may force it to run on cgroup v1, and that a host's own
+    kernel is too new for the AppArmor profile of Debian's containerd."""
     is_forced = "etc/default/kubelet" in root.owners_files(lab.instance.options())
     assert any(CGROUP_V1.search(done.text) for done in results) == is_forced, results
     for done in results:
-        warnings = [match[0] for match in WARNING.finditer(END_OF_SUPPORT.sub("", CGROUP_V1.sub("", done.text)))]
+        text = APPARMOR.sub("", done.text) if lab.instance.options().own_kernel else done.text
+        warnings = [match[0] for match in WARNING.finditer(END_OF_SUPPORT.sub("", CGROUP_V1.sub("", text)))]
         assert not warnings, f"{warnings} in {done.words}:\n{done.text}"
 
 
