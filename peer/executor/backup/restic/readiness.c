@@ -82,15 +82,20 @@ static void add_unready(json_t *unready, const char *kind, const json_t *object,
                                     "name", kind, "/", apps_name(object), "reason", reason));
 }
 
-static void check_workload(const struct workload *w, const json_t *object, json_t *unready)
+/* `podless` has the keys of the scope that no pod uses. After a restore of the cluster, a workload has its
+ * status from the backup until the controller manager has got its lease. */
+static void check_workload(const struct workload *w, const json_t *object, json_t *podless, json_t *unready)
 {
     json_int_t wanted = jpath_number(object, w->wanted);
     json_int_t ready = jpath_number(object, w->ready);
+    json_auto_t *lacking = json_object();
 
     if (ready < wanted)
         add_unready(unready, w->kind, object, TEXTF("%lld of %lld pods are ready", ready, wanted));
     else if (!jpath_number(object, "status.observedGeneration"))
         add_unready(unready, w->kind, object, "its controller has not seen it yet");
+    else if (wanted > 0 && match_scope(object, podless, lacking))
+        add_unready(unready, w->kind, object, "its controller has not created its pods yet");
 }
 
 int readiness_check(struct exec_ctx *ctx, json_t *scope, json_t *answer, struct err *err)
@@ -103,13 +108,16 @@ int readiness_check(struct exec_ctx *ctx, json_t *scope, json_t *answer, struct 
     json_each (pod, pods)
         if (match_scope(pod, scope, used) && !parse_has_condition(pod, "Ready", "True"))
             add_unready(unready, "pod", pod, explain_pod(pod));
+    json_auto_t *podless = json_copy(scope);
+    json_each_key (key, used)
+        json_object_del(podless, key);
     for (size_t i = 0; i < COUNT_OF(workloads); i++) {
         json_auto_t *objects = json_array();
         if (api_list(ctx, API_BRIEF, TEXTF("/apis/apps/v1/%ss", workloads[i].kind), objects, err))
             return err->code;
         json_each (object, objects)
             if (match_scope(object, scope, used))
-                check_workload(&workloads[i], object, unready);
+                check_workload(&workloads[i], object, podless, unready);
     }
     json_each_key (key, scope)
         if (!json_object_get(used, key))

@@ -50,7 +50,18 @@ static void test_what_is_not_ready_is_named(void **state)
          "deployment/x: 0 of 1 pods are ready"},
         {"shop", "daemonsets: [{" NAMED "}]", "daemonset/x: its controller has not seen it yet"},
         {"shop/data-x-1", SET ", status: {readyReplicas: 1}}]", "statefulset/x: 1 of 2 pods are ready"},
-        {"shop/data-x-1", SET ", status: {readyReplicas: 2, observedGeneration: 1}}]", ""},
+        {"shop/data-x-1", SET ", status: {readyReplicas: 2, observedGeneration: 1}}]",
+         "statefulset/x: its controller has not created its pods yet"},
+        {"shop/data-x-1",
+         SET
+         ", status: {readyReplicas: 2, observedGeneration: 1}}], pods: [{" NAMED
+         ", spec: {volumes: [persistentVolumeClaim: {claimName: data-x-1}]}, status: {conditions: [{type: "
+         "Ready, status: 'True'}]}}]",
+         ""},
+        {"shop/db",
+         "deployments: [{" NAMED ", spec: {replicas: 0, template: {" USES_DB
+         "}}, status: {observedGeneration: 1}}]",
+         ""},
         {"shop/data-x-2", SET "}]", "unused"},
         {"shop/data-x-y-0", SET "}]", "unused"},
     };
