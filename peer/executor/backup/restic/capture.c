@@ -120,6 +120,13 @@ static int survey_tree(struct capture *c, int parent, const char *name, unsigned
     return 0;
 }
 
+uint64_t capture_digest_tree(const char *source)
+{
+    struct subtree all = {0};
+
+    return survey_tree(NULL, AT_FDCWD, source, 0, &all) ? 0 : all.digest;
+}
+
 int capture_survey(struct capture *c, int64_t since_ns, struct err *err)
 {
     struct subtree all = {0};
@@ -134,6 +141,7 @@ int capture_survey(struct capture *c, int64_t since_ns, struct err *err)
         (all.copy_bytes - all.hot_bytes > c->spare_bytes || space_check(&c->space, all.copy_bytes, NULL));
     c->copy_bytes = c->overlays ? all.hot_bytes : all.copy_bytes;
     c->disk_bytes = all.disk_bytes;
+    c->digest = all.newest_ns < c->synced_ns - CHANGES_TICK_NS ? all.digest : 0;
     return report_error(error, err);
 }
 
@@ -146,6 +154,11 @@ static bool is_overlay_intact(const struct capture *c)
            !survey_tree(NULL, AT_FDCWD, TEXTF("%s/tree" CANARY, c->scratch), 0, &found) &&
            !survey_tree(NULL, AT_FDCWD, TEXTF("%s/tree", c->scratch), 0, &layers) &&
            found.digest == layers.digest;
+}
+
+bool capture_is_all_cold(const struct capture *c)
+{
+    return !c->overlays && c->count == 1 && c->entry[0].cold_fd >= 0;
 }
 
 bool capture_is_intact(const struct capture *c)

@@ -31,7 +31,8 @@ struct capture {
 
     uint64_t copy_bytes; /* from capture_survey; 0: all of it is cold */
     uint64_t disk_bytes; /* from capture_survey: allocated, with hard links counted once */
-    int64_t newest_ns;   /* the latest change that capture_copy has seen */
+    uint64_t digest; /* from capture_survey, as of capture_digest_tree; 0: a later write may not change it */
+    int64_t newest_ns; /* the latest change that capture_copy has seen */
 
     int64_t since_ns;
     uint64_t until_ms;
@@ -43,6 +44,9 @@ struct capture {
     struct capture_entry *entry;
     size_t count, room;
 };
+
+/* A digest of all timestamps and sizes in a directory; 0: it cannot be read. */
+uint64_t capture_digest_tree(const char *source);
 
 /* Finds what is cold, that is, last changed before `since_ns`. */
 int capture_survey(struct capture *c, int64_t since_ns, struct err *err);
@@ -57,6 +61,9 @@ int capture_seal(struct capture *c, const char *view, struct err *err);
 /* Mounts what the last capture_copy saw on the directory `view`. The process needs a mount namespace of its
  * own from before that call. KPEER_ESTATE: something cold was deleted. */
 int capture_mount(struct capture *c, const char *view, struct err *err);
+
+/* Whether the last capture_copy found nothing to copy. */
+bool capture_is_all_cold(const struct capture *c);
 
 bool capture_is_intact(const struct capture *c);
 

@@ -11,6 +11,7 @@
 #include "peer/executor/backup/restic/builtin_backup.h"
 #include "peer/executor/backup/restic/catalog.h"
 #include "peer/executor/backup/restic/history.h"
+#include "peer/executor/backup/restic/keys.h"
 #include "peer/executor/backup/restic/ledger.h"
 #include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/backup/restic/settings.h"
@@ -196,6 +197,7 @@ static int store_backup(struct exec_ctx *ctx, const json_t *settings, const json
                         struct err *err)
 {
     const char *directory = RESTIC_STATE(ctx, "cluster");
+    json_auto_t *access = keys_use_hosts_key(settings);
     json_auto_t *local = keep_list(ctx);
     const json_t *source = jpath_find(local, "made", jpath_text(catalog, "made"));
     char host[STEP_NAME_BYTES];
@@ -204,10 +206,10 @@ static int store_backup(struct exec_ctx *ctx, const json_t *settings, const json
     source = source ? source : json_array_get(local, 0);
     /* The hosts have their own copies of the cluster's backup. */
     bool has_objects = source && files_exists(ctx, KUBE_CA_KEY) && !jpath_flag(settings, "builtin");
-    bool failed = inherit_fields(ctx, settings, ledger, host, catalog, err) ||
+    bool failed = inherit_fields(ctx, access, ledger, host, catalog, err) ||
                   file_remove_tree(directory, true, err) || file_make_dirs(directory, S_IRWXU, err) ||
                   (has_objects && export_cluster(ctx, settings, directory, source, err)) ||
-                  catalog_store(ctx, settings, directory, catalog, err);
+                  catalog_store(ctx, access, directory, catalog, err);
     (void)file_remove_tree(directory, true, NULL);
     if (failed)
         return err->code;

@@ -24,6 +24,11 @@ void history_close(struct history *h);
  * caller releases *out. */
 int history_read(const struct history *h, json_t *backup, json_t **out, struct err *err);
 
+/* {CLAIM: snapshot ID} of this cluster's newest backup, for the snapshots that the repository still has. A
+ * host reports such a snapshot again if its claim has not changed. Empty after a failure. The caller releases
+ * it. */
+json_t *history_last_snapshots(struct exec_ctx *ctx, const json_t *settings);
+
 /* ---- choice.c ---- */
 
 struct history_query {

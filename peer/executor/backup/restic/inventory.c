@@ -6,9 +6,12 @@
 #include "peer/executor/backup/restic/builtin.h"
 #include "peer/executor/backup/restic/builtin_backup.h"
 #include "peer/executor/backup/restic/catalog.h"
+#include "peer/executor/backup/restic/history.h"
 #include "peer/executor/backup/restic/hooks.h"
+#include "peer/executor/backup/restic/keys.h"
 #include "peer/executor/backup/restic/repository.h"
 #include "peer/executor/backup/restic/settings.h"
+#include "peer/executor/base/formats/yamljson.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/manifest.h"
 
@@ -205,6 +208,11 @@ static int order_backup(struct exec_ctx *ctx, const struct step *step, json_t *s
         if (member)
             json_object_set_new(hosts, jpath_text(claim, "host"),
                                 json_boolean(!is_builtin || jpath_flag(member, "trusted")));
+    }
+    if (json_array_size(claims)) {
+        json_auto_t *access = keys_use_hosts_key(settings);
+        json_object_set_new(yamljson_object(settings, "order"), "snapshots",
+                            history_last_snapshots(ctx, access));
     }
     json_auto_t *list = json_pack("[O]", hosts);
     return settings_write_order(ctx, settings, hosts, claims, err) ? err->code

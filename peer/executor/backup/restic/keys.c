@@ -79,7 +79,7 @@ int keys_admit_hosts(struct exec_ctx *ctx, json_t *settings, struct err *err)
                       crypto_pwhash_ALG_ARGON2ID13))
         return err_set(err, KPEER_ENOMEM, "out of memory");
     mem_hex(text, derived, sizeof derived);
-    json_object_set_new(yamljson_object(settings, "hosts"), "password", json_string(text));
+    json_object_set_new(settings, "hosts", json_pack("{s:s}", "password", text));
     int code = try_password(ctx, settings, text, err);
     if (code != KPEER_EAUTH)
         return code;
@@ -105,10 +105,18 @@ static int find_key(struct exec_ctx *ctx, json_t *access, struct err *err)
 int keys_find_ids(struct exec_ctx *ctx, json_t *settings, struct err *err)
 {
     json_t *hosts = json_object_get(settings, "hosts");
-    json_auto_t *access = json_copy(settings);
+    json_auto_t *access = keys_use_hosts_key(settings);
 
-    json_object_update(access, hosts);
+    json_object_del(access, "key_id");
     int code = find_key(ctx, access, err);
     json_object_set(hosts, "key_id", json_object_get(access, "key_id"));
     return code ? code : find_key(ctx, settings, err);
+}
+
+json_t *keys_use_hosts_key(const json_t *settings)
+{
+    json_t *access = json_deep_copy(settings);
+
+    json_object_update(access, json_object_get(settings, "hosts"));
+    return access;
 }

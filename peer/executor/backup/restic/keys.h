@@ -20,4 +20,7 @@ int keys_admit_hosts(struct exec_ctx *ctx, json_t *settings, struct err *err);
 /* Sets the IDs of both keys. Older versions of restic lock the repository for that. */
 int keys_find_ids(struct exec_ctx *ctx, json_t *settings, struct err *err);
 
+/* A copy of the settings for restic_run, with the key that may be faster. The caller releases it. */
+json_t *keys_use_hosts_key(const json_t *settings);
+
 #endif

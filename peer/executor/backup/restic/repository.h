@@ -3,7 +3,7 @@
  *
  *   restic.c     runs restic
  *   settings.c   the repository's location and its creation
- *   keys.c       its passwords
+ *   keys.c       its passwords; fast_key.c adds keys that open at once
  *   locks.c      its stale locks
  *   server.c     serves a directory on the master to the other hosts, which clients.c recognizes
  *   inventory.c  the master lists the volumes, and runs the pods' commands with hooks.c

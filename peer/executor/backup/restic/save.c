@@ -20,6 +20,7 @@
 #include "peer/executor/backup/restic/settings.h"
 #include "peer/executor/backup/restic/upload.h"
 #include "peer/executor/base/files.h"
+#include "peer/executor/base/formats/yamljson.h"
 
 #define HOT_NS      (600 * CHANGES_SECOND_NS)
 #define QUIET_NS    (10 * CHANGES_SECOND_NS)
@@ -53,30 +54,31 @@ static const char *field_at(const struct group *g, size_t index, const char *nam
     return jpath_text(json_array_get(g->claims, index), name);
 }
 
-#define VIEW(g, index) TEXTF(RESTIC_VOLUMES "/%s", field_at(g, index, "claim"))
+#define VIEW(g, index)   TEXTF(RESTIC_VOLUMES "/%s", field_at(g, index, "claim"))
+#define SOURCE(g, index) TEXTF(VOLUMES_DIR "/%s/.", field_at(g, index, "id"))
 
-/* Adds the UIDs of the pods that have the claim's volume mounted, as keys. True: one was there already. */
-static bool add_pods(const char *mounts, const json_t *claim, json_t *pods)
+/* {VOLUME: {UID: true}} of the pods that have volumes mounted. The caller releases it. */
+static json_t *read_users(const struct exec_ctx *ctx)
 {
-    const char *pattern = TEXTF(KUBELET_DIR "%s", jpath_text(claim, "id"));
-    json_auto_t *before = json_copy(pods);
-    bool shared = false;
+    cleanup_free char *mounts = files_text(ctx, "/proc/1/mountinfo");
+    json_t *users = json_object();
 
-    for (const char *at = mounts; at && (at = strstr(at, pattern)) != NULL; at++) {
-        const char *uid = TEXTF("%.*s", UID_LENGTH, at - mounts < UID_LENGTH ? "" : at - UID_LENGTH);
-        shared |= json_object_get(before, uid) != NULL;
-        json_object_set_new(pods, uid, json_true());
+    for (const char *at = mounts; at && (at = strstr(at, KUBELET_DIR)) != NULL; at++) {
+        const char *id = at + strlen(KUBELET_DIR);
+        json_t *pods = yamljson_object(users, TEXTF("%.*s", (int)strcspn(id, " /"), id));
+        if (at - mounts >= UID_LENGTH)
+            json_object_set_new(pods, TEXTF("%.*s", UID_LENGTH, at - UID_LENGTH), json_true());
     }
-    return shared;
+    return users;
 }
 
 static json_t *list_pods(const struct group *g)
 {
-    cleanup_free char *mounts = files_text(g->ctx, "/proc/1/mountinfo");
+    json_auto_t *users = read_users(g->ctx);
     json_t *pods = json_object();
 
     for (size_t i = 0; i < g->count; i++)
-        add_pods(mounts, json_array_get(g->claims, i), pods);
+        json_object_update(pods, json_object_get(users, field_at(g, i, "id")));
     return pods;
 }
 
@@ -161,7 +163,7 @@ static int survey_all(struct group *g, int64_t since_ns, bool suspects, struct e
                               .quiet_ns = g->attempt ? 0 : MIN(synced_ns - QUIET_NS, trusted_ns),
                               .spare_bytes = spare_bytes[g->attempt],
                               .space = space_guard_of(VOLUMES_DIR)};
-        snprintf(c->source, sizeof c->source, VOLUMES_DIR "/%s/.", field_at(g, i, "id"));
+        mem_clip_text(c->source, sizeof c->source, SOURCE(g, i));
         snprintf(c->scratch, sizeof c->scratch, VOLUMES_BACKUP "/%zu", i);
         code = capture_survey(c, MIN(since_ns, trusted_ns), err);
         u->disk_bytes = c->disk_bytes;
@@ -235,21 +237,27 @@ static void close_views(const struct group *g)
     (void)file_remove_tree(VOLUMES_BACKUP, true, NULL);
 }
 
+static void report_snapshot(const struct group *g, size_t index, const char *warning)
+{
+    const struct upload *u = &g->upload[index];
+
+    json_object_set_new(g->results, field_at(g, index, "id"),
+                        json_pack("{s:s,s:I,s:I,s:s*,s:I,s:s*}", "snapshot", u->parent, "bytes", u->bytes,
+                                  "disk_bytes", (json_int_t)u->disk_bytes, "group",
+                                  g->count > 1 ? field_at(g, 0, "id") : NULL, "pause_ms",
+                                  (json_int_t)g->paused_ms, "warning", warning));
+}
+
 static int store_views(struct group *g, const char *warning, struct err *err)
 {
     for (size_t i = 0; i < g->count; i++) {
+        const struct capture *c = &g->capture[i];
         const struct upload_request request = {VIEW(g, i), g->capture->synced_ns, g->until_ms,
                                                .live = warning != NULL, .in_parts = g->ahead};
-        json_auto_t *summary = NULL;
-        if (upload_run(&g->upload[i], &request, &summary, err))
+        const bool is_stored = capture_is_all_cold(c) && upload_is_stored(&g->upload[i], c->digest);
+        if (!is_stored && upload_run(&g->upload[i], &request, err))
             return err->code;
-        json_object_set_new(g->results, field_at(g, i, "id"),
-                            json_pack("{s:s,s:O,s:I,s:s*,s:I,s:s*}", "snapshot",
-                                      TEXTF("%.16s", jpath_text(summary, "snapshot_id")), "bytes",
-                                      json_object_get(summary, "total_bytes_processed"), "disk_bytes",
-                                      (json_int_t)g->upload[i].disk_bytes, "group",
-                                      g->count > 1 ? field_at(g, 0, "id") : NULL, "pause_ms",
-                                      (json_int_t)g->paused_ms, "warning", warning));
+        report_snapshot(g, i, warning);
     }
     return 0;
 }
@@ -270,6 +278,7 @@ static int store_captured(struct group *g, struct err *why, struct err *err)
         }
     for (size_t i = 0; !code && !why->code && i < g->count; i++) {
         g->upload[i].verified_ns = g->capture[i].synced_ns;
+        g->upload[i].digest = (json_int_t)g->capture[i].digest;
         g->upload[i].suspect_ns = g->upload[i].retry_ns = 0;
     }
     close_views(g);
@@ -321,6 +330,15 @@ static int store_consistent(struct group *g, struct err *err)
     return code || !why.code ? code : store_live(g, why.text, err);
 }
 
+/* This needs no sync: since the last one, every write has changed a timestamp (changes.h). */
+static bool is_unchanged(const struct group *g)
+{
+    for (size_t i = 0; i < g->count; i++)
+        if (!g->upload[i].digest || !upload_is_stored(&g->upload[i], capture_digest_tree(SOURCE(g, i))))
+            return false;
+    return true;
+}
+
 static int store_group(struct group *g, struct err *err)
 {
     cleanup_free struct capture *captures = g->capture = calloc(g->count + 1, sizeof *captures);
@@ -340,8 +358,14 @@ static int store_group(struct group *g, struct err *err)
         g->limit_ms = MIN(g->limit_ms, jpath_number(claim, "limit_ms"));
         g->rest_ms = MAX(g->rest_ms, jpath_number(claim, "rest_ms"));
         behind |= upload_is_behind(&uploads[i]);
-        exec_say(g->ctx, NULL, -1, "backing up %s", field_at(g, i, "claim"));
     }
+    if (is_unchanged(g)) {
+        for (size_t i = 0; i < g->count; i++)
+            report_snapshot(g, i, NULL);
+        return 0;
+    }
+    for (size_t i = 0; i < g->count; i++)
+        exec_say(g->ctx, NULL, -1, "backing up %s", field_at(g, i, "claim"));
     int code = behind ? upload_ahead(g, err) : 0;
     code = code ? code : store_consistent(g, err);
     for (size_t i = 0; i < g->count; i++)
@@ -383,17 +407,25 @@ static int list_claims(struct exec_ctx *ctx, const char *host, const json_t *ord
     return code;
 }
 
+static bool has_common_key(json_t *one, const json_t *other)
+{
+    json_each_key (key, one)
+        if (json_object_get(other, key))
+            return true;
+    return false;
+}
+
 /* Moves the first claim into the group, and all that share a pod with a member of it. */
 static void take_group(struct group *g, json_t *claims)
 {
-    cleanup_free char *mounts = files_text(g->ctx, "/proc/1/mountinfo");
+    json_auto_t *users = read_users(g->ctx);
     json_auto_t *pods = json_object();
 
     for (size_t i = 0; i < json_array_size(claims); i++) {
-        json_auto_t *joined = json_copy(pods);
-        if (!add_pods(mounts, json_array_get(claims, i), joined) && g->count)
+        json_t *own = json_object_get(users, jpath_text(json_array_get(claims, i), "id"));
+        if (g->count && !has_common_key(own, pods))
             continue;
-        json_object_update(pods, joined);
+        json_object_update(pods, own);
         json_array_append(g->claims, json_array_get(claims, i));
         json_array_remove(claims, i);
         g->count++;

@@ -11,6 +11,7 @@
 #include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/backup/restic/builtin.h"
 #include "peer/executor/backup/restic/clients.h"
+#include "peer/executor/backup/restic/fast_key.h"
 #include "peer/executor/backup/restic/keys.h"
 #include "peer/executor/backup/restic/locks.h"
 #include "peer/executor/host/kubeadm/kubeadm.h"
@@ -336,9 +337,12 @@ static int prepare_writing(struct exec_ctx *ctx, json_t *settings, bool create, 
         err_set(err, KPEER_EIO, "%s is read-only: restores work, but backups do not", location);
         return err_hint(err, "mount its drive read-write, or change backup.repository");
     }
-    if (settings_check(ctx, settings, err) || locks_remove_stale(ctx, settings, err) ||
-        (is_new && (keys_admit_hosts(ctx, settings, err) || keys_find_ids(ctx, settings, err))))
+    if (settings_check(ctx, settings, err) || locks_remove_stale(ctx, settings, err))
         return err->code;
+    const bool needs_keys = is_new || fast_key_is_missing(settings);
+    if (needs_keys && (keys_admit_hosts(ctx, settings, err) || keys_find_ids(ctx, settings, err)))
+        return err->code;
+    fast_key_add(ctx, settings);
     json_object_set_new(settings, "opened", json_string(location));
     return 0;
 }
@@ -371,7 +375,9 @@ int settings_open(struct exec_ctx *ctx, json_t *settings, bool create, struct er
 
 int settings_open_to_read(struct exec_ctx *ctx, json_t *settings, struct err *err)
 {
-    if (settings_check(ctx, settings, err) || (!was_opened(settings) && keys_admit_hosts(ctx, settings, err)))
+    if (settings_check(ctx, settings, err))
+        return err->code;
+    if ((!was_opened(settings) || fast_key_is_missing(settings)) && keys_admit_hosts(ctx, settings, err))
         return err->code;
     if (jpath_flag(settings, "builtin"))
         backup_store_mark(ctx, BACKUP_STORE_NEEDED, true); /* the restore itself may fill the disk */

@@ -7,14 +7,14 @@
  *   password, key_id         the user's key of the repository; the password also locks the cluster's backup
  *   offered                  [PASSWORD]: from the credentials file or a prompt, and not verified
  *   known                    {PASSWORD: shown}: earlier passwords, for their locations and backups
- *   hosts                    {password, key_id}: a second key, for the other hosts
+ *   hosts                    {password, key_id, fast}: a second key, for the other hosts; see fast_key.h
  *   opened                   the location that has both keys
  *   shown                    the user has the password
  *   printed                  it was written into a pipe or a file, which no user may have read
  *   pruned                   when and by which policy old backups were last deleted
  *
  * The kubelets of `readers` may read the order: the location, its credentials, the second key, `server` (the
- * master), its `address` and `port`, and `claims` (catalog.h).
+ * master), its `address` and `port`, `claims` (catalog.h), and `snapshots` (history_last_snapshots).
  *
  * The built-in repository has settings of its own: builtin.h.
  */

@@ -48,9 +48,22 @@ struct upload upload_load(struct exec_ctx *ctx, const json_t *order, const json_
 
     (void)json_unpack(record, FIELDS(ADDRESS));
     u.verified_ns = verified ? strtoll(verified, NULL, 10) : 0;
-    if (u.verified_ns && u.verified_ns == jpath_number(record, "parent_ns")) /* no older kpeer ran since */
-        mem_clip_text(u.parent, sizeof u.parent, jpath_text(record, "parent"));
+    if (!u.verified_ns || u.verified_ns != jpath_number(record, "parent_ns")) /* an older kpeer ran since */
+        return u;
+    mem_clip_text(u.parent, sizeof u.parent, jpath_text(record, "parent"));
+    u.digest = jpath_number(record, "digest");
+    u.bytes = jpath_number(record, "bytes");
+    u.disk_bytes = (uint64_t)jpath_number(record, "disk_bytes");
     return u;
+}
+
+bool upload_is_stored(const struct upload *u, uint64_t digest)
+{
+    const char *present =
+        json_string_value(json_object_get(jpath_at(u->order, "snapshots"), jpath_text(u->claim, "claim")));
+
+    return digest && (json_int_t)digest == u->digest && u->parent[0] && present &&
+           text_after(present, u->parent);
 }
 
 static int write_record(const char *path, const char *text, struct err *err)
@@ -62,7 +75,9 @@ static int write_record(const char *path, const char *text, struct err *err)
 int upload_store(const struct upload *u, struct err *err)
 {
     json_auto_t *record = json_pack(FIELDS(VALUE));
-    json_object_update_new(record, json_pack("{s:s,s:I}", "parent", u->parent, "parent_ns", u->verified_ns));
+    json_object_update_new(record, json_pack("{s:s,s:I,s:I,s:I,s:I}", "parent", u->parent, "parent_ns",
+                                             u->verified_ns, "digest", u->digest, "bytes", u->bytes,
+                                             "disk_bytes", (json_int_t)u->disk_bytes));
     cleanup_free char *text = json_dumps(record, 0);
 
     if (file_make_dirs(FILES_STATE(u->ctx, "repository"), S_IRWXU, err) ||
@@ -114,9 +129,9 @@ static struct run plan_run(const struct upload *u, const struct upload_request *
 }
 
 /* After a checkpoint that is no further than the last one, the volume gets twice the time. */
-static int record_checkpoint(struct upload *u, const json_t *summary, uint64_t took_ms, struct err *err)
+static int record_checkpoint(struct upload *u, uint64_t took_ms, struct err *err)
 {
-    json_int_t bytes = jpath_number(summary, "total_bytes_processed");
+    const json_int_t bytes = u->bytes;
 
     u->needed_ms = bytes <= u->checkpoint_bytes ? 2 * (json_int_t)took_ms : 0;
     u->checkpoint_bytes = MAX(bytes, u->checkpoint_bytes);
@@ -125,14 +140,16 @@ static int record_checkpoint(struct upload *u, const json_t *summary, uint64_t t
     return err_reason(err, REASON_UPLOADING, "");
 }
 
-int upload_run(struct upload *u, const struct upload_request *request, json_t **summary, struct err *err)
+int upload_run(struct upload *u, const struct upload_request *request, struct err *err)
 {
+    json_auto_t *summary = NULL;
     const bool reads_all = !u->verified_ns && !u->suspect_ns;
     const char *parent = u->verified_ns && u->parent[0] ? TEXTF("--parent=%s", u->parent) : NULL;
     const uint64_t began_ms = clock_ms();
 
     u->suspect_ns = u->verified_ns ? request->synced_ns : u->suspect_ns;
     u->verified_ns = 0;
+    u->digest = 0;
     u->unfinished = true;
     u->from_scratch |= reads_all;
     if (upload_store(u, err))
@@ -152,17 +169,18 @@ int upload_run(struct upload *u, const struct upload_request *request, json_t **
                                .total_bytes = reads_all ? u->disk_bytes : 0};
     run.call = &call;
     forbid_links(request->view);
-    int code = restic_read(u->ctx, u->order, &call, summary, err);
+    int code = restic_read(u->ctx, u->order, &call, &summary, err);
 
     if (code == KPEER_EIO && parent && strstr(err->text, u->parent)) /* this repository does not have it */
-        return upload_run(u, request, summary, err);
-    mem_clip_text(u->parent, sizeof u->parent, code ? "" : jpath_text(*summary, "snapshot_id"));
+        return upload_run(u, request, err);
+    mem_clip_text(u->parent, sizeof u->parent, code ? "" : jpath_text(summary, "snapshot_id"));
+    u->bytes = jpath_number(summary, "total_bytes_processed");
     u->sent_bytes += (json_int_t)run.written_bytes;
     u->sending_ms += (json_int_t)run.sending_ms;
     if (!code && reads_all)
         u->suspect_ns = request->synced_ns;
     if (!code && run.unmounted)
-        return record_checkpoint(u, *summary, clock_ms() - began_ms, err);
+        return record_checkpoint(u, clock_ms() - began_ms, err);
     if (!code) {
         u->unfinished = u->from_scratch = false;
         u->sent_bytes = u->sending_ms = u->checkpoint_bytes = 0;

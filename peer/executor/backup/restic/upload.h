@@ -12,7 +12,7 @@
 struct upload {
     struct exec_ctx *ctx;
     const json_t *order, *claim;
-    uint64_t disk_bytes; /* set by the caller */
+    uint64_t disk_bytes; /* from the last backup, until the caller has measured it again */
 
     /* A snapshot that was not verified may have a mapped file under a timestamp that a later write has not
      * changed. So restic must not skip files that changed after suspect_ns. With neither time, it skips none.
@@ -27,7 +27,9 @@ struct upload {
 
     /* save.c's: its first attempt, a pause limit that was too short, and when it may pause again. */
     json_int_t attempt, short_pause_ms, retry_ns;
-    char parent[17]; /* the last snapshot, if it was verified; restic would load all others to find it */
+    char parent[17];   /* the last snapshot, if it was verified; restic would load all others to find it */
+    json_int_t digest; /* of the volume when that snapshot was taken: see struct capture */
+    json_int_t bytes;  /* of that snapshot */
 };
 
 struct upload_request {
@@ -48,8 +50,10 @@ static inline bool upload_is_behind(const struct upload *u)
     return u->unfinished || (!u->verified_ns && !u->suspect_ns);
 }
 
-/* The caller releases *summary, also after a failure. KPEER_ETIMEOUT: the upload is to be continued, and the
- * view is unmounted. */
-int upload_run(struct upload *u, const struct upload_request *request, json_t **summary, struct err *err);
+/* Whether the repository has a snapshot of the volume with this digest. */
+bool upload_is_stored(const struct upload *u, uint64_t digest);
+
+/* Sets `parent` and `bytes`. KPEER_ETIMEOUT: the upload is to be continued, and the view is unmounted. */
+int upload_run(struct upload *u, const struct upload_request *request, struct err *err);
 
 #endif

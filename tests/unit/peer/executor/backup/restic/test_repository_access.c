@@ -141,6 +141,30 @@ static void test_only_a_working_password_replaces_the_stored_one(void **state)
                     jpath_text(settings, "hosts.password")));
 }
 
+static void expect_hosts_key(const char *directory, const char *cost)
+{
+    run_shell(TEXTF("id=$(RESTIC_PASSWORD=%s restic -r %s --no-cache key list | sed -n 's/^[*]//p'); "
+                    "grep -q '\"N\":%s,' %s/keys/${id%%%% *}*",
+                    jpath_text(settings, "hosts.password"), directory, cost, directory));
+}
+
+static void test_each_drive_gets_one_fast_key(void **state)
+{
+    load("/a", "RESTIC_PASSWORD=weak");
+    MUST(settings_open(&ctx, settings, true, &err));
+    expect_hosts_key("a", "2");
+    run_shell("ls a/keys > first; mv a one");
+    MUST(settings_open(&ctx, settings, true, &err));
+    expect_hosts_key("a", "2");
+
+    run_shell("mv a two; mv one a");
+    MUST(settings_open_to_read(&ctx, settings, &err));
+    expect_hosts_key("a", "[0-9]\\{4,\\}");
+    MUST(settings_open(&ctx, settings, false, &err));
+    expect_hosts_key("a", "2");
+    run_shell("ls a/keys | cmp - first; [ $(grep -l '\"N\":2,' a/keys/* | wc -l) = 1 ]");
+}
+
 static void test_the_snapshot_before_the_first_backup_has_the_password(void **state)
 {
     load("/a", "");
@@ -302,6 +326,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_a_working_password_replaces_the_stored_one, set_up,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_a_misread_password_stays_usable, set_up, remove_root),
+        cmocka_unit_test_setup_teardown(test_each_drive_gets_one_fast_key, set_up, remove_root),
         cmocka_unit_test_setup_teardown(test_the_snapshot_before_the_first_backup_has_the_password, set_up,
                                         remove_root),
         cmocka_unit_test_setup_teardown(test_a_program_with_the_process_id_of_a_lock_gets_no_signal, set_up,

@@ -22,6 +22,9 @@
 #define VIEW   RESTIC_VOLUMES "/ns/" DATA
 #define RESTIC "RESTIC_PASSWORD=p restic --no-cache -q -r /run/repository "
 #define MIB    (1 << 20)
+#define MOUNT(id)                                                                                            \
+    "1 1 0:1 / /pods/00000000-0000-0000-0000-000000000000/volumes/kubernetes.io~local-volume/local-" id      \
+    " rw - tmpfs none rw\n"
 /* Files with the time of the next sync or later are changing. */
 #define WRITE "date +%N >> db"
 
@@ -33,7 +36,7 @@ static bool may_mount;
 static struct scene {
     json_t *order, *results;
     const char *at_sync, *at_pause, *at_restic; /* shell lines */
-    bool slow_line, slow_disk;
+    bool slow_line, slow_disk, shares_pod;
     unsigned pauses, forced;
     json_int_t files_read;
     char runs[64]; /* the last letter of each volume that restic was run for */
@@ -90,9 +93,7 @@ char *__wrap_files_text(const struct exec_ctx *c, const char *path)
 {
     if (strcmp(path, "/proc/1/mountinfo") != 0)
         return __real_files_text(c, path);
-    return strdup(
-        "1 1 0:1 / /pods/00000000-0000-0000-0000-000000000000/volumes/kubernetes.io~local-volume/local-" DATA
-        " rw - tmpfs none rw\n");
+    return strdup(scene.shares_pod ? MOUNT(DATA) MOUNT(OTHER) : MOUNT(DATA));
 }
 
 int __wrap_freeze_begin(struct freeze *f, const struct exec_ctx *unused, json_t *pods, uint32_t limit_ms,
@@ -243,6 +244,64 @@ static void test_the_previous_snapshot_may_be_gone(void **state)
     expect_restored(".");
 }
 
+/* As the master does it, if the repository has them. */
+static void confirm_snapshots(void)
+{
+    json_each_member (id, result, scene.results)
+        json_object_set(yamljson_object(scene.order, "snapshots"), TEXTF("ns/%s", id),
+                        json_object_get(result, "snapshot"));
+}
+
+static void expect_runs(const char *runs)
+{
+    back_up_consistently();
+    assert_string_equal(scene.runs, runs);
+    confirm_snapshots();
+}
+
+static void test_an_unchanged_claim_starts_no_restic(void **state)
+{
+    create_volume("mkdir sub; echo 1 > sub/file");
+    expect_runs("a");
+    json_auto_t *first = json_incref(scene.results);
+    expect_runs("");
+    json_object_set_new(json_object_get(first, DATA), "pause_ms", json_integer(0));
+    assert_true(json_equal(first, scene.results));
+
+    json_object_del(scene.order, "snapshots");
+    expect_runs("a");
+
+    run_shell("cp -p sub/file /run/times; echo 2 > sub/file; touch -r /run/times sub/file; sleep 1.2");
+    expect_runs("a");
+    expect_runs("");
+    expect_restored(".");
+}
+
+/* A second write in the same tick may leave the timestamp as it is. */
+static void test_a_claim_that_had_just_changed_is_read_again(void **state)
+{
+    create_volume(NULL);
+    scene.at_sync = WRITE;
+    expect_runs("a");
+    scene.at_sync = NULL;
+    expect_runs("a");
+}
+
+static void test_an_unchanged_claim_stays_consistent_with_the_other_of_its_pod(void **state)
+{
+    create_volume("mkdir ../" OTHER "; echo 1 > ../" OTHER "/file");
+    add_claim(OTHER);
+    scene.shares_pod = true;
+    expect_runs("ab");
+    run_shell(WRITE);
+    scene.at_sync = WRITE;
+    expect_runs("a");
+    assert_string_equal(jpath_text(scene.results, OTHER ".group"), DATA);
+
+    scene.at_pause = "echo 2 > ../" OTHER "/file";
+    expect_runs("aab");
+}
+
 static void test_a_pause_that_is_too_short_is_not_repeated(void **state)
 {
     json_t *claim = create_volume(NULL);
@@ -387,6 +446,10 @@ int main(void)
                                   remove_volume),
         cmocka_unit_test_teardown(test_photos_beside_a_busy_database_are_not_copied, remove_volume),
         cmocka_unit_test_teardown(test_the_previous_snapshot_may_be_gone, remove_volume),
+        cmocka_unit_test_teardown(test_an_unchanged_claim_starts_no_restic, remove_volume),
+        cmocka_unit_test_teardown(test_a_claim_that_had_just_changed_is_read_again, remove_volume),
+        cmocka_unit_test_teardown(test_an_unchanged_claim_stays_consistent_with_the_other_of_its_pod,
+                                  remove_volume),
         cmocka_unit_test_teardown(test_a_pause_that_is_too_short_is_not_repeated, remove_volume),
         cmocka_unit_test_teardown(test_attempts_that_always_fail_are_given_a_rest, remove_volume),
         cmocka_unit_test_teardown(test_a_long_upload_continues_after_the_other_claims, remove_volume),
