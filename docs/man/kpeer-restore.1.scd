@@ -17,9 +17,11 @@ kpeer-restore - restore a lost master, or roll the cluster back
 Makes this worker the master of the same cluster, after the old master is permanently lost. Without _file_, it uses the
 newest backup on this host (see *kpeer-backup*(1)). Changes that were made to the cluster after that backup are lost.
 
-More than half of the hosts must be running, not counting an only master. They must have had no contact with the master
-for two minutes. With fewer hosts, the command names those that it cannot see, and needs *--force*, or a backup _file_
-and its code.
+More than half of the hosts must be running, not counting an only master. With fewer hosts, the command names those that
+it cannot see, and needs *--force*, or a backup _file_ and its code.
+
+The other hosts agree ten seconds after they have marked the master as failed. The command waits until the master has
+been gone for two minutes if it was shut down in an orderly way, if the hosts are too few, or with _roles.console_.
 
 The command first decrypts and verifies the backup. With _roles.console_, that takes more than half of the other
 members, or a _file_ and its code. If the backup is corrupt, truncated or from another cluster, the command refuses it

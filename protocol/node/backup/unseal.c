@@ -14,6 +14,8 @@
 /* The master may be starting again, or be upgraded: a share is given two minutes after it was heard last.
  * Some seconds of that are over when it counts as failed. */
 #define SILENT_MS 115000
+/* Consent alone gives nothing away. So it comes sooner, unless a master has announced that it stops. */
+#define VANISHED_MS 10000
 
 static void forget_request(struct node *n)
 {
@@ -153,6 +155,14 @@ static bool may_be_rebooting(const struct node *n)
     return n->now_ms < succeed_master_seen_ms(n) + SILENT_MS;
 }
 
+static uint64_t consent_due_ms(const struct node *n)
+{
+    for (const EACH_MEMBER(m, n))
+        if (masters_has(n, &m->id) && m->stopping)
+            return succeed_master_seen_ms(n) + SILENT_MS;
+    return succeed_master_seen_ms(n) + VANISHED_MS;
+}
+
 static int join_key(struct node *n)
 {
     struct unseal *o = n->unseal;
@@ -200,13 +210,13 @@ static bool take_share(struct node *n, const struct peer_id *from, const uint8_t
     return true;
 }
 
-/* A member without a share gets a box of zeros, and its answer tells only whether it agrees. */
+/* A member whose share is not needed gets a box of zeros, and its answer tells only whether it agrees. */
 static void ask_members(struct node *n)
 {
     struct unseal *o = n->unseal;
     for (EACH_MEMBER(m, n)) {
         size_t holder = o->list ? holder_of(o->list, &m->id) : 0;
-        bool is_holder = o->list && holder < o->list->count;
+        bool is_holder = lacks_shares(o) && holder < o->list->count;
         bool votes = !o->recovers_keys && sides_has_vote(n, m);
         if (m->self || m->agreed_to == o->ask.rpc.number || !(is_holder || votes))
             continue;
@@ -272,7 +282,7 @@ static void unseal_result(struct node *n, const struct running *ran, const struc
 
 /* Whoever hears the master gives nothing: a backup then serves nobody but a thief. But a
  * current master has had the keys in it, and needs them for a repair. */
-static int may_give(const struct node *n, const struct member *m)
+static int may_give(const struct node *n, const struct member *m, bool wants_share)
 {
     const struct member *rival = succeed_rival(n);
     bool lives = node_is_acting(n) || masters_live(n);
@@ -282,13 +292,14 @@ static int may_give(const struct node *n, const struct member *m)
         return KPEER_EREFUSED;
     if (rival && rival != m)
         return KPEER_ESTATE;
-    return may_be_rebooting(n) ? KPEER_ETIMEOUT : 0;
+    bool is_early = wants_share ? may_be_rebooting(n) : n->now_ms < consent_due_ms(n);
+    return is_early ? KPEER_ETIMEOUT : 0;
 }
 
 void unseal_serve(struct node *n, struct member *m, const struct rpc *rpc)
 {
     uint8_t box[SHARES_BOX_BYTES], share[SHARES_SHARE_BYTES], seed[32];
-    int code = may_give(n, m);
+    int code = may_give(n, m, !sodium_is_zero(rpc->box, SHARES_BOX_BYTES));
     if (code == 0)
         code = shares_open(n->me, rpc->box, share);
     if (code == 0) {
@@ -321,10 +332,10 @@ static void give_up(struct node *n)
 }
 
 /* Extends the request. The user who waits learns for what, and how long that may take. */
-static void await_silence(struct node *n)
+static void await_silence(struct node *n, bool takes_long)
 {
     struct unseal *o = n->unseal;
-    uint64_t end = succeed_master_seen_ms(n) + SILENT_MS;
+    uint64_t end = takes_long ? succeed_master_seen_ms(n) + SILENT_MS : consent_due_ms(n);
     uint32_t left_ms = end > n->now_ms ? (uint32_t)(end - n->now_ms) : SILENT_MS;
     if (o->ask.until_ms < o->last_ms)
         o->ask.until_ms = n->now_ms + LIMIT_MS;
@@ -332,8 +343,7 @@ static void await_silence(struct node *n)
         return;
     o->waits = true;
     out_text(out_progress(n, step_word(STEP_BACKUP_OPEN), ""),
-             "waiting until no host has seen the master for two minutes, since it may only be rebooting: up "
-             "to %u s",
+             "waiting whether the master returns, since it may only be rebooting: up to %u s",
              left_ms / 1000 + 1);
 }
 
@@ -351,7 +361,7 @@ void unseal_reply(struct node *n, struct member *m, uint64_t number, const struc
             return;
     }
     if (code == KPEER_ETIMEOUT) /* it will agree before long */
-        await_silence(n);
+        await_silence(n, lacks_shares(o));
     o->why_member = m->id;
     text_format(o->why, sizeof o->why, "%.64s %s", m->name,
                 code == KPEER_EREFUSED   ? "sees the master"
@@ -376,7 +386,7 @@ static void unseal_tick(struct node *n)
         return;
     }
     if (is_forced && !masters_live(n))
-        await_silence(n);
+        await_silence(n, true);
     if (n->now_ms >= o->ask.until_ms)
         give_up(n);
     else if (rpc_is_due(n, &o->ask))

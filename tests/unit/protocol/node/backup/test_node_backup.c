@@ -589,8 +589,32 @@ static void test_waits_for_a_silent_master_once(void **state)
         world_feed(w, heir, &(struct node_event){.kind = EV_RESTORE, .request = 5, .backup = &newest});
         world_run(w, 1000);
         assert_int_equal(s.runs[STEP_RESTORE][heir], late);
-        assert_int_equal(strstr(s.said[heir], "waiting until no host has seen the master") != NULL, !late);
+        assert_int_equal(strstr(s.said[heir], "waiting whether the master returns") != NULL, !late);
         world_run(w, 92000);
+        assert_int_equal(s.runs[STEP_RESTORE][heir], 1);
+        free(w->holders);
+        world_free(w);
+    }
+}
+
+static void test_a_majority_waits_long_only_for_a_master_that_said_goodbye(void **state)
+{
+    static const struct step_backup newest;
+    struct seen s;
+    for (int said_goodbye = 0; said_goodbye < 2; said_goodbye++) {
+        struct world *w = formed(&s, 3);
+        size_t lost = master_of(w), heir = (lost + 1) % 3, other = (lost + 2) % 3;
+        split(w, (const size_t[]){heir, other}, 2, 1);
+        world_stop(w, lost);
+        struct node *asked = w->peer[other].node;
+        alive_stopping(asked, node_member(asked, &w->peer[lost].me->id), said_goodbye);
+        world_run(w, said_goodbye ? 30000 : 6000);
+        world_feed(w, heir, &(struct node_event){.kind = EV_RESTORE, .request = 5, .backup = &newest});
+        world_run(w, 2000);
+        assert_int_equal(s.runs[STEP_RESTORE][heir], 0);
+        world_run(w, 10000);
+        assert_int_equal(s.runs[STEP_RESTORE][heir], !said_goodbye);
+        world_run(w, 100000);
         assert_int_equal(s.runs[STEP_RESTORE][heir], 1);
         free(w->holders);
         world_free(w);
@@ -914,6 +938,7 @@ int main(void)
         cmocka_unit_test(test_tried_again_after_a_failure),
         cmocka_unit_test(test_opened_by_a_majority_alone),
         cmocka_unit_test(test_waits_for_a_silent_master_once),
+        cmocka_unit_test(test_a_majority_waits_long_only_for_a_master_that_said_goodbye),
         cmocka_unit_test(test_a_restored_master_is_reached_at_its_new_address),
         cmocka_unit_test(test_a_member_that_agreed_late_is_not_blamed),
         cmocka_unit_test(test_the_copy_of_a_host_that_left_does_not_count),
