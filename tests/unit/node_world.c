@@ -199,7 +199,7 @@ void world_feed(struct world *w, size_t who, const struct node_event *event)
     struct node_event ev = *event;
     if (!p->node)
         return;
-    ev.wall_ms = 1700000000000 + (int64_t)w->now_ms;
+    ev.wall_ms = 1700000000000 + (int64_t)w->now_ms + p->ahead_ms;
     if (w->on_event)
         w->on_event(w, who, &ev);
     must(node_step(p->node, &ev, w->now_ms, &acts) == 0);

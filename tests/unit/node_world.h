@@ -19,6 +19,7 @@ struct world_peer {
     size_t disk_bytes[STORE_KEY_COUNT];
     char address[STEP_ADDRESS_BYTES];
     uint64_t wake_ms;
+    int64_t ahead_ms;    /* of its wall clock */
     bool cut;            /* its cable is pulled */
     uint8_t machine_id;  /* 0: its own */
     bool was_node;       /* under a forgotten identity: it is not renamed before it is reset */

@@ -17,6 +17,7 @@
 #define ETCD_TIMES     2  /* … or where etcd has logged an error */
 #define RESTARTS_MAX   3  /* of outdated pods, without an hour's pause */
 #define CLOCK_SET_MS   1000
+#define DAY_MS         86400000
 #define REPAIR_MS      30000 /* after a repair that did not help; doubles … */
 #define REPAIR_MAX_MS  ((uint64_t)3600 * 1000)
 
@@ -194,6 +195,7 @@ void health_clock(struct node *n, int64_t wall_ms)
             m->clock_offset_ms -= moved_ms;
     if (h->look_ms)
         h->look_ms = n->now_ms;
+    upkeep_look_soon(n);
 }
 
 /* Others with a wrong clock tell it themselves. */
@@ -212,6 +214,16 @@ static bool find_clock(struct node *n, struct finding *out)
         return false;
     *out = probe_finding(PROBE_CLOCK, FINDING_RED, fault.text, fault.hint);
     return true;
+}
+
+bool health_date_is_wrong(struct node *n)
+{
+    bool is_far_off = false;
+
+    for (const EACH_MEMBER(m, n))
+        is_far_off |=
+            !m->self && node_lives(m) && (m->clock_offset_ms > DAY_MS || m->clock_offset_ms < -DAY_MS);
+    return is_far_off && find_clock(n, &(struct finding){0});
 }
 
 /* An operation such as an upgrade restarts the API server, and reports its own failures. */

@@ -15,6 +15,7 @@ extern const struct part part_health;
 void health_retry(struct node *n); /* the user wants it mended, and to know how it is then */
 /* Our wall clock is at `wall_ms`. Where it was set, those of the others are as much further from it. */
 void health_clock(struct node *n, int64_t wall_ms);
+bool health_date_is_wrong(struct node *n); /* by the clocks of the other hosts */
 
 /* Pods, Services and DNS have not been seen to work yet: this host is not ready. */
 bool health_is_pending(const struct node *n);
@@ -52,7 +53,7 @@ void recheck_request(struct node *n, uint64_t request);
 
 extern const struct part part_upkeep;
 void upkeep_retry(struct node *n);     /* the user wants what failed to be tried again */
-void upkeep_look_soon(struct node *n); /* a kubeconfig may be installed in a moment */
+void upkeep_look_soon(struct node *n); /* a kubeconfig may be installed in a moment, or the clock was set */
 /* The master's kubeconfig has come, or an error instead. */
 void upkeep_kubeconfig(struct node *n, int code, const uint8_t *bytes, size_t bytes_n);
 void upkeep_show(const struct node *n, struct node_status *out);

@@ -100,13 +100,14 @@ static void upkeep_result(struct node *n, const struct running *run, const struc
     u->until_s = r->certificates.until_s;
     u->renew_s = r->certificates.renew_s;
     plan_look(n);
-    if (run->kind == STEP_CERTIFICATES && is_due(n)) {
+    /* The other hosts would not accept certificates with a wrong date. */
+    if (run->kind == STEP_CERTIFICATES && is_due(n) && !health_date_is_wrong(n)) {
         renew_certificates(n);
         return;
     }
     u->code = 0;
     u->error[0] = u->hint[0] = '\0';
-    if (is_due(n)) /* the master has not renewed its own yet */
+    if (is_due(n)) /* the date is wrong, or the master has not renewed its own yet */
         u->look_ms = n->now_ms + RETRY_MS;
 }
 

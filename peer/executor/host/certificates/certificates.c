@@ -27,7 +27,8 @@
 
 #define CONFIG_MAX (1024 * 1024)
 #define BACK_MS    90000
-#define URGENT_S   (30L * 86400) /* before the expiry, an offline CA key becomes an error */
+#define DAY_S      86400L
+#define URGENT_S   (30 * DAY_S) /* before the expiry, an offline CA key becomes an error */
 #define LOOK_MS    300
 #define NEAR_MS    500 /* starts are known to a clock tick; two clocks tell them */
 
@@ -172,6 +173,7 @@ static const char *const files[] = {
 /* The first to end, and the first to be renewed; 0: there is none. */
 struct first {
     int64_t until_s, renew_s;
+    int64_t last_from_s; /* when the last of them becomes valid */
     const char *which;
 };
 
@@ -184,6 +186,8 @@ static void add_life(struct first *f, const char *which, const struct x509_life 
     }
     if (!f->renew_s || renew_s < f->renew_s)
         f->renew_s = renew_s;
+    if (life->from_s > f->last_from_s)
+        f->last_from_s = life->from_s;
 }
 
 static void add_installed(void *arg, const struct x509_life *life)
@@ -209,11 +213,24 @@ static int add_file(struct exec_ctx *ctx, const char *path, bool is_config, stru
     return 0;
 }
 
+/* Whether they were renewed while the clock was ahead. A clock from before the CA was made is itself wrong.
+ */
+static bool is_from_the_future(const struct exec_ctx *ctx, const struct first *f)
+{
+    cleanup_free char *ca = files_text(ctx, KUBE_CA_CERT);
+    struct x509_life life;
+
+    return f->last_from_s > time(NULL) + DAY_S && ca && x509_life(ca, strlen(ca), &life, NULL) == 0 &&
+           life.from_s <= time(NULL);
+}
+
 static int look_at_plane(struct exec_ctx *ctx, struct first *f, struct err *err)
 {
     int rc = 0;
     for (size_t i = 0; rc == 0 && files[i]; i++)
         rc = add_file(ctx, files[i], i >= CERTIFICATES, f, err);
+    if (is_from_the_future(ctx, f))
+        f->renew_s = 1;
     return rc;
 }
 

@@ -41,23 +41,32 @@ static void watch(struct world *w, size_t who, const struct action *a)
         snprintf(s->blob, sizeof s->blob, "%s", (const char *)a->step->blob);
 }
 
-static struct world *formed(struct seen *s)
+static struct world *form_hosts(struct seen *s, uint32_t count)
 {
-    struct world *w = world_new(2, 2);
+    struct world *w = world_new(count, count);
     memset(s, 0, sizeof *s);
     w->ctx = s;
     w->on_action = watch;
     for (size_t i = 0; i < w->count; i++) {
         w->peer[i].cfg.upkeep = true;
+        w->peer[i].cfg.health_ms = count > 2 ? 20000 : 0;
         world_start(w, i);
     }
     assert_true(world_run_ready(w, READY_MS));
     return w;
 }
 
+static struct world *formed(struct seen *s)
+{
+    return form_hosts(s, 2);
+}
+
 static size_t master_of(const struct world *w)
 {
-    return node_is_acting(w->peer[0].node) ? 0 : 1;
+    size_t i = 0;
+    while (!node_is_acting(w->peer[i].node))
+        i++;
+    return i;
 }
 
 /* The step of this host, which waits for that, ends so: so many seconds until the renewal. `next`: the step
@@ -107,6 +116,25 @@ static void test_renewed_on_time(void **state)
     answer(w, master, -1, 0, STEP_NONE);
     assert_int_equal(s.renewals[master], 1);
     world_free(w);
+}
+
+static void test_renewed_after_a_jump_unless_the_others_have_another_date(void **state)
+{
+    const int64_t year_ms = (int64_t)HOUR_MS * 24 * 366;
+    struct seen s;
+    for (int is_alone = 0; is_alone < 2; is_alone++) {
+        struct world *w = form_hosts(&s, 3);
+        size_t master = master_of(w);
+        world_run(w, 30000);
+        w->slow = STEP_CERTIFICATES;
+        for (size_t i = 0; i < w->count; i++)
+            w->peer[i].ahead_ms = i == master || !is_alone ? year_ms : 0;
+        world_run(w, 30000);
+        assert_int_equal(s.looks[master], 2);
+        answer(w, master, 600, 0, STEP_NONE);
+        assert_int_equal(s.renewals[master], !is_alone);
+        world_free(w);
+    }
 }
 
 static void test_a_failure_is_told_and_tried_again(void **state)
@@ -173,6 +201,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_looked_at_every_few_hours),
         cmocka_unit_test(test_renewed_on_time),
+        cmocka_unit_test(test_renewed_after_a_jump_unless_the_others_have_another_date),
         cmocka_unit_test(test_a_failure_is_told_and_tried_again),
         cmocka_unit_test(test_a_retry_looks_at_once),
         cmocka_unit_test(test_a_worker_follows_the_master),

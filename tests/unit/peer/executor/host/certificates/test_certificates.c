@@ -159,6 +159,9 @@ static void test_renewed_when_due(void **state)
     version("v1.19.4");
     assert_int_equal(kube_renew(&ctx, &step, &result, &err), 0);
     assert_string_equal(get("/calls"), "certs renew all\nalpha certs renew all\n");
+    plane("/etc/kubernetes", YEAR, 2 * YEAR); /* the clock was ahead at the last renewal */
+    assert_int_equal(kube_renew(&ctx, &step, &result, &err), 0);
+    assert_in(result.certificates.until_s, YEAR);
 }
 
 /* What a power cut leaves of files that were just written over: kubeadm, and the API server, refuse them. */
