@@ -317,8 +317,9 @@ static int spawn_restic(struct watch *w, const json_t *access, json_t *paths, st
     json_auto_t *variables = list_environment(w->ctx, access, paths);
     char ssh[PATH_MAX + 1];
 
-    /* Frequent garbage collection saves memory, but slows the commands that read every snapshot. */
-    if (!strstr("snapshots forget check", w->call->args[0]))
+    /* Frequent garbage collection saves memory, but slows short runs and the commands that read every
+     * snapshot. */
+    if (!w->call->is_short && !strstr("snapshots forget check", w->call->args[0]))
         json_array_append_new(variables, json_string("GOGC=20"));
     for (size_t i = 0; i < SPAWN_ENV_MAX; i++)
         env[i] = json_string_value(json_array_get(variables, i));

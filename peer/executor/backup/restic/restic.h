@@ -23,6 +23,7 @@ struct restic_call {
     const char *target; /* a directory that it fills; may be NULL */
     int out_fd;         /* as in struct spawn_request */
     bool lacks_files;   /* a snapshot may omit files, because they are deleted while restic runs */
+    bool is_short;      /* it has little to read */
     /* Called every SPAWN_LOOK_MS with all that restic has written; may be NULL. An error stops restic. */
     int (*watch)(void *arg, uint64_t written_bytes, struct err *err);
     void *watch_arg;

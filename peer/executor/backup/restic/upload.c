@@ -16,6 +16,7 @@
 #define INDEXED_MS    1500000 /* restic saves its index every 10 minutes, and loses what it sent after that */
 #define SENDING_BYTES 16384   /* in one SPAWN_LOOK_MS */
 #define RESEND_FACTOR 4       /* twice the volume: restic writes all data to a temporary file first */
+#define SMALL_BYTES   ((uint64_t)16 << 20)
 #define UPLOADING     "its upload continues with the next backup"
 
 /* Older C libraries lack these. */
@@ -164,6 +165,7 @@ int upload_run(struct upload *u, const struct upload_request *request, struct er
                                            has_no_parent ? "--force" : parent),
                                .doing = jpath_text(u->claim, "claim"),
                                .lacks_files = request->live,
+                               .is_short = u->disk_bytes < SMALL_BYTES,
                                .watch = watch_time,
                                .watch_arg = &run,
                                .total_bytes = reads_all ? u->disk_bytes : 0};
