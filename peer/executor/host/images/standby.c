@@ -17,7 +17,15 @@
 #define ROOM_BYTES   ((uint64_t)2 << 30)
 
 /* The delay leaves the CPUs and the line to the pods of a new Node, and to the hosts that join with it. */
-enum { DELAY_S = 60, NICENESS = 10 };
+enum { DELAY_S = 60, BUSY_DELAY_S = 240, NICENESS = 10 };
+
+/* By the load average of the last minute. */
+static bool is_busy(const struct exec_ctx *ctx)
+{
+    cleanup_free char *load = files_text(ctx, "/proc/loadavg");
+
+    return load && strtod(load, NULL) >= (double)sysconf(_SC_NPROCESSORS_ONLN);
+}
 
 /* kubeadm join has written the kubelet's kubeconfig. The clock may have gone back since. */
 static bool is_due(const struct exec_ctx *ctx)
@@ -25,7 +33,7 @@ static bool is_due(const struct exec_ctx *ctx)
     struct stat joined;
 
     return access(LACKING(ctx), F_OK) == 0 && stat(exec_at(ctx, KUBE_KUBELET), &joined) == 0 &&
-           llabs(time(NULL) - joined.st_mtime) >= DELAY_S;
+           llabs(time(NULL) - joined.st_mtime) >= (is_busy(ctx) ? BUSY_DELAY_S : DELAY_S);
 }
 
 void standby_check(const struct exec_ctx *ctx, struct step_result *result)
