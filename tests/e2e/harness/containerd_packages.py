@@ -7,6 +7,7 @@ packages, and its conffile has no version and disables CRI.
 All three have debhelper's scripts, which enable and start containerd.service.
 """
 
+import os
 import pathlib
 import re
 import shutil
@@ -41,9 +42,9 @@ def shape_as_docker(tree, runc):
 
 
 def replace_programs(tree: pathlib.Path) -> dict[str, str]:
-    """With the real containerd 2 of Debian 14, which also runs on Debian 12."""
+    """With those in the directory LAB_CONTAINERD, or the containerd 2 of Debian 14, which also runs on Debian 12."""
     shutil.rmtree(tree / "usr/bin")
-    shutil.copytree(unpack_from("forky", "containerd") / "usr/bin", tree / "usr/bin")
+    shutil.copytree(os.environ.get("LAB_CONTAINERD") or unpack_from("forky", "containerd") / "usr/bin", tree / "usr/bin")
     printed = subprocess.run([tree / "usr/bin/containerd", "--version"], check=True, capture_output=True, text=True)
     return {"Version": re.search(r"2\.\d+\.\d+", printed.stdout)[0] + "-1"}
 
