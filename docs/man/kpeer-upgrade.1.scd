@@ -122,6 +122,9 @@ restarting the agent. Then run the command on that host as root. The host must b
 The other hosts must have the previous release, 0.8.0. If they have an older one, upgrade them to 0.8.0 first, or
 install the new version on every host by hand.
 
+The command first lists on standard error what the new release changes in this cluster. On a terminal it then asks for
+confirmation.
+
 The hosts are upgraded one at a time, workers first. Each host downloads the program from other members and verifies
 its SHA-256. It installs the program in the same form as before, as a package or a single file, and restarts its
 agent. The next host starts when that agent responds and the Node is ready. Pods are not affected. After ^C, the
@@ -186,6 +189,9 @@ After an upgrade from one of the first releases, you may have to take these step
 
 *--dry-run*
 	Show the versions, hosts and add-ons, and change nothing.
+
+*--yes*
+	Do not ask for confirmation. Only *--kpeer* asks, and only on a terminal.
 
 For global flags, see *kpeer*(1).
 

@@ -163,7 +163,7 @@ const struct command command_table[] = {
      .flags = FLAGS({"kpeer", NULL, "install this host's kpeer on the others; do not upgrade Kubernetes"},
                     {"force", NULL, "proceed although pods would be lost, or a budget allows no eviction"},
                     {"skip-unreachable", NULL, "leave out workers that do not respond"},
-                    {"dry-run", NULL, "show the versions and hosts, and change nothing"}),
+                    {"dry-run", NULL, "show the versions and hosts, and change nothing"}, FLAG_YES),
      .max_args = 1,
      .about = "The master checks all hosts, downloads packages and images on each, and takes a backup. Then "
               "it drains, upgrades and verifies one host at a time, masters first. No minor version is "

@@ -3,6 +3,7 @@
 #include "peer/command/base/kubeconfig.h"
 #include "peer/command/base/local.h"
 #include "peer/command/base/operate.h"
+#include "peer/command/manage/upgrade_notices.h"
 #include "peer/report/advice.h"
 #include "protocol/base/mem.h"
 
@@ -98,7 +99,8 @@ int upgrade_kpeer(struct call *call, struct err *err)
         call, .order = {.kind = OPERATION_PROGRAM, .options = operate_options(call)}};
     cleanup_step struct step_result order = {0};
 
-    if (operate_need_root(call, err) != 0 || make_order(call, &order, err) != 0)
+    if (operate_need_root(call, err) != 0 || make_order(call, &order, err) != 0 ||
+        upgrade_notices_confirm(call, err) != 0)
         return err->code;
     op.order.data = order.blob;
     op.order.data_bytes = order.blob_bytes;

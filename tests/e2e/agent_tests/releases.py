@@ -22,6 +22,7 @@ def upgrade_the_release(trial: Trial, typed_on: int) -> None:
     install(source)
     restart(source)
     all_seen(lab.hosts)
+    source.kpeer("upgrade", "--kpeer", "--dry-run").expect(0, "What changes with kpeer", "backups on three hosts")
     UpgradeKpeer(cluster, source).run()
     one_cluster(lab.hosts)
     assert (ids_of(cluster.master), web_pods(cluster)) == before
