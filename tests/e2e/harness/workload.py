@@ -119,7 +119,7 @@ class Workload:
 
     def apply(self, items: list[Object]) -> None:
         self.master.put("/tmp/workload.json", json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
-        self.kubectl("apply", "-f", "/tmp/workload.json")
+        self.kubectl("apply", "--validate=false", "-f", "/tmp/workload.json")
 
     @functools.cached_property
     def manifests(self) -> list[Object]:

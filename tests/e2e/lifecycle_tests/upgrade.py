@@ -148,7 +148,10 @@ def assert_has(host, version):
         told = host.run("dpkg-query", "-W", "-f", "${Status} ${Version}", name).out
         assert told == f"hold ok installed {package_file(version, name).name.split('_')[1]}", (host.name, name, told)
     runtime = host.run("crictl", "--runtime-endpoint", "unix:///run/containerd/containerd.sock", "info").expect(0)
-    assert runtime.json()["config"]["sandboxImage"] == pause_image(version), (host.name, host.get(CONTAINERD))
+    # containerd 2 does not report the image that it runs with.
+    image = runtime.json()["config"].get("sandboxImage") or re.search(
+        r"sandbox = '(.*)'", host.run("containerd", "config", "dump").expect(0).out)[1]
+    assert image == pause_image(version), (host.name, host.get(CONTAINERD))
 
 
 def assert_upgraded(lab, version):

@@ -7,6 +7,7 @@ import subprocess
 import time
 
 from harness import debian
+from harness.agree import all_ready
 from harness.containerd_packages import offer_ubuntu_2
 from harness.lab import Host, Lab, wait_until
 from harness.run import Trial
@@ -57,7 +58,8 @@ def check_backups(master: Host, earlier: str) -> None:
 def check_upgrade(trial: Trial, lab: Lab) -> None:
     for host in lab.hosts:
         debian.add(host, "restic")
-    master = master_of(lab)
+    founder = lab.hosts[0].status()["cluster"]["founder_name"]  # Only this master has a taint.
+    master = next(host for host in lab.hosts if host.name == founder)
     master.kubectl("create", "namespace", "blog").expect(0)
     master.kubectl("-n", "blog", "create", "configmap", "posts").expect(0)
     with Workload(master, *(host for host in lab.hosts if host is not master)) as workload:
@@ -82,5 +84,6 @@ def test_one_master(trial: Trial) -> None:
 def test_three_masters_with_containerd_2(trial: Trial) -> None:
     lab = formed(trial, 3, "--masters", "3", before=lambda lab: offer_ubuntu_2(*lab.hosts), disk=DISK)
     await_masters(trial, lab.hosts, 3)
+    all_ready(lab.hosts, SECONDS)
     trial.note(lab.hosts[0].run("containerd", "--version").expect(0).out.strip())
     check_upgrade(trial, lab)
