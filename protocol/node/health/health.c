@@ -17,7 +17,6 @@
 #define ETCD_TIMES     2  /* … or where etcd has logged an error */
 #define RESTARTS_MAX   3  /* of outdated pods, without an hour's pause */
 #define CLOCK_SET_MS   1000
-#define DAY_MS         86400000
 #define REPAIR_MS      30000 /* after a repair that did not help; doubles … */
 #define REPAIR_MAX_MS  ((uint64_t)3600 * 1000)
 
@@ -198,34 +197,6 @@ void health_clock(struct node *n, int64_t wall_ms)
     upkeep_look_soon(n);
 }
 
-/* Others with a wrong clock tell it themselves. */
-static bool find_clock(struct node *n, struct finding *out)
-{
-    struct check_host host[MEMBERS_MAX];
-    struct check_fault fault;
-    size_t count = 0;
-    host[count++] = (struct check_host){&n->self->profile, 0, true, node_is_master(n)};
-    for (const EACH_MEMBER(m, n)) {
-        if (!m->self && m->heard && node_lives(m))
-            host[count++] =
-                (struct check_host){&m->profile, m->clock_offset_ms, true, masters_has(n, &m->id)};
-    }
-    if (check_own_clock(host, count, &fault))
-        return false;
-    *out = probe_finding(PROBE_CLOCK, FINDING_RED, fault.text, fault.hint);
-    return true;
-}
-
-bool health_date_is_wrong(struct node *n)
-{
-    bool is_far_off = false;
-
-    for (const EACH_MEMBER(m, n))
-        is_far_off |=
-            !m->self && node_lives(m) && (m->clock_offset_ms > DAY_MS || m->clock_offset_ms < -DAY_MS);
-    return is_far_off && find_clock(n, &(struct finding){0});
-}
-
 /* An operation such as an upgrade restarts the API server, and reports its own failures. */
 static bool is_master_changing(const struct node *n)
 {
@@ -279,7 +250,7 @@ static void judge_findings(struct node *n, const struct step_result *r)
     bool ignores_clock = false;
     for (size_t i = 0; i < r->finding_count && i < STEP_FINDINGS_MAX; i++)
         ignores_clock |= r->findings[i].level == FINDING_GREEN && probe_is(r->findings[i].check, PROBE_CLOCK);
-    if (!ignores_clock && find_clock(n, &clock)) {
+    if (!ignores_clock && own_clock_find_fault(n, &clock)) {
         note_fault(n, &clock, "", "");
         return;
     }

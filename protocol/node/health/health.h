@@ -15,7 +15,6 @@ extern const struct part part_health;
 void health_retry(struct node *n); /* the user wants it mended, and to know how it is then */
 /* Our wall clock is at `wall_ms`. Where it was set, those of the others are as much further from it. */
 void health_clock(struct node *n, int64_t wall_ms);
-bool health_date_is_wrong(struct node *n); /* by the clocks of the other hosts */
 
 /* Pods, Services and DNS have not been seen to work yet: this host is not ready. */
 bool health_is_pending(const struct node *n);

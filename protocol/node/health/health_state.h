@@ -208,4 +208,12 @@ struct surveys {
     uint64_t surveyed_ms;  /* when we asked for one last; 0: never */
 };
 
+/* ---- own_clock.c ---- */
+
+/* True: this host's clock is the one that differs, and `out` says so. */
+bool own_clock_find_fault(struct node *n, struct finding *out);
+
+/* The same, if the difference is more than a day. */
+bool own_clock_has_wrong_date(struct node *n);
+
 #endif

@@ -101,7 +101,7 @@ static void upkeep_result(struct node *n, const struct running *run, const struc
     u->renew_s = r->certificates.renew_s;
     plan_look(n);
     /* The other hosts would not accept certificates with a wrong date. */
-    if (run->kind == STEP_CERTIFICATES && is_due(n) && !health_date_is_wrong(n)) {
+    if (run->kind == STEP_CERTIFICATES && is_due(n) && !own_clock_has_wrong_date(n)) {
         renew_certificates(n);
         return;
     }

@@ -126,3 +126,23 @@ int history_check_choice(const json_t *versions, const json_t *catalog, const ch
                     "`sudo kpeer volumes restore %s --only --from %s`",
                     HINT_WORD(claim), HINT_WORD(jpath_text(other ? other : newest, "backup")));
 }
+
+json_t *history_last_snapshots(struct exec_ctx *ctx, const json_t *settings)
+{
+    cleanup_history struct history h = {0};
+    json_auto_t *catalog = NULL;
+    json_auto_t *own = json_object();
+    json_t *snapshots = json_object();
+    struct err ignored = {0};
+
+    if (history_open(&h, ctx, settings, &ignored) ||
+        history_find(&h, &(struct history_query){.made = ""}, &catalog, &ignored))
+        return snapshots;
+    json_each_member (key, volume, h.volumes)
+        if (jpath_flag(volume, "own")) /* Another cluster may delete its snapshots at any time. */
+            json_object_set_new(own, jpath_text(volume, "id"), json_true());
+    json_each (claim, json_object_get(catalog, "claims"))
+        if (json_object_get(own, jpath_text(claim, "snapshot")))
+            json_object_set(snapshots, jpath_text(claim, "claim"), json_object_get(claim, "snapshot"));
+    return snapshots;
+}

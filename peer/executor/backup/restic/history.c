@@ -142,23 +142,3 @@ int history_read(const struct history *h, json_t *backup, json_t **out, struct e
     }
     return 0;
 }
-
-json_t *history_last_snapshots(struct exec_ctx *ctx, const json_t *settings)
-{
-    cleanup_history struct history h = {0};
-    json_auto_t *catalog = NULL;
-    json_t *snapshots = json_object();
-    struct err ignored = {0};
-
-    if (history_open(&h, ctx, settings, &ignored) ||
-        history_find(&h, &(struct history_query){.made = ""}, &catalog, &ignored))
-        return snapshots;
-    json_each (claim, json_object_get(catalog, "claims")) {
-        const char *name = jpath_text(claim, "claim");
-        const json_t *volume = json_object_get(
-            h.volumes, VOLUME_KEY(jpath_text(claim, "snapshot"), TEXTF(RESTIC_VOLUMES "/%s", name)));
-        if (jpath_flag(volume, "own")) /* Another cluster may delete its own at any time. */
-            json_object_set(snapshots, name, json_object_get(volume, "id"));
-    }
-    return snapshots;
-}

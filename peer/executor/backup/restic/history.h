@@ -24,11 +24,6 @@ void history_close(struct history *h);
  * caller releases *out. */
 int history_read(const struct history *h, json_t *backup, json_t **out, struct err *err);
 
-/* {CLAIM: snapshot ID} of this cluster's newest backup, for the snapshots that the repository still has. A
- * host reports such a snapshot again if its claim has not changed. Empty after a failure. The caller releases
- * it. */
-json_t *history_last_snapshots(struct exec_ctx *ctx, const json_t *settings);
-
 /* ---- choice.c ---- */
 
 struct history_query {
@@ -41,6 +36,11 @@ struct history_query {
 /* As history_read, for the newest backup that matches. This cluster's come first. KPEER_EREFUSED: only
  * backups of several other clusters match. */
 int history_find(const struct history *h, const struct history_query *query, json_t **out, struct err *err);
+
+/* {CLAIM: snapshot ID} of this cluster's newest backup, for the snapshots that the repository still has. A
+ * host reports such a snapshot again if its claim has not changed. Empty after a failure. The caller releases
+ * it. */
+json_t *history_last_snapshots(struct exec_ctx *ctx, const json_t *settings);
 
 /* By claim name, the backups with its data, newest first: see catalog_describe. Unreadable backups are left
  * out. The caller releases it. */
