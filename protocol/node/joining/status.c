@@ -184,6 +184,18 @@ static void waiting_for_ticket(const struct node *n, struct node_status *out)
         status_waiting(out, MATTER_TICKET, "a join token from the master %s", name);
 }
 
+static bool lacks_adopted_master(const struct node *n)
+{
+    return !n->committed && n->work->is_adopted && !n->cfg.adoption.is_master && !has_candidate(n);
+}
+
+static void waiting_for_adoption(struct node_status *out)
+{
+    status_waiting(out, MATTER_SETTLING, "the cluster's master to be adopted");
+    mem_copy_text(out->hint, sizeof out->hint,
+                  "on the master: `sudo kpeer up --adopt`; if you have done that, there: `sudo kpeer why`");
+}
+
 /* What this host waits for. */
 static void waiting_for(const struct node *n, struct node_status *out)
 {
@@ -199,6 +211,8 @@ static void waiting_for(const struct node *n, struct node_status *out)
                        w->missing[0] ? ": " : "", w->missing);
     else if (n->cfg.pinned && n->address[0] == '\0')
         status_waiting(out, MATTER_ADDRESS, "an IPv4 address on the configured interface or subnet");
+    else if (lacks_adopted_master(n))
+        waiting_for_adoption(out);
     else if (!n->committed && !n->formation.constituted)
         waiting_to_settle(n, out);
     else if (!n->committed)

@@ -136,6 +136,15 @@ def test_twenty_adoptions_in_random_orders(trial: Trial) -> None:
         adopt_in_random_order(trial, draw)
 
 
+def test_a_worker_that_goes_first_names_the_next_step(trial: Trial) -> None:
+    master, worker = make_cluster(trial.lab(2))
+    job = worker.up("--adopt", "--yes")
+    wait_until("the worker waits for the master", lambda: "master to be adopted" in worker.kpeer("why").text, 60)
+    worker.kpeer("why").expect(1, "on the master: sudo kpeer up --adopt")
+    master.kpeer("up", "--adopt", "--yes", seconds=120).expect(0)
+    job.wait(120).expect(0)
+
+
 class Site:
     """A cluster of two hosts, and what neither an adoption nor a release may change in it."""
 

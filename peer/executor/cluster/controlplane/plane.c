@@ -132,7 +132,8 @@ int plane_phase(struct exec_ctx *ctx, const struct plane_phase *p, const char *s
                         p->extra, err);
     /* kubeadm's own errors are those of a host that has no cluster yet, which may be reset. */
     return rc == KPEER_EIO
-               ? err_hint(err, "nothing: it is retried; for the whole output: `sudo kpeer events`")
+               ? err_hint(err, "repeat a restore; other work is retried automatically; for the whole output: "
+                               "`sudo kpeer events --no-follow`")
                : rc;
 }
 
