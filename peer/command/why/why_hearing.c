@@ -257,6 +257,9 @@ void why_find_too_few(struct why *w)
     if (!w->status || w->cluster || w->ready ||
         (w->expect <= (json_int_t)here && (here != 1 || w->expect == 1)))
         return;
+    /* An adopted worker whose master has no kpeer yet has a better next step. */
+    if (here == 1 && jpath_is(w->facts, "waiting", "settling") && *jpath_text(w->status, "hint"))
+        return;
     if (json_is_array(w->listens) && json_array_size(w->listens) == 0)
         why_add(w, "interface", w->here,
                 "list the interfaces: `ip address`; name another one: `sudo kpeer up --interface NAME`",
