@@ -44,7 +44,8 @@ def shape_as_docker(tree, runc):
 def replace_programs(tree: pathlib.Path) -> dict[str, str]:
     """With those in LAB_CONTAINERD, or with the containerd 2 of Debian 14, which also runs on Debian 12."""
     shutil.rmtree(tree / "usr/bin")
-    shutil.copytree(os.environ.get("LAB_CONTAINERD") or unpack_from("forky", "containerd") / "usr/bin", tree / "usr/bin")
+    programs = os.environ.get("LAB_CONTAINERD") or unpack_from("forky", "containerd") / "usr/bin"
+    shutil.copytree(programs, tree / "usr/bin")
     printed = subprocess.run([tree / "usr/bin/containerd", "--version"], check=True, capture_output=True, text=True)
     return {"Version": re.search(r"2\.\d+\.\d+", printed.stdout)[0] + "-1"}
 
