@@ -63,14 +63,18 @@ def wait_for_boot(host: Host, previous: str) -> None:
                lambda: host.run("systemctl", "is-system-running", "--wait", seconds=300).status == 0, 60)
 
 
+def install_standard_packages(host: Host, release: str) -> None:
+    debian.use_complete_mirror(host, (*debian.COMPLETE, *STANDARD[release]))
+    run(host, f"apt-get update; DEBIAN_FRONTEND=noninteractive apt-get install -y {' '.join(STANDARD[release])}")
+
+
 def install_debian(trial: Trial, release: str) -> Lab:
     lab = trial.bare(2, keys=False, own_kernel=True, release=release, config=config_for(OWN))
     internet.connect(lab)
     offer(lab, OWN)
     for host in lab.hosts:
         host.remove("/usr/bin/kpeer")
-        debian.use_complete_mirror(host, (*debian.COMPLETE, *STANDARD[release]))
-        run(host, f"apt-get update; DEBIAN_FRONTEND=noninteractive apt-get install -y {' '.join(STANDARD[release])}")
+        install_standard_packages(host, release)
         run(host, ADD_SWAP)
         previous = host.get(BOOT_ID)
         host.run("systemctl", "reboot")
