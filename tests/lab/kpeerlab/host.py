@@ -10,7 +10,7 @@ import subprocess
 import time
 import uuid
 
-from . import cgroup, dns, faults, loopdisk, network, own_kernel, quick, root, state, sysctl
+from . import cgroup, dns, faults, loopdisk, network, own_kernel, quick, room, root, state, sysctl
 from .errors import CannotHere, LabError, TimedOut, UsageError
 from .run import run, wait_until
 
@@ -85,6 +85,8 @@ def up(instance, count, options):
         own_kernel.check_machine(options)
     try:
         instance.create(options)
+        if room.is_crowded(instance) and not options.own_kernel:
+            room.create(instance)
         sysctl.hold(instance)
         shutil.copytree(_programs(options.cache), instance.dir / "bin")
         network.create_switch(instance, options)
@@ -323,16 +325,18 @@ def down(instance):
     cgroup.kill_all(instance)
     network.remove_all(instance)
     cgroup.remove(instance)
-    _remove_folder(instance.dir)
+    _remove_folder(instance)
     sysctl.release(instance)
 
 
-def _remove_folder(folder):
+def _remove_folder(instance):
+    folder = instance.dir
     for directory in folder.glob("hosts/*"):
         own_kernel.unmount_files(directory)
     for line in pathlib.Path("/proc/self/mounts").read_text().splitlines():
         if (point := pathlib.Path(line.split()[1])).name == "disk" and point.is_relative_to(folder.resolve()):
             loopdisk.unmount(point.parent)
+    room.remove(instance)
     if folder.exists():
         run("rm", "-rf", "--one-file-system", "--", str(folder))
 
