@@ -21,7 +21,8 @@ More than half of the hosts must be running, not counting an only master. With f
 it cannot see, and needs *--force*, or a backup _file_ and its code.
 
 The other hosts agree ten seconds after they have marked the master as failed. The command waits until the master has
-been gone for two minutes if it was shut down in an orderly way, if the hosts are too few, or with _roles.console_.
+been gone for two minutes if it was shut down in an orderly way, if the hosts are too few, or if it needs their shares of
+the backup's key (_roles.console_).
 
 The command first decrypts and verifies the backup. With _roles.console_, that takes more than half of the other
 members, or a _file_ and its code. If the backup is corrupt, truncated or from another cluster, the command refuses it

@@ -17,7 +17,7 @@
 #include "peer/report/writer.h"
 #include "protocol/check/survey.h"
 
-#define REPORT_SURVEY_MS 45000 /* to wait for the answer: two surveys of one asker are 10 s apart */
+#define REPORT_SURVEY_MS 45000 /* to wait for the answer: the surveys of other hosts may come first */
 
 /* A new reference; NULL when out of memory. */
 json_t *report_survey(const struct survey_report *r);

@@ -6,9 +6,9 @@
 #include "protocol/base/mem.h"
 #include "protocol/node/health/health_state.h"
 
-#define GAP_MS       10000 /* between two surveys of one asker */
-#define GAP_TAKEN_MS 8000  /* … as those see it whom it asks */
-#define GATHER_MS    3000  /* for all to open their listeners */
+#define GAP_MS       2000 /* between two surveys of one asker */
+#define GAP_TAKEN_MS 1500 /* … as those see it whom it asks */
+#define GATHER_MS    3000 /* for all to open their listeners */
 #define ASK_AGAIN_MS 700
 #define TRY_MS       3000 /* for each to try the others */
 #define TELL_MS      4000 /* … and to tell what it saw */

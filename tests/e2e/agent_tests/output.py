@@ -12,7 +12,7 @@ DATA = ("json", "yaml")
 OTHER_KEY, SECOND = "/etc/kpeer/other.key", "/etc/kpeer/second.yaml"
 
 # Each command that prints data, with the words after it, on the host that is named; what is done once alone has a host of
-# its own for each form, and so has what looks at the group, since one host does that every ten seconds at most. Whether it
+# its own for each form, and so has what looks at the group, since one host does that every two seconds at most. Whether it
 # streams: an object a line, or a document each.
 USES = [
     ("up", "", "master", True),

@@ -143,9 +143,9 @@ static void test_not_too_often(void **state)
     ask(w, 0);
     ask(w, 0); /* a second one at once is refused */
     assert_int_equal(w->peer[0].reply_code, KPEER_ESTATE);
-    world_run(w, 5000);
+    world_run(w, 1500);
     assert_int_equal(s.opened[1], 1);
-    world_run(w, 6000);
+    world_run(w, 1000);
     assert_int_equal(s.opened[1], 2);
     assert_int_equal(s.answers[0], 2);
     assert_string_equal(s.text, "");
