@@ -1,14 +1,13 @@
 """Two Debian 13 hosts with their own kernel follow the README and lose their master. With a third, all become masters.
 
-The first host has Debian's containerd, and the others have containerd 2."""
-
-import concurrent.futures
+The first host has Debian's containerd, and the others have containerd 2. It is also the first master: its successor
+then shares no CPU with the hosts that join."""
 
 from cluster_tests.readme import config_for
 from harness import internet
 from harness.agree import all_ready, master_of, worker_of
 from harness.containerd_packages import offer_ubuntu_2
-from harness.lab import KEY, Host, Lab, wait_until
+from harness.lab import CONFIG, KEY, Host, Lab, wait_until
 from harness.lost_host import advised_command
 from harness.run import Trial
 from lifecycle_tests.masters import await_masters
@@ -31,6 +30,7 @@ def install_debian(trial: Trial) -> Lab:
     lab = trial.bare(2, keys=False, own_kernel=True, release=RELEASE, config=config_for(OWN))
     internet.connect(lab)
     offer(lab, OWN)
+    run(lab.hosts[0], f"echo 'role: master' >> {CONFIG}")
     for host in lab.hosts:
         prepare(host)
     return lab
@@ -73,10 +73,8 @@ def grow_to_three(lab: Lab, wiped: Host, user: Host) -> None:
     lab.tool("start", wiped.name)
     lab.refresh()
     lab.furnish(wiped)
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        first = pool.submit(join, wiped, user)
-        join(lab.add(), user)
-        first.result()
+    join(wiped, user)
+    join(lab.add(), user)
 
 
 def survive_a_cut(lab: Lab) -> None:
