@@ -138,10 +138,11 @@ static void put_words(char words[static LINE_BYTES], char out[static LAST_WORDS_
     mem_clip_words(out, LAST_WORDS_BYTES, printable);
 }
 
-/* A static pod also runs if the kubelet cannot report it to the API server. */
+/* A pod also runs if the kubelet cannot report it, or its status, to the API server. */
 static bool concerns_pod(const char *line, const char *name)
 {
-    return strstr(line, name) && !strstr(line, " a mirror pod") && !strstr(line, "Unable to write event");
+    return strstr(line, name) && !strstr(line, " a mirror pod") && !strstr(line, "Unable to write event") &&
+           !strstr(line, " status for pod\"");
 }
 
 /* With a `name`, only errors that have it count. */

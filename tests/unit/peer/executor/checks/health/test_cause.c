@@ -375,7 +375,9 @@ static void test_a_slow_boot_has_no_cause(void **state)
                 LINE "error: context canceled\n", 0600);
     world_tool(&w, TOOL_JOURNALCTL,
                "echo 'E0102 03:36:00.000000 1 x.go:1] \"Failed creating a mirror pod\" "
-               "err=\"connection refused\" pod=\"kube-system/etcd-node1\"'");
+               "err=\"connection refused\" pod=\"kube-system/etcd-node1\"'; "
+               "echo 'E0102 03:36:01.000000 1 status_manager.go:1257] \"Failed to get status for pod\" "
+               "err=\"no relationship found\" pod=\"kube-system/etcd-node1\"'");
     begin("etcd");
     cause_explain_plane(&h, true);
     assert_non_null(strstr(result.text, "context canceled"));
