@@ -23,11 +23,12 @@ def prepare(host: Host) -> None:
     """The second step updates apt's lists, which kpeer then takes as they are."""
     if host is not host.lab.hosts[0]:
         offer_ubuntu_2(host)
-    install_standard_packages(host, RELEASE)
+    if host.lab.instance.options().own_kernel:
+        install_standard_packages(host, RELEASE)
 
 
-def install_debian(trial: Trial) -> Lab:
-    lab = trial.bare(2, keys=False, own_kernel=True, release=RELEASE, config=config_for(OWN))
+def install_debian(trial: Trial, **options: bool) -> Lab:
+    lab = trial.bare(2, keys=False, release=RELEASE, config=config_for(OWN), **options)
     internet.connect(lab)
     offer(lab, OWN)
     run(lab.hosts[0], f"echo 'role: master' >> {CONFIG}")
@@ -85,8 +86,7 @@ def survive_a_cut(lab: Lab) -> None:
                lambda: user.kubectl("label", "--overwrite", "namespace/default", "later=yes").status == 0, SECONDS)
 
 
-def test_a_lost_master_and_three_masters(trial: Trial) -> None:
-    lab = install_debian(trial)
+def lose_master_and_grow(trial: Trial, lab: Lab) -> None:
     with timed(trial, f"Kubernetes {OWN} and the first app"):
         start_cluster(lab)
     master = master_of(lab.hosts)
@@ -111,3 +111,12 @@ def test_a_lost_master_and_three_masters(trial: Trial) -> None:
     all_ready(lab.hosts, SECONDS)
     wait_for_application(user)
     survive_a_cut(lab)
+
+
+def test_a_lost_master_and_three_masters(trial: Trial) -> None:
+    lose_master_and_grow(trial, install_debian(trial, own_kernel=True))
+
+
+def test_the_same_on_the_kernel_of_the_machine(trial: Trial) -> None:
+    """For machines that cannot give each master a CPU."""
+    lose_master_and_grow(trial, install_debian(trial))
