@@ -21,9 +21,9 @@ If the setting _backup.repository_ is set and you give no _file_, the command th
 repository, together with the data of kpeer's volumes. Without that setting, a cluster of several hosts stores the volumes
 in its built-in repository. Container images are not backed up.
 
-The first run prints the repository's password. That counts as shown only on a terminal. A pipe or a file gets the
-password once, and the next run on a terminal prints it again. *kpeer status* warns until a backup has been taken after
-the password was shown, either on a terminal or by *--show-password*.
+With _backup.repository_, the first run prints the repository's password. That counts as shown only on a terminal. A pipe
+or a file gets the password once, and the next run on a terminal prints it again. *kpeer status* warns until a backup has
+been taken after the password was shown, either on a terminal or by *--show-password*.
 
 If the backup of the cluster fails, the command still stores the volumes, and then fails. While a large volume is being
 uploaded, the command stores a backup of everything else about once per _backup.interval_.
@@ -43,11 +43,12 @@ and about a minute after a host joins or leaves. It keeps the newest backups (_b
 Up to five other members keep a copy of each backup, unless _share.disk_ is 0. *kpeer status* on the master shows the
 time of the last backup and the number of copies.
 
-Each backup is encrypted. Its key is split into shares, one for each other member that is present when the backup is
-taken. To restore the backup, more than half of those members must be running.
+Each backup is encrypted. Each other member that is present when the backup is taken can decrypt it on its own.
 
-- A new member gets a share with the next backup.
-- A host that leaves loses its share, even if it joins again. Until the next backup, too few shares may then remain.
+- A new member can decrypt only the backups that are taken after it has joined.
+- A host that leaves can no longer decrypt the earlier backups, even if it joins again.
+- With _roles.console_, the key is split into shares, one for each of those members. More than half of them must be
+  running to restore the backup. After a host has left, too few shares may remain until the next backup.
 - A single-node cluster has no other member that could decrypt a backup. Set up a repository, write a _file_, or add a host.
 
 The backup of the cluster fails if _/etc/kubernetes/pki/ca.key_ is not on the master.

@@ -118,9 +118,9 @@ From Kubernetes 1.31 on, two changes reduce the load of an idle cluster:
 
 - The readiness probes of etcd, the API server and the scheduler run every 10 seconds instead of every second.
 - etcd has the flags _backend-batch-interval=5s_ and _backend-batch-limit=100_, unless you set either of them
-  yourself. etcd still syncs each write to its write-ahead log, but it updates its database less often. If a repair
-  has to rebuild etcd from that database after a crash, the last 5 seconds of writes can be lost. The same can happen
-  when the only master gets a new address while etcd still lists former members.
+  yourself. etcd still syncs each write to its write-ahead log, but it updates its database less often. If a crash
+  damages that log, and a repair has to rebuild etcd from the database only, the last 5 seconds of writes can be lost.
+  The same can happen after a crash if the only master gets a new address while etcd still lists former members.
 
 Your kubeadm patches override both changes. If you generate a manifest with kubeadm yourself, it has neither change.
 
