@@ -58,7 +58,8 @@ static void add_share(const struct call *call, const json_t *members, const json
 
 /* ---- a reset ---- */
 
-/* The files stay on the disk, but only the master's CA key or the workers' shares decrypt them. */
+/* The files stay on the disk, but only the master's CA key or the workers' shares decrypt them. The built-in
+ * repository has no backup of the cluster. */
 static void add_backups(const struct call *call, const json_t *status, const json_t *members, json_t *losses)
 {
     const json_t *self = jpath_find(json_object_get(members, "members"), "id", jpath_text(status, "id"));
@@ -74,7 +75,8 @@ static void add_backups(const struct call *call, const json_t *status, const jso
         add_loss(losses, TEXTF("all changes since the backup of %s, if you then run sudo kpeer restore on a "
                                "worker",
                                made));
-    else if (*jpath_text(status, "repository.made"))
+    else if (*jpath_text(status, "repository.made") &&
+             !json_is_object(jpath_at(status, "repository.builtin")))
         add_loss(losses, TEXTF("the backups on this host. The repository keeps its backup of %s, which you "
                                "can restore only with the repository's password",
                                jpath_text(status, "repository.made")));

@@ -9,7 +9,7 @@ from harness import debian, internet
 from harness.agree import all_ready, master_of
 from harness.cluster import operation_of
 from harness.document import CODE, furnish, lines
-from harness.lab import SLACK, Done, Host, Lab, kubernetes, wait_until
+from harness.lab import SLACK, Done, Host, Lab, kubernetes, root, wait_until
 from harness.lost_host import follow_why, lost_commits
 from harness.package import make
 from harness.run import Trial, seldom
@@ -25,6 +25,7 @@ ARRIVALS = (120, 140)
 CUT_SECONDS = 20
 WARNING = re.compile(r"^.*(warning|\bcause:|\bnote:|\btry:|\berror\b|\bfailed\b|unhealthy|has problems).*$",
                      re.I | re.M)
+CGROUP_V1 = re.compile(r".*this host has cgroup v1.*\n +try: .*unified_cgroup_hierarchy.*")
 END_OF_SUPPORT = re.compile(r".*\[(end-of-support.*\n +try: .*kpeer upgrade|runtime-support.*\n +try: ).*")
 APPARMOR = re.compile(r".*AppArmor may deny Unix sockets.*\n +try: .*install containerd.*")
 # From "Installing kubeadm" in Kubernetes' documentation; the bare hosts have neither curl nor gpg.
@@ -95,11 +96,13 @@ def page(lab, url):
 
 
 def assert_no_warnings(lab: Lab, *results: Done) -> None:
-    """Except that the lab's Kubernetes is old, and that a host's own kernel is too new for the AppArmor profile of
-    Debian's containerd."""
+    """Except that the lab's Kubernetes is old, that the lab may force it to run on cgroup v1, and that a host's own
+    kernel is too new for the AppArmor profile of Debian's containerd."""
+    is_forced = "etc/default/kubelet" in root.owners_files(lab.instance.options())
+    assert any(CGROUP_V1.search(done.text) for done in results) == is_forced, results
     for done in results:
         text = APPARMOR.sub("", done.text) if lab.instance.options().own_kernel else done.text
-        warnings = [match[0] for match in WARNING.finditer(END_OF_SUPPORT.sub("", text))]
+        warnings = [match[0] for match in WARNING.finditer(END_OF_SUPPORT.sub("", CGROUP_V1.sub("", text)))]
         assert not warnings, f"{warnings} in {done.words}:\n{done.text}"
 
 

@@ -114,6 +114,16 @@ static void test_a_repository_outlasts_the_only_master(void **state)
     assert_loss(losses, 1, "The repository keeps its backup of 2027-01-08T10:00:00Z");
 }
 
+static void test_the_builtin_repository_does_not_restore_the_cluster(void **state)
+{
+    json_auto_t *status = json_pack("{s:s,s:{s:i,s:i},s:{s:s,s:{}}}", "role", "master", "masters", "count", 1,
+                                    "alive", 1, "repository", "made", "2027-01-08T10:00:00Z", "builtin");
+    json_auto_t *losses = json_array();
+
+    losses_of_reset(&call, status, losses);
+    assert_loss(losses, 1, "To save one first: sudo kpeer backup FILE");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -121,6 +131,7 @@ int main(void)
         cmocka_unit_test_teardown(test_claims_are_unknown_without_the_api, free_answer),
         cmocka_unit_test(test_a_master_is_needed_for_a_majority),
         cmocka_unit_test(test_a_repository_outlasts_the_only_master),
+        cmocka_unit_test(test_the_builtin_repository_does_not_restore_the_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
