@@ -64,7 +64,7 @@ static bool is_silent(const struct drain_view *view, const json_t *node)
 {
     const json_t *address = jpath_find(jpath_at(node, "status.addresses"), "type", "InternalIP");
 
-    if (strcmp(apps_name(node), view->node) == 0 || !parse_has_condition(node, "Ready", "True"))
+    if (!parse_has_condition(node, "Ready", "True"))
         return false;
     if (!jpath_find(view->pods, "spec.nodeName", apps_name(node)))
         return false;
@@ -127,13 +127,17 @@ static int await_renewals(struct exec_ctx *ctx, json_t *silent, struct err *err)
     return rc;
 }
 
-static int mark_dead_nodes(struct exec_ctx *ctx, const struct drain_view *view, struct err *err)
+/* Checks either the view's own Node, or all others. */
+static int mark_dead_nodes(struct exec_ctx *ctx, const struct drain_view *view, bool is_own, struct err *err)
 {
     json_auto_t *silent = json_array();
 
-    json_each (node, view->nodes)
+    json_each (node, view->nodes) {
+        if ((strcmp(apps_name(node), view->node) == 0) != is_own)
+            continue;
         if (is_silent(view, node) && json_array_append(silent, node) != 0)
             return err_set(err, KPEER_ENOMEM, "out of memory");
+    }
     if (json_array_size(silent) == 0)
         return 0;
     int rc = await_renewals(ctx, silent, err);
@@ -146,9 +150,14 @@ static int mark_dead_nodes(struct exec_ctx *ctx, const struct drain_view *view, 
 
 int alive_correct_view(struct exec_ctx *ctx, const struct drain_view *view, bool probes, struct err *err)
 {
-    int rc = probes ? mark_dead_nodes(ctx, view, err) : 0;
+    int rc = probes ? mark_dead_nodes(ctx, view, false, err) : 0;
 
     if (rc == 0)
         discount_down_pods(view);
     return rc;
+}
+
+int alive_correct_own_node(struct exec_ctx *ctx, const struct drain_view *view, struct err *err)
+{
+    return mark_dead_nodes(ctx, view, true, err);
 }

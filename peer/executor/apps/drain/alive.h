@@ -17,4 +17,7 @@
  * seconds if a host does not respond. */
 int alive_correct_view(struct exec_ctx *ctx, const struct drain_view *view, bool probes, struct err *err);
 
+/* Marks the view's own Node in the same way, so that a drain does not wait for the pods of a dead host. */
+int alive_correct_own_node(struct exec_ctx *ctx, const struct drain_view *view, struct err *err);
+
 #endif

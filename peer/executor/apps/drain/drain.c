@@ -1,5 +1,6 @@
 #include "peer/executor/apps/drain/drain.h"
 
+#include "peer/executor/apps/drain/alive.h"
 #include "peer/executor/apps/drain/check.h"
 #include "peer/executor/apps/drain/evict.h"
 #include "peer/executor/apps/drain/plan.h"
@@ -181,6 +182,8 @@ int drain_for_removal(struct exec_ctx *ctx, const struct step *step, struct step
     rc = cordon_node(ctx, node, NULL, err);
     if (rc == 0)
         rc = drain_view_read(ctx, &view, false, err);
+    if (rc == 0)
+        (void)alive_correct_own_node(ctx, &view, NULL);
     if (rc == 0)
         (void)replicas_spread(ctx, &view, true, REMOVAL_SPREAD_S, NULL);
     json_array_clear(view.tied); /* there is no time for stages */

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "peer/base/text.h"
+#include "peer/executor/apps/drain/drain.h"
 #include "peer/executor/apps/storage/hanging.h"
 #include "peer/executor/cluster/power/power.h"
 #include "tests/unit/fake_api.h"
@@ -261,6 +262,24 @@ static void test_a_host_that_is_alive_delays_no_drain(void **state)
     assert_non_null(find_call(EVICTION));
 }
 
+/* Kubernetes reports its Node as Ready for about 50 s. */
+static void test_the_removal_of_a_dead_host_does_not_wait_for_its_pods(void **state)
+{
+    const struct step step = {.node_name = "node3"};
+
+    json_array_clear(items_of("pods"));
+    json_array_append(
+        items_of("pods"),
+        object_of("{metadata: {name: db, namespace: shop, uid: u, deletionGracePeriodSeconds: 30, "
+                  "deletionTimestamp: '2027-01-01T00:00:00Z'}, spec: {nodeName: node3}}"));
+    put_other_node(IS_READY, "");
+    assert_int_equal(drain_for_removal(begin_step(ENDS_MS), &step, NULL, &err), 0);
+
+    put_other_node(IS_READY, RESPONDS);
+    assert_int_not_equal(drain_for_removal(begin_step(STUCK_MS), &step, NULL, &err), 0);
+    assert_non_null(strstr(err.text, "pod shop/db is still stopping"));
+}
+
 static void test_a_replica_on_a_dead_host_does_not_end_the_wait_after_a_drain(void **state)
 {
     json_object_set(objects, "kpeer-displaced",
@@ -398,6 +417,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_dead_host_delays_no_drain_that_a_live_replica_covers, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_host_that_is_alive_delays_no_drain, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_removal_of_a_dead_host_does_not_wait_for_its_pods, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_replica_on_a_dead_host_does_not_end_the_wait_after_a_drain,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_daemon_set_needs_only_its_pod_on_this_host, setup, teardown),
