@@ -99,7 +99,7 @@ def assert_no_warnings(lab: Lab, *results: Done) -> None:
     """Except that the lab's Kubernetes is old, that the lab may force it to run on cgroup v1, and that a host's own
     kernel is too new for the AppArmor profile of Debian's containerd."""
     is_forced = "etc/default/kubelet" in root.owners_files(lab.instance.options())
-    assert is_forced or not any(CGROUP_V1.search(done.text) for done in results), results
+    assert any(CGROUP_V1.search(done.text) for done in results) == is_forced, results
     for done in results:
         text = APPARMOR.sub("", done.text) if lab.instance.options().own_kernel else done.text
         warnings = [match[0] for match in WARNING.finditer(END_OF_SUPPORT.sub("", CGROUP_V1.sub("", text)))]
