@@ -102,21 +102,27 @@ static const char *find_unusable(const struct exec_ctx *ctx, bool unified, const
     return NULL;
 }
 
-/* On a new host, the wanted version replaces the installed one. */
-static const char *version_to_run(const struct check_run *s)
+/* On a new host, the wanted version replaces the installed one. If none is wanted, kpeer installs a version
+ * that needs cgroup v2 only where this check is ignored. NULL: the version is not known. */
+static const struct kubernetes *find_version_to_run(const struct check_run *s)
 {
     const struct executor_config *cfg = s->ctx->cfg;
+    const char *installed = s->facts->kubernetes_version;
 
-    if (!s->member && cfg->packages.install && wanted_minor(cfg->kubernetes_version, &(struct version){0}))
-        return cfg->kubernetes_version;
-    return s->facts->kubernetes_version;
+    if (s->member || !cfg->packages.install)
+        return kubernetes_of(installed);
+    if (wanted_minor(cfg->kubernetes_version, &(struct version){0}))
+        return kubernetes_of(cfg->kubernetes_version);
+    if (!installed[0] && check_ignored(cfg, s->check))
+        return kubernetes_minor(s->ctx->minor ? s->ctx->minor : kubernetes_default());
+    return kubernetes_of(installed);
 }
 
 static void look_cgroups(struct check_run *s)
 {
     cleanup_free char *unified = files_text(s->ctx, CONTROLLERS_V2);
     cleanup_free char *legacy = files_text(s->ctx, "/proc/cgroups");
-    const struct kubernetes *rules = kubernetes_of(version_to_run(s));
+    const struct kubernetes *rules = find_version_to_run(s);
     char missing[48], next[200] = "enable them in the kernel";
     const char *problem = NULL, *unusable = find_unusable(s->ctx, unified, &problem);
     const char *use_v2 = check_platform_hint(

@@ -378,6 +378,21 @@ static void test_cgroups(void **state)
     expect(h, STEP_ROLE_WORKER, "cgroups", FINDING_GREEN);
 }
 
+static void test_ignored_cgroup_v1_is_a_warning_before_the_installation(void **state)
+{
+    struct host *h = *state;
+
+    remove_path(h, "/sys/fs/cgroup/cgroup.controllers");
+    write_file(h, "/proc/cgroups", V1("1"), 0644);
+    make_tool(h, TOOL_KUBEADM, "");
+    h->cfg.packages.install = true;
+    expect(h, STEP_ROLE_WORKER, "cgroups", FINDING_GREEN);
+    strcpy(h->cfg.ignore[h->cfg.ignore_count++], "cgroups");
+    expect(h, STEP_ROLE_WORKER, "cgroups", FINDING_WARN);
+    h->ctx.minor = 34;
+    expect(h, STEP_ROLE_WORKER, "cgroups", FINDING_GREEN);
+}
+
 /* What an upgrade asks: from 1.35 on only v2 will do, unless the owner says otherwise. */
 static void test_cgroups_of_another_version(void **state)
 {
@@ -728,6 +743,7 @@ int main(void)
         WITH_HOST(test_what_kubelet_opens),
         WITH_HOST(test_name_servers),
         WITH_HOST(test_cgroups_of_another_version),
+        WITH_HOST(test_ignored_cgroup_v1_is_a_warning_before_the_installation),
         WITH_HOST(test_other_kubernetes),
         WITH_HOST(test_windows),
         WITH_HOST(test_ignored_names),
