@@ -96,8 +96,12 @@ def measure_disk(host: Host) -> int:
     return int(host.sh("du -scB1 /var/lib/containerd /var/lib/kpeer 2>/dev/null | tail -1").out.split()[0])
 
 
-def run_once(way: Callable[[BareLab], None], hosts: int, mbit: int) -> Run:
-    lab = BareLab(hosts, keys=False, config=config_for(kubernetes.version()))
+def run_once(way: Callable[[BareLab], None], hosts: int, mbit: int, cpus: int = 2) -> Run:
+    """All hosts share the same `cpus` of the machine."""
+    config = config_for(kubernetes.version())
+    if cpus == 1:
+        config = f"{config or ''}ignore_preflight: [cpu]\n"
+    lab = BareLab(hosts, keys=False, config=config, cpus=str(cpus))
     try:
         internet.connect(lab)
         lab.mirrors.throttle(mbit)

@@ -108,7 +108,7 @@ def measure(tell: Tell) -> dict[str, list[Sample]]:
             add_pods(lab)
         found[f"with {PODS} pods and Services"] = list(take_samples(labs, 1, tell))
     with both_clusters(6) as labs:
-        found["6 hosts"] = list(take_samples(labs, 1, tell))
+        found["6 hosts"] = list(take_samples(labs, 3, tell))
     return found
 
 
@@ -121,8 +121,8 @@ def section(found: dict[str, list[Sample]]) -> list[str]:
     rows = {row: row for row in TOTALS}
     rows |= {row: f"CPU of {row}" for row in (*cpu_time.PROGRAMS.values(), cpu_time.OTHER)}
     return [f"## An idle cluster, Kubernetes {kubernetes.version()}", "",
-            f"kpeer / plain kubeadm, summed over all hosts, during the same {WINDOW_S} s. The first column has medians "
-            "of three, the others one sample. Memory is anonymous RSS. The hourly backup is not included.", "",
+            f"kpeer / plain kubeadm, summed over all hosts, during the same {WINDOW_S} s. The column with pods is one "
+            "sample, and the others are medians of three. Memory is anonymous RSS. The hourly backup is not included.", "",
             report.line(["", *found]), report.line(["---"] * (len(found) + 1)),
             *(report.line([title, *(format_cell(each, row) for each in found.values())])
               for row, title in rows.items())]
