@@ -16,7 +16,12 @@
 #define AT_ONCE     16 /* files that one run of apt's helper fetches, unless they have more … */
 #define BYTES       ((uint64_t)4 << 20) /* … than this: the others get them after the run */
 #define FIRST       "@(containerd|containerd.io|kubeadm)_*"
-#define SLOW_BYTES  500 /* a millisecond: on such a line, the installation's time does not matter */
+
+/* Layers are fetched during the installation only on a line between these speeds, in bytes a millisecond. On
+ * a slower one, the installation's time does not matter. On a faster one, containerd takes longer to unpack
+ * the layers than to download them, so the early download would only cost CPU time. */
+#define SLOW_LINE 500
+#define FAST_LINE 15000
 
 struct archives {
     struct apt_folder *apt;
@@ -135,7 +140,8 @@ static int take_first(struct apt_folder *apt, const char *uris, struct err *err)
     /* Layers belong on the future master, because a copy from a member can be slower than the line. The host
      * that downloads the packages finishes their installation first, and so usually wins the election. */
     bool is_likely_master = a->has_fetched || apt->ctx->cfg->must_be_master;
-    if (code == 0 && apt->ctx->on_packages && is_likely_master && bytes > SLOW_BYTES * took_ms)
+    bool saves_time = bytes > SLOW_LINE * took_ms && bytes < FAST_LINE * took_ms;
+    if (code == 0 && apt->ctx->on_packages && is_likely_master && saves_time)
         apt->ctx->on_packages(apt->ctx, debs);
     return code;
 }
