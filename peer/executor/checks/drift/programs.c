@@ -3,8 +3,10 @@
 #include <elf.h>
 #include <fcntl.h>
 #include <sodium.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
@@ -21,6 +23,7 @@
 #define HEAD_BYTES 4096 /* the ELF headers and the build ID */
 #define RUN_MS     10000
 #define BUDGET_MS  500 /* after this, the remaining programs are left to the next health check */
+#define JOINED_S   30  /* until then, a new host needs its CPU for its first pods */
 #define SKEW_MAX   3   /* minor versions that a kubelet may be behind the API server */
 
 static const struct program {
@@ -191,10 +194,18 @@ static void inspect_program(struct exec_ctx *ctx, const struct program *p, json_
         set_text(entry, "found", version);
 }
 
+static bool has_just_joined(const struct exec_ctx *ctx)
+{
+    struct stat st;
+
+    return stat(exec_at(ctx, KUBE_KUBELET), &st) == 0 && llabs(time(NULL) - st.st_mtime) < JOINED_S;
+}
+
 static void inspect_all(struct exec_ctx *ctx, json_t *programs, bool thorough, const char *only)
 {
     const bool is_used[] = {true, strcmp(services_runtime(ctx), "containerd") == 0, cni_of(ctx)->managed};
     uint64_t until_ms = thorough ? UINT64_MAX : clock_ms() + BUDGET_MS;
+    const bool postpones_first_read = !thorough && has_just_joined(ctx);
     char stamp[PATH_MAX + 1];
 
     for (const struct program *p = table; p < table + COUNT_OF(table); p++) {
@@ -206,7 +217,8 @@ static void inspect_all(struct exec_ctx *ctx, json_t *programs, bool thorough, c
             continue;
         json_t *entry = yamljson_object(programs, p->name);
         /* Reading a program takes time. Noting that it exists, or that it is gone, does not. */
-        if (clock_ms() < until_ms || !locate_program(ctx, p, entry, stamp))
+        bool may_read = clock_ms() < until_ms && (!postpones_first_read || json_object_get(entry, "stamp"));
+        if (may_read || !locate_program(ctx, p, entry, stamp))
             inspect_program(ctx, p, entry, thorough);
     }
     check_skew(ctx, json_object_get(programs, "kubelet"));

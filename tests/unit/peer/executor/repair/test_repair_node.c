@@ -5,11 +5,15 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/executor/base/kube_paths.h"
 #include "peer/executor/checks/drift/programs.h"
 #include "peer/executor/checks/drift/state.h"
 #include "peer/executor/host/images/loaded/salvage.h"
@@ -149,6 +153,21 @@ static void test_damage_differs_from_another_build(void **state)
     assert_non_null(strstr(find_drift(), RUNC " is damaged"));
     unlink(in_root(RUNC));
     assert_non_null(strstr(find_drift(), RUNC " is missing"));
+}
+
+static void test_a_host_reads_its_programs_only_some_time_after_its_join(void **state)
+{
+    const struct timespec earlier[2] = {{time(NULL) - 60, 0}, {time(NULL) - 60, 0}};
+
+    put_file(KUBE_KUBELET, "", 0600);
+    put_file(RUNC, "", 0755);
+    assert_string_equal(find_drift(), "");
+    assert_int_equal(utimensat(AT_FDCWD, in_root(KUBE_KUBELET), earlier, 0), 0);
+    assert_non_null(strstr(find_drift(), RUNC " is damaged"));
+
+    put_file(KUBE_KUBELET, "", 0600); /* a program that it has read before does not wait */
+    put_runc("/bin/true", false);
+    assert_string_equal(find_drift(), "");
 }
 
 static void test_package_is_known_without_a_record(void **state)
@@ -370,6 +389,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_layer_may_have_a_path_twice),
         TEST(test_damage_differs_from_another_build),
+        TEST(test_a_host_reads_its_programs_only_some_time_after_its_join),
         TEST(test_a_program_is_missed_before_it_was_read),
         TEST(test_a_plugin_that_never_worked_is_damaged),
         TEST(test_package_is_known_without_a_record),
