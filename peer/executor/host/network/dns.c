@@ -1,8 +1,11 @@
 #include "peer/executor/host/network/dns.h"
 
+#include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "peer/base/text.h"
+#include "peer/base/timestamp.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/parse.h"
 #include "protocol/base/kubernetes.h"
@@ -17,6 +20,7 @@
 #define SOURCE     "kpeer/copy-of" /* annotation of the DaemonSet: the Deployment's UID and generation */
 #define ROUTED     "kpeer/routing" /* annotation of kube-dns: kpeer has set its routing */
 #define MASTER     "node-role.kubernetes.io/control-plane"
+#define NEW_S      30
 
 /* ---- routing ---- */
 
@@ -137,6 +141,11 @@ bool dns_is_rolled_out(const json_t *deployment)
            jpath_number(status, "availableReplicas") > 0;
 }
 
+bool dns_is_new(const json_t *deployment, int64_t now_s)
+{
+    return llabs(now_s - timestamp_parse(jpath_text(deployment, "metadata.creationTimestamp"))) < NEW_S;
+}
+
 /* Except for a plain number in minAvailable, a budget needs the scale of its pods' controllers. A DaemonSet
  * has none, so the budget would refuse every eviction (getExpectedScale in pkg/controller/disruption). */
 bool dns_breaks_budget(const json_t *daemonset, const json_t *budget)
@@ -189,7 +198,7 @@ int dns_keep(struct apps_look *l, struct err *err)
     const char *source = apps_annotation(present, SOURCE);
     if (rc != 0 || (present && !source[0]) || strcmp(source, apps_annotation(wanted, SOURCE)) == 0)
         return rc;
-    if (wanted && !dns_is_rolled_out(deployment)) {
+    if (wanted && (!dns_is_rolled_out(deployment) || dns_is_new(deployment, time(NULL)))) {
         l->again = true;
         return 0;
     }

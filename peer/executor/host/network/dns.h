@@ -49,6 +49,9 @@ bool dns_breaks_budget(const json_t *daemonset, const json_t *budget);
 /* Whether the Deployment's current pods have replaced the old ones and work. Only then are they copied. */
 bool dns_is_rolled_out(const json_t *deployment);
 
+/* A new cluster needs its CPUs for its first application, so the DaemonSet comes a little later. */
+bool dns_is_new(const json_t *deployment, int64_t now_s);
+
 /* Whether these ready endpoints of kube-dns are all on one of several Nodes, or include the only master. */
 bool dns_depends_on_one_host(const json_t *nodes, const json_t *endpoints);
 

@@ -115,6 +115,16 @@ static void test_a_change_that_does_not_work_is_not_copied(void **state)
     assert_false(is_rolled_out(2, 1, 1, 0));
 }
 
+static void test_a_new_cluster_gets_its_copies_later(void **state)
+{
+    const json_t *deployment = object_of("{metadata: {creationTimestamp: '2027-01-01T00:00:00Z'}}");
+    const int64_t created_s = 1798761600;
+
+    assert_true(dns_is_new(deployment, created_s + 29));
+    assert_false(dns_is_new(deployment, created_s + 30));
+    assert_false(dns_is_new(deployment, created_s - 3600)); /* the clock was set back */
+}
+
 #define WORKER(name) "{metadata: {name: " name "}},"
 #define MASTER(name) "{metadata: {name: " name ", labels: {node-role.kubernetes.io/control-plane: ''}}},"
 
@@ -160,6 +170,7 @@ int main(void)
         cmocka_unit_test(test_only_kpeers_own_routing_is_changed),
         cmocka_unit_test(test_the_daemonset_follows_the_deployment),
         cmocka_unit_test(test_a_change_that_does_not_work_is_not_copied),
+        cmocka_unit_test(test_a_new_cluster_gets_its_copies_later),
         cmocka_unit_test(test_the_warning),
     };
 
