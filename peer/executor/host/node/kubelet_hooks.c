@@ -62,24 +62,29 @@ static int find_program(char out[static PATH_MAX], struct err *err)
     return err_hint(err, "move kpeer to /usr/local/bin, then: `sudo kpeer up`");
 }
 
-static int put_drop_in(struct exec_ctx *ctx, const char *path, const char *text, struct err *err)
+/* A reload takes as long as starting a service, so several changes share one. */
+static int put_drop_in(struct exec_ctx *ctx, const char *path, const char *text, bool *needs_reload,
+                       struct err *err)
 {
     cleanup_free char *old = files_text(ctx, path);
 
     if (old && strcmp(old, text) == 0)
         return 0;
-    int rc = files_put(ctx, path, text, FILE_MODE, err);
-    return rc ? rc : exec_systemctl(ctx, "daemon-reload", NULL, err);
+    *needs_reload = true;
+    return files_put(ctx, path, text, FILE_MODE, err);
 }
 
 int kubelet_hooks_add_defaults(struct exec_ctx *ctx, struct err *err)
 {
     char program[PATH_MAX];
+    bool needs_reload = false;
 
     if (!takes_hooks(ctx))
         return 0;
     int rc = find_program(program, err);
-    return rc ? rc : put_drop_in(ctx, KUBELET_START_HOOK, TEXTF(START_TEXT, program), err);
+    if (rc == 0)
+        rc = put_drop_in(ctx, KUBELET_START_HOOK, TEXTF(START_TEXT, program), &needs_reload, err);
+    return rc || !needs_reload ? rc : exec_systemctl(ctx, "daemon-reload", NULL, err);
 }
 
 int kubelet_hooks_remove_defaults(struct exec_ctx *ctx, struct err *err)
@@ -89,14 +94,14 @@ int kubelet_hooks_remove_defaults(struct exec_ctx *ctx, struct err *err)
     return rc ? rc : exec_systemctl(ctx, "daemon-reload", NULL, err);
 }
 
-static int order_scopes(struct exec_ctx *ctx, struct err *err)
+static int order_scopes(struct exec_ctx *ctx, bool *needs_reload, struct err *err)
 {
     const char *socket = kubeadm_cri_socket(ctx);
     const struct runtime *runtime = runtimes;
 
     while (!strstr(socket, runtime->socket))
         runtime++;
-    return put_drop_in(ctx, TEXTF("%s/" SCOPE_FILE, runtime->scopes), SCOPE_TEXT, err);
+    return put_drop_in(ctx, TEXTF("%s/" SCOPE_FILE, runtime->scopes), SCOPE_TEXT, needs_reload, err);
 }
 
 void kubelet_hooks_remove_scope_order(const struct exec_ctx *ctx)
@@ -110,14 +115,18 @@ void kubelet_hooks_keep(struct exec_ctx *ctx)
 {
     char program[PATH_MAX];
     struct err why = {0};
+    bool needs_reload = false;
 
     if (!takes_hooks(ctx))
         return;
     int rc = find_program(program, &why);
     if (rc == 0)
-        rc = put_drop_in(ctx, KUBELET_STOP_HOOK, TEXTF(STOP_TEXT, program, KUBELET_STOP_S), &why);
+        rc = put_drop_in(ctx, KUBELET_STOP_HOOK, TEXTF(STOP_TEXT, program, KUBELET_STOP_S), &needs_reload,
+                         &why);
     if (rc == 0)
-        rc = order_scopes(ctx, &why);
+        rc = order_scopes(ctx, &needs_reload, &why);
+    if (needs_reload && exec_systemctl(ctx, "daemon-reload", NULL, &why) != 0)
+        rc = why.code;
     if (rc == 0 && files_exists(ctx, KUBELET_START_HOOK))
         rc = kubelet_hooks_add_defaults(ctx, &why);
     if (rc != 0)

@@ -160,7 +160,7 @@ static void test_an_existing_host_gets_only_the_hook_for_shutdowns(void **state)
     assert_non_null(strstr(get_file(SCOPES "/20-kpeer-shutdown.conf"), "Before=kubelet.service\n"));
     assert_non_null(strstr(get_file(KUBELET_STOP_HOOK), "hook poststop\n"));
     assert_false(files_exists(&ctx, KUBELET_START_HOOK));
-    assert_string_equal(get_file("/calls"), "daemon-reload\ndaemon-reload\n");
+    assert_string_equal(get_file("/calls"), "daemon-reload\n");
     kubelet_hooks_remove_scope_order(&ctx);
     assert_false(files_exists(&ctx, SCOPES));
 }
