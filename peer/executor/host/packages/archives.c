@@ -18,8 +18,8 @@
 #define FIRST       "@(containerd|containerd.io|kubeadm)_*"
 
 /* Layers are fetched during the installation only on a line between these speeds, in bytes a millisecond. On
- * a slower one, the installation's time does not matter. On a faster one, containerd takes longer to unpack
- * the layers than to download them, so the early download would only cost CPU time. */
+ * a slower one, the installation's time does not matter. On a faster one, the early download saves little
+ * time, and needs a second unpacking of two packages. */
 #define SLOW_LINE 500
 #define FAST_LINE 15000
 
