@@ -21,7 +21,8 @@ Removes this host from the cluster and the group. It needs root. The steps are:
   the unit files that *kpeer up* wrote are removed.
 
 The key file and the state directory, with its backups of the cluster, remain. Delete them if the host will not return. If you run
-*kpeer up* again, the host joins as a new member.
+*kpeer up* again, the host joins as a new member. The backups of volumes in _/var/lib/kpeer-backups_ remain too, except
+on a worker whose copy the master also has.
 
 The only master refuses to leave without *--force*, because that destroys the cluster. Remove the workers first. If
 there are several masters, a master leaves like a worker, and an eligible host replaces it. The command never touches

@@ -384,7 +384,7 @@ int kube_reset(struct exec_ctx *ctx, const struct step *step, struct step_result
         exec_say(ctx, "", -1, "kpeer created no cluster on this host: there is nothing to reset");
         return remove_unused_ca(ctx, err);
     }
-    backup_store_leave(ctx, step->role);
+    backup_store_leave(ctx);
     /* Somebody else's etcd may live in the same folder: ours is what a control plane here kept there. */
     bool etcd_is_ours = files_lexists(ctx, "/etc/kubernetes/manifests/etcd.yaml") || (s && s->init_begun);
     /* With admin.conf, kubeadm removes the etcd member of this name from the live cluster. */

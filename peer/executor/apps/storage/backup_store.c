@@ -181,13 +181,18 @@ void backup_store_give_way(struct exec_ctx *ctx)
     (void)file_remove_tree_until(exec_at(ctx, TRASH), until_ms, NULL);
 }
 
-void backup_store_leave(struct exec_ctx *ctx, enum step_role role)
+static bool is_spare(struct exec_ctx *ctx)
+{
+    return !files_exists(ctx, KUBE_ADMIN) && backup_store_is_marked(ctx, BACKUP_STORE_COPIED) &&
+           !backup_store_is_marked(ctx, BACKUP_STORE_NEEDED) && is_master_up(ctx);
+}
+
+void backup_store_leave(struct exec_ctx *ctx)
 {
     if (ctx->dry_run || mounts_check_path(ctx->cfg->root, BACKUP_STORE_PARENT, NULL) != 0)
         return;
     bool is_in_use = backup_store_exists(ctx) && !backup_store_is_marked(ctx, BACKUP_STORE_RETIRED);
-    bool has_copy = role != STEP_ROLE_MASTER && backup_store_is_marked(ctx, BACKUP_STORE_COPIED);
-    if (is_in_use && !(has_copy && is_master_up(ctx)))
+    if (is_in_use && !is_spare(ctx))
         exec_say(ctx, "volumes", -1, "kept the backups of volumes in " BACKUP_STORE_PARENT);
     else
         (void)file_remove_tree(exec_at(ctx, BACKUP_STORE_PARENT), true, NULL);

@@ -38,7 +38,8 @@ struct backup_room backup_store_measure(const struct exec_ctx *ctx);
  * evict pods for the room that it takes. */
 void backup_store_give_way(struct exec_ctx *ctx);
 
-/* Before a reset or a release. The copy stays, unless the master is another host, is up and has all of it. */
-void backup_store_leave(struct exec_ctx *ctx, enum step_role role);
+/* Before a reset or a release. Only a worker deletes its copy: if the master is up and has all of it, and no
+ * claim depends on the backups alone. */
+void backup_store_leave(struct exec_ctx *ctx);
 
 #endif

@@ -1,6 +1,7 @@
 /* A succession on the hosts that have not restored the cluster: they follow it, or overrule it. */
 #include <string.h>
 
+#include "peer/executor/apps/storage/backup_store.h"
 #include "peer/executor/backup/etcd/backup.h"
 #include "peer/executor/base/files.h"
 #include "peer/executor/base/kube_paths.h"
@@ -25,6 +26,7 @@ static int read_verified(const struct step *step, struct record *record, struct 
 static int lead_to(struct exec_ctx *ctx, const struct record *record, const struct succession *s,
                    struct step_result *result, struct err *err)
 {
+    backup_store_mark(ctx, BACKUP_STORE_COPIED, false); /* the new master may not have the files yet */
     int rc = way_lead(ctx, record->endpoint, s->address, true, err);
 
     if (rc)

@@ -74,7 +74,7 @@ int adoption_release(struct exec_ctx *ctx, const struct step *step, struct step_
         }
         exec_say(ctx, "kept", -1, "warning: %s", objects.text);
     }
-    backup_store_leave(ctx, step->role);
+    backup_store_leave(ctx);
     int code = release_host(ctx, err);
     return code ? code : exec_end_adoption(ctx, err);
 }

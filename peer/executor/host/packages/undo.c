@@ -133,7 +133,7 @@ static int purge_packages(struct apt_folder *apt, struct names *names, bool *all
     *all = names->count == before;
     if (code || names->count == 0)
         return code;
-    exec_say(apt->ctx, "undo", -1, "removing %zu packages", names->count);
+    exec_say(apt->ctx, "undo", -1, "removing %zu package%s", names->count, names->count == 1 ? "" : "s");
     code = run_purge(apt, names, false, &res, err);
     spawn_result_fini(&res);
     /* One whose removal was cut short is only removed at first: its settings go the second time. */

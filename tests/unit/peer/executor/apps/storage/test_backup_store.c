@@ -10,6 +10,7 @@
 
 #include "peer/base/volumes.h"
 #include "peer/executor/apps/storage/backup_store.h"
+#include "peer/executor/base/kube_paths.h"
 #include "peer/executor/kube/api/api.h"
 #include "tests/unit/temp_root.h"
 
@@ -99,14 +100,19 @@ static void test_it_stays_for_a_week_after_it_was_turned_off(void **state)
 
 static void test_a_host_that_leaves_deletes_only_a_spare_copy(void **state)
 {
-    backup_store_leave(&ctx, STEP_ROLE_WORKER);
+    backup_store_leave(&ctx);
     backup_store_mark(&ctx, BACKUP_STORE_COPIED, true);
-    backup_store_leave(&ctx, STEP_ROLE_MASTER);
+    put_file(KUBE_ADMIN, "", 0600);
+    backup_store_leave(&ctx);
+    assert_int_equal(remove(in_root(KUBE_ADMIN)), 0);
+    backup_store_mark(&ctx, BACKUP_STORE_NEEDED, true);
+    backup_store_leave(&ctx);
+    backup_store_mark(&ctx, BACKUP_STORE_NEEDED, false);
     api_failure = KPEER_EIO;
-    backup_store_leave(&ctx, STEP_ROLE_WORKER);
+    backup_store_leave(&ctx);
     assert_true(backup_store_exists(&ctx));
     api_failure = 0;
-    backup_store_leave(&ctx, STEP_ROLE_WORKER);
+    backup_store_leave(&ctx);
     assert_false(backup_store_exists(&ctx));
 }
 
