@@ -37,9 +37,9 @@ def read_allocatable_mib(host: Host) -> int:
     return int(done.out.removesuffix("Ki")) >> 10
 
 
-def read_kubelet_settings(host: Host) -> Object:
-    """Those that are in effect."""
-    done = host.kubectl("get", "--raw", f"/api/v1/nodes/{host.name}/proxy/configz").expect(0)
+def read_kubelet_settings(host: Host, node: str = "") -> Object:
+    """Those that are in effect on `node`, or on this host."""
+    done = host.kubectl("get", "--raw", f"/api/v1/nodes/{node or host.name}/proxy/configz").expect(0)
     return json.loads(done.out)["kubeletconfig"]
 
 
