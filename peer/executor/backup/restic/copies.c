@@ -195,10 +195,14 @@ static void report_failure(const json_t *report, const json_t *settings, const j
                        TEXTF("the backup failed for %zu of %zu claims; %s", count_failures(rows),
                              json_array_size(rows), json_string_value(problem)));
     }
-    if (!json_object_get(settings, "failure") && jpath_flag(report, "lacks_room"))
-        mem_clip_words(result->hint, sizeof result->hint,
-                       "free up disk space, or use a larger repository: `sudo kpeer config set "
-                       "backup.repository=LOCATION`");
+    if (json_object_get(settings, "failure") || !jpath_flag(report, "lacks_room"))
+        return;
+    const char *remedy =
+        room_has_other_host(json_object_get(settings, "survey"), jpath_text(settings, "server"))
+            ? "free up disk space, or use a larger repository"
+            : "switch on or add another host, or use a repository";
+    mem_clip_words(result->hint, sizeof result->hint,
+                   TEXTF("%s: `sudo kpeer config set backup.repository=LOCATION`", remedy));
 }
 
 static int finish_backup(struct exec_ctx *ctx, json_t *settings, const char *data, json_t *survey,

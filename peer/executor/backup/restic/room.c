@@ -51,6 +51,11 @@ static json_int_t largest_capacity(json_t *hosts, const char *server)
     return largest;
 }
 
+bool room_has_other_host(json_t *hosts, const char *server)
+{
+    return largest_capacity(hosts, server) >= 0;
+}
+
 static void leave_out(json_t *claim, json_int_t room_bytes, const char *where)
 {
     json_object_set_new(claim, "left_out",

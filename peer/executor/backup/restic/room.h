@@ -13,6 +13,7 @@
 #define KPEER_BACKUP_RESTIC_ROOM_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #define ROOM_KEEPERS 2 /* beside the master: of three hosts, any one has all backups */
 
@@ -28,5 +29,8 @@ struct room_plan room_admit(json_t *claims, const json_t *previous, json_t *host
 
 /* A new array with the names of the other hosts that get a copy of that size. */
 json_t *room_choose_keepers(json_t *hosts, const char *server, json_int_t bytes);
+
+/* Whether one of the hosts that have responded, other than the server, may store a copy. */
+bool room_has_other_host(json_t *hosts, const char *server);
 
 #endif

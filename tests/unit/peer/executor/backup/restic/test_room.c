@@ -56,6 +56,12 @@ static void test_a_claim_on_the_master_needs_room_elsewhere(void **state)
         "-own other");
 }
 
+static void test_a_full_host_differs_from_none(void **state)
+{
+    assert_true(room_has_other_host(object_of("{m: {trusted: true}, a: {capacity: 0, trusted: true}}"), "m"));
+    assert_false(room_has_other_host(object_of("{m: {trusted: true}, a: {capacity: 9}}"), "m"));
+}
+
 static void test_the_backup_of_a_lost_claim_keeps_its_room(void **state)
 {
     assert_string_equal(admit(CLAIM("lost", "a") CLAIM("live", "b"),
@@ -126,6 +132,7 @@ int main(void)
         TEST(test_small_claims_go_first_on_all_hosts),
         TEST(test_a_claim_on_the_master_needs_room_elsewhere),
         TEST(test_the_backup_of_a_lost_claim_keeps_its_room),
+        TEST(test_a_full_host_differs_from_none),
         TEST(test_copies_go_to_masters_then_stay_then_follow_the_room),
         TEST(test_a_backup_on_the_claims_own_host_does_not_count),
     };
