@@ -8,6 +8,7 @@ from typing import Any
 
 from harness.agree import all_ready, master_of
 from harness.lab import Host, wait_until
+from harness.lost_host import follow_why
 
 from .masters import FORM_SECONDS
 
@@ -55,6 +56,23 @@ def wait_for_local_dns(master: Host, hosts: int) -> None:
 def advice(master: Host) -> str | None:
     found = re.search(r"kubectl -n kube-system create service[^`\n]*", master.kpeer("status").text)
     return found and found[0]
+
+
+def test_the_last_host_keeps_its_copy_after_a_restore(trial: Any) -> None:
+    lab = trial.full(2)
+    lab.form("--expect", "2", seconds=FORM_SECONDS)
+    master = master_of(lab.hosts)
+    worker = next(host for host in lab.hosts if host is not master)
+    wait_for_local_dns(master, 2)
+    wait_until("a backup is taken", lambda: master.kpeer("backup").status == 0, 120)
+    wait_until("the worker has a copy", lambda: master.status()["backup"]["copies"] == 1, 60)
+    lab.tool("stop", master.name)
+    follow_why(worker, master, ()).expect(0)
+    wait_until("the DaemonSet is deleted", lambda: not daemonset(worker, ".kind"), 180)
+    originals = system(worker, "get", "pods", "-l", "k8s-app=kube-dns,!app", "--field-selector",
+                       f"spec.nodeName={worker.name}")
+    assert " 1/1 " in originals, f"the only DNS pod was deleted before the Deployment had one: {originals}"
+    wait_until("the worker resolves names", lambda: resolves(worker), 10)
 
 
 def test_names_resolve_without_the_master(trial: Any) -> None:

@@ -167,13 +167,24 @@ static int find_conflict(struct exec_ctx *ctx, const json_t *daemonset, bool *fo
     return rc;
 }
 
-static int find_original(const struct apps_look *l, json_t **deployment, struct err *err)
+bool dns_needs_copies(const json_t *nodes, const json_t *daemonset, const json_t *endpoints)
+{
+    if (json_array_size(nodes) > 1)
+        return true;
+    json_each (subset, json_object_get(endpoints, "subsets"))
+        json_each (address, json_object_get(subset, "addresses"))
+            if (jpath_is(address, "nodeName", apps_name(json_array_get(nodes, 0))) &&
+                !text_after(jpath_text(address, "targetRef.name"), DNS_LOCAL "-"))
+                return false;
+    return daemonset != NULL;
+}
+
+static int find_original(struct exec_ctx *ctx, json_t **deployment, struct err *err)
 {
     json_auto_t *is_on = NULL;
-    int rc =
-        json_array_size(l->items) > 1 ? api_get(l->ctx, API_QUICK | API_OPTIONAL, SWITCH, &is_on, err) : 0;
+    int rc = api_get(ctx, API_QUICK | API_OPTIONAL, SWITCH, &is_on, err);
 
-    return is_on ? api_get(l->ctx, API_QUICK | API_OPTIONAL, DEPLOYMENT, deployment, err) : rc;
+    return is_on ? api_get(ctx, API_QUICK | API_OPTIONAL, DEPLOYMENT, deployment, err) : rc;
 }
 
 /* The user's edits of the DaemonSet last until the Deployment changes. */
@@ -183,16 +194,16 @@ int dns_keep(struct apps_look *l, struct err *err)
 
     if (!json_array_size(l->items))
         return 0;
-    int rc = find_original(l, &deployment, err);
+    int rc = api_get(l->ctx, API_QUICK | API_OPTIONAL, DAEMONSET, &present, err);
+    if (rc == 0)
+        rc = api_get(l->ctx, API_QUICK | API_OPTIONAL, ENDPOINTS, &endpoints, err);
+    if (rc == 0 && dns_needs_copies(l->items, present, endpoints))
+        rc = find_original(l->ctx, &deployment, err);
     json_auto_t *copy = dns_daemonset(deployment);
     bool conflicts = false;
     if (rc == 0)
         rc = find_conflict(l->ctx, copy, &conflicts, err);
     const json_t *wanted = conflicts ? NULL : copy;
-    if (rc == 0)
-        rc = api_get(l->ctx, API_QUICK | API_OPTIONAL, DAEMONSET, &present, err);
-    if (rc == 0 && wanted)
-        rc = api_get(l->ctx, API_QUICK | API_OPTIONAL, ENDPOINTS, &endpoints, err);
     if (rc == 0)
         rc = set_routing(l->ctx, wanted ? dns_choose_routing(l, endpoints) : DNS_ANY_HOST, err);
     const char *source = apps_annotation(present, SOURCE);

@@ -49,6 +49,10 @@ bool dns_breaks_budget(const json_t *daemonset, const json_t *budget);
 /* Whether the Deployment's current pods have replaced the old ones and work. Only then are they copied. */
 bool dns_is_rolled_out(const json_t *deployment);
 
+/* A single Node needs no DaemonSet. But it keeps one until the Deployment has a ready pod there: those pods
+ * may all have been on a lost master. `daemonset` is NULL if there is none. */
+bool dns_needs_copies(const json_t *nodes, const json_t *daemonset, const json_t *endpoints);
+
 /* A new cluster needs its CPUs for its first application, so the DaemonSet comes a little later. */
 bool dns_is_new(const json_t *deployment, int64_t now_s);
 

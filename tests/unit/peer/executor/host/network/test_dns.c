@@ -115,6 +115,21 @@ static void test_a_change_that_does_not_work_is_not_copied(void **state)
     assert_false(is_rolled_out(2, 1, 1, 0));
 }
 
+static void test_the_last_host_keeps_its_copy_until_it_has_an_original(void **state)
+{
+    const json_t *one = json_object_get(object_of("nodes: [" NODE("a", "v1.33.4", "True") "]"), "nodes");
+    const json_t *two = json_object_get(object_of("nodes: [" PAIR("v1.33.4", "True") "]"), "nodes");
+    const json_t *daemonset = object_of("kind: DaemonSet");
+    const json_t *only_copy = endpoints_of("{nodeName: a, targetRef: {name: coredns-local-x}}, "
+                                           "{nodeName: c, targetRef: {name: coredns-6fb-y}}");
+    const json_t *original = endpoints_of("{nodeName: a, targetRef: {name: coredns-6fb-z}}");
+
+    assert_true(dns_needs_copies(one, daemonset, only_copy));
+    assert_false(dns_needs_copies(one, daemonset, original));
+    assert_false(dns_needs_copies(one, NULL, NULL));
+    assert_true(dns_needs_copies(two, NULL, original));
+}
+
 static void test_a_new_cluster_gets_its_copies_later(void **state)
 {
     const json_t *deployment = object_of("{metadata: {creationTimestamp: '2027-01-01T00:00:00Z'}}");
@@ -170,6 +185,7 @@ int main(void)
         cmocka_unit_test(test_only_kpeers_own_routing_is_changed),
         cmocka_unit_test(test_the_daemonset_follows_the_deployment),
         cmocka_unit_test(test_a_change_that_does_not_work_is_not_copied),
+        cmocka_unit_test(test_the_last_host_keeps_its_copy_until_it_has_an_original),
         cmocka_unit_test(test_a_new_cluster_gets_its_copies_later),
         cmocka_unit_test(test_the_warning),
     };
