@@ -122,7 +122,8 @@ def section(found: dict[str, list[Sample]]) -> list[str]:
     rows |= {row: f"CPU of {row}" for row in (*cpu_time.PROGRAMS.values(), cpu_time.OTHER)}
     return [f"## An idle cluster, Kubernetes {kubernetes.version()}", "",
             f"kpeer / plain kubeadm, summed over all hosts, during the same {WINDOW_S} s. The column with pods is one "
-            "sample, and the others are medians of three. Memory is anonymous RSS. The hourly backup is not included.", "",
+            "sample, and the others are medians of three. Memory is anonymous RSS. The hourly backup is not included.",
+            "",
             report.line(["", *found]), report.line(["---"] * (len(found) + 1)),
             *(report.line([title, *(format_cell(each, row) for each in found.values())])
               for row, title in rows.items())]

@@ -122,8 +122,8 @@ def measure(figures: Figures, tell: Callable[[str], None]) -> None:
 
 def section(figures: Figures) -> list[str]:
     return [f"## Lost hosts, Kubernetes {kubernetes.version()}", "",
-            "Three full hosts with default settings. After a backup, one host loses power for good. Another repeats "
-            "`kpeer why` until it names a command, and runs that. The master's times count from the power cut. The "
-            f"worker's volume has {FILES} random files.", "",
+            "Three full hosts with default settings. After a backup, one host permanently loses power. Another "
+            "repeats `kpeer why` until it names a command, and runs that. The master's times count from the power cut. "
+            f"The worker's volume has {FILES} random files.", "",
             report.line(["", "time"]), report.line(["---"] * 2),
             *(report.line([row, report.cell(figures.summary(HOSTS, "kpeer", row), report.seconds)]) for row in ROWS)]
