@@ -91,7 +91,7 @@ def upgrade_all(life: PackagedLife) -> Iterator[str]:
     """A new host joins under the old master, and an old one joins the upgraded and closed cluster."""
     old_package, (_, new_package) = life.package, make("7.0")
     (first, last), (master,), old = life.workers(), life.masters(), versions(life)
-    life.package, life.program = new_package, Lab.kpeer.read_bytes()
+    life.package = new_package
     upgrade(life, first)
     yield "add-host 1"
     upgrade(life, master, last)
@@ -103,6 +103,7 @@ def upgrade_all(life: PackagedLife) -> Iterator[str]:
     assert versions(life) > old
     life.hosts[-1].kpeer("verify", seconds=SECONDS).expect(0)
     life.package = new_package
+    life.program = Lab.kpeer.read_bytes()  # Until now, a check may have asked a host with the release.
     upgrade(life, life.hosts[-1])
     yield "leave 1"
 
