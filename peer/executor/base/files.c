@@ -4,8 +4,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
@@ -86,6 +88,13 @@ bool files_lexists(const struct exec_ctx *ctx, const char *path)
 {
     struct stat st;
     return lstat(exec_at(ctx, path), &st) == 0;
+}
+
+int64_t files_age_s(const struct exec_ctx *ctx, const char *path)
+{
+    struct stat st;
+
+    return stat(exec_at(ctx, path), &st) == 0 ? llabs(time(NULL) - st.st_mtime) : -1;
 }
 
 static int private_dir(const struct exec_ctx *ctx, struct err *err)

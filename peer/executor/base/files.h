@@ -53,6 +53,10 @@ bool files_exists(const struct exec_ctx *ctx, const char *path);
 bool files_lexists(const struct exec_ctx *ctx, const char *path);
 bool files_is_socket(const struct exec_ctx *ctx, const char *path);
 
+/* The seconds between the file's last change and now, also if the clock has gone back since. Negative: there
+ * is no such file. */
+int64_t files_age_s(const struct exec_ctx *ctx, const char *path);
+
 /* Whether the program is in one of the usual directories below the root. */
 bool files_has_program(const struct exec_ctx *ctx, const char *name);
 

@@ -3,10 +3,8 @@
 #include <elf.h>
 #include <fcntl.h>
 #include <sodium.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
@@ -194,18 +192,12 @@ static void inspect_program(struct exec_ctx *ctx, const struct program *p, json_
         set_text(entry, "found", version);
 }
 
-static bool has_just_joined(const struct exec_ctx *ctx)
-{
-    struct stat st;
-
-    return stat(exec_at(ctx, KUBE_KUBELET), &st) == 0 && llabs(time(NULL) - st.st_mtime) < JOINED_S;
-}
-
 static void inspect_all(struct exec_ctx *ctx, json_t *programs, bool thorough, const char *only)
 {
     const bool is_used[] = {true, strcmp(services_runtime(ctx), "containerd") == 0, cni_of(ctx)->managed};
     uint64_t until_ms = thorough ? UINT64_MAX : clock_ms() + BUDGET_MS;
-    const bool postpones_first_read = !thorough && has_just_joined(ctx);
+    const int64_t joined_s = files_age_s(ctx, KUBE_KUBELET);
+    const bool postpones_first_read = !thorough && joined_s >= 0 && joined_s < JOINED_S;
     char stamp[PATH_MAX + 1];
 
     for (const struct program *p = table; p < table + COUNT_OF(table); p++) {

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
@@ -27,13 +26,11 @@ static bool is_busy(const struct exec_ctx *ctx)
     return load && strtod(load, NULL) >= (double)sysconf(_SC_NPROCESSORS_ONLN);
 }
 
-/* kubeadm join has written the kubelet's kubeconfig. The clock may have gone back since. */
+/* kubeadm join has written the kubelet's kubeconfig. */
 static bool is_due(const struct exec_ctx *ctx)
 {
-    struct stat joined;
-
-    return access(LACKING(ctx), F_OK) == 0 && stat(exec_at(ctx, KUBE_KUBELET), &joined) == 0 &&
-           llabs(time(NULL) - joined.st_mtime) >= (is_busy(ctx) ? BUSY_DELAY_S : DELAY_S);
+    return access(LACKING(ctx), F_OK) == 0 &&
+           files_age_s(ctx, KUBE_KUBELET) >= (is_busy(ctx) ? BUSY_DELAY_S : DELAY_S);
 }
 
 void standby_check(const struct exec_ctx *ctx, struct step_result *result)
