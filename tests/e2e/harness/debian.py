@@ -88,9 +88,9 @@ def download_from(release: str, *names: str) -> pathlib.Path:
 
 
 def offer(host: Host, *names: str, directory: str = "/srv/debs") -> None:
-    """Makes these packages the only ones that apt can install on a full host."""
+    """On a full host, apt can then install only these packages, and restic, which each cluster with claims needs."""
     host.put("/etc/apt/sources.list", f"deb [trusted=yes] copy:{directory} ./\n")
-    shutil.copytree(download(*names) / "debs", host.path(directory), dirs_exist_ok=True)
+    shutil.copytree(download(*sorted({*names, "restic"})) / "debs", host.path(directory), dirs_exist_ok=True)
 
 
 def add(host: Host, *names: str) -> None:

@@ -34,7 +34,7 @@ class FullLab(Lab):
         host.path("/etc/kpeer").mkdir(mode=0o755, exist_ok=True)
         if key:
             host.put(KEY, (self.key if key is True else key) + "\n", 0o600)
-        debian.offer(host, "restic", directory="/srv/restic")  # Each cluster with claims installs it.
+        debian.offer(host, directory="/srv/restic")
         wait_until(f"{host.name}: containerd answers", lambda: host.run("ctr", "version").status == 0, 60)
 
 

@@ -183,7 +183,7 @@ class Workload:
             if has_ended(pod) or self.is_misplaced(pod):
                 self.kubectl("delete", "pod", pod["metadata"]["name"], "--ignore-not-found")
         self.apply(self.manifests)
-        self.wait_until_recovered()
+        self.wait_for("the workload works", lambda: self.problems() or self.incomplete_sets(), START_SECONDS)
         misplaced = [pod["metadata"]["name"] for pod in self.get("pods") if self.is_misplaced(pod)]
         assert not misplaced, f"the scheduler chose another host for {misplaced}"
         if self.servers.mount:  # This machine does not see the processes of a host with its own kernel.
@@ -192,6 +192,11 @@ class Workload:
                                                   if self.servers.arguments(pid)[1:] == ["job"]], START_SECONDS)
         self.poll()
         self.job_process = pathlib.Path(f"/proc/{job[0]}")
+
+    def incomplete_sets(self) -> list[str]:
+        """A StatefulSet creates each pod only once the previous one is ready, so all its pods can be ready early."""
+        return [f"{each['metadata']['name']} lacks pods" for each in self.get("statefulsets")
+                if each["status"].get("readyReplicas", 0) < each["spec"]["replicas"]]
 
     def node_problems(self) -> list[str]:
         return [f"{node['metadata']['name']} is not ready, or is tainted" for node in self.get("nodes")
