@@ -157,7 +157,8 @@ def test_the_clone_of_a_worker_with_a_fixed_address(trial):
 
 @seldom
 def test_all_hosts_move_to_another_network(trial):
-    """With other cards, so that they may be copies: they form anew, as they are told."""
+    """With other cards, so that they may be copies. They can form anew. The stand-ins cannot restore, so
+    lifecycle_tests/new_network.py follows the advice."""
     lab = trial.lab(3)
     lab.form("--expect", "3")
     old = record_of(lab.hosts)
@@ -166,7 +167,7 @@ def test_all_hosts_move_to_another_network(trial):
         move(host, f"192.168.56.{70 + number}")
     master = next(host for host in lab.hosts if host.has("/etc/kubernetes/admin.conf"))
     told = cause(master, "address", f"the master {master.name} is at {master.address} now")
-    assert "on each host: sudo kpeer leave --force; when all have left: sudo kpeer up" in told["next"], told
+    assert "then on a worker: sudo kpeer restore" in told["next"] and "leave" not in told["next"], told
     for host in lab.hosts:
         host.kpeer("leave", "--force", seconds=90).expect(0)
     lab.form("--expect", "3")
