@@ -12,6 +12,9 @@
 #include "peer/executor/cluster/controlplane/role.h"
 #include "peer/executor/cluster/controlplane/way.h"
 #include "peer/executor/base/system/dial.h"
+#include "peer/executor/base/system/unit_command.h"
+#include "peer/executor/cluster/kube.h"
+#include "peer/executor/host/node/original.h"
 #include "peer/executor/host/kubeadm/config/custom.h"
 #include "peer/executor/kube/api/api.h"
 #include "peer/executor/kube/api/workload.h"
@@ -145,8 +148,22 @@ void restore_restart_watchers(struct exec_ctx *ctx)
     }
 }
 
+/* A worker's Node follows a new address only through the API, and never on a host that may be a copy. */
+static bool has_moved(const struct restore *r)
+{
+    struct unit_command kubelet;
+
+    unit_command_kubelet(r->ctx, &kubelet);
+    const char *address = unit_command_value(&kubelet, "--node-ip").text;
+    return address && strcmp(address, r->step->address) != 0;
+}
+
 static int restore_plane(struct restore *r, struct err *err)
 {
+    const bool moves = has_moved(r);
+
+    if (moves)
+        original_release_kubelet(r->ctx);
     int rc = plane_customize(r->ctx, &r->parts, r->document, err);
     if (rc == 0)
         rc = etcd_restore(r->ctx, r->parts.path, r->step->node_name, r->step->address, &r->bumped, err);
@@ -162,6 +179,8 @@ static int restore_plane(struct restore *r, struct err *err)
         rc = plane_await_api(r->ctx, NULL, err);
     if (rc == 0)
         rc = settle_in(r, err);
+    if (rc == 0 && moves)
+        rc = kube_move(r->ctx, r->step, NULL, err);
     if (rc == 0)
         rc = volumes_withdraw(r->ctx, err);
     if (rc == 0)
