@@ -140,14 +140,19 @@ static void show_moved(const struct node *n, struct node_status *out)
     const char *at = master->self ? n->address : master->profile.address;
     bool led = master->self ? strcmp(n->control->plane_at, at) == 0 || masters_plane_moved(n)
                             : n->way->led[0] != '\0';
-    if (n->master->held.row || !peer_id_equal(&master->id, &n->decided.founder) || led)
-        return; /* each host's own rule leads to it, or will in a moment */
-    if ((master->self || (node_lives(master) && master->has_profile && at[0])) && strcmp(built_at, at) != 0)
+    /* Otherwise each host's own rule leads to the master, or will in a moment. */
+    bool needs_endpoint = !n->master->held.row && peer_id_equal(&master->id, &n->decided.founder) && !led;
+    bool knows_master = master->self || (node_lives(master) && master->has_profile && at[0]);
+    if (needs_endpoint && knows_master && strcmp(built_at, at) != 0) {
         status_error(out, MATTER_MOVED, advise_moved_master(n),
                      "the master %s is at %s now, but the cluster's endpoint is %s", n->acting.name, at,
                      n->record.endpoint);
-    else if (!master->self && !home_has_moved(n) && work_verified_address(n) &&
-             strcmp(work_verified_address(n), n->address) != 0)
+        return;
+    }
+    /* The Node of a worker that may be a copy never follows it. */
+    bool node_stays =
+        needs_endpoint ? !master->self && !home_has_moved(n) : !node_is_master(n) && !home_is_same_host(n);
+    if (node_stays && work_verified_address(n) && strcmp(work_verified_address(n), n->address) != 0)
         status_error(out, MATTER_MOVED,
                      "give it that address again; or: `sudo kpeer leave`, then `sudo kpeer up`",
                      "this host is at %s now, but its Node is at %s", n->address, work_verified_address(n));
