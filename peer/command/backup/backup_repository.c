@@ -180,7 +180,8 @@ bool backup_repository_resolve(const struct call *call, char name[static BACKUP_
 
     if (status && !backup_name_time(name) && strcmp(name, BACKUP_LATEST) != 0)
         complete_name(call, "backups", name);
-    return status && !complete_name(call, "local", TEXTF("%s", name));
+    bool has_objects = status && !json_is_object(json_object_get(status, "builtin"));
+    return has_objects && !complete_name(call, "local", TEXTF("%s", name));
 }
 
 void backup_repository_hold(const struct call *call, const char *made, bool held)

@@ -14,7 +14,7 @@ json_t *backup_repository_status(const struct call *call);
 int backup_repository_ask(const struct call *call, json_t *request, json_t **out, struct err *err);
 
 /* Completes a partial name from the repository, so that objects and data are of one backup. True: this host
- * lacks that backup, and the repository may have it. */
+ * lacks that backup, and the repository may have it. The built-in one has only volumes. */
 bool backup_repository_resolve(const struct call *call, char name[static BACKUP_NAME_BYTES]);
 
 /* Protects a backup from deletion until its restore has succeeded, or for a month. */
