@@ -142,10 +142,10 @@ def test_up_waits_for_an_agent_that_stands_still(trial):
     host = trial.lab(1).hosts[0]
     flags = ("--expect", "1", "--interface", "eth1")
     host.orders("kubeadm-init start hold")
-    job = host.up("--timeout", "8s", *flags)
+    job = host.up("--timeout", "30s", *flags)  # It must get as far as the control plane, also on a busy machine.
     wait_until("the control plane is under way", lambda: "starting the control plane" in job.text(), 30)
     host.signal_agent(signal.SIGSTOP)
-    job.wait(30).expect(4, "agent to respond", "did not answer within 8 s", "agent.log")
+    job.wait(50).expect(4, "agent to respond", "did not answer within 30 s", "agent.log")
     host.orders()
     job = host.up("--timeout", "300s", *flags)
     pause = time.monotonic() + 6

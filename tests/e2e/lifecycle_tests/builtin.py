@@ -10,6 +10,7 @@ from harness.run import Trial
 from harness.workload import Object
 from harness.writer import Writer
 
+from .dns import wait_for_local_dns
 from .volume_bed import SECONDS, Bed, volume_bed
 
 STORE = "/var/lib/kpeer-backups/repository"
@@ -148,6 +149,7 @@ def test_a_claim_that_is_too_large_harms_nothing(trial: Trial) -> None:
         first, second = bed.workers
         large, small = bed.add_writer("large", first), bed.add_writer("small", second)
         own = add_writer_on_master(bed, "own")
+        wait_for_local_dns(bed.master, len(bed.hosts))
         pods = bed.master.kubectl("get", "pods", "-A", "-o", "name").expect(0).out
         add_data(large, 300 * MIB)
         add_data(small, 150 * MIB)
