@@ -4,6 +4,7 @@
 #include "peer/command/why/why_state.h"
 #include "peer/report/unavailable.h"
 #include "protocol/base/hint.h"
+#include "protocol/check/probe.h"
 
 #define GO_OVER "`sudo kpeer leave --force`, then " UP_AGAIN
 /* A host that comes up while another still has the old cluster gets that cluster from it. */
@@ -142,8 +143,19 @@ static bool has_majority_of_masters(const struct why *w)
     return count > 2 && 2 * jpath_number(w->status, "masters.alive") > count;
 }
 
+static bool is_rebooting(const struct why *w, const json_t *member)
+{
+    json_auto_t *reboots =
+        why_select(json_object_get(w->status, "conditions"), "name", probes[PROBE_REBOOTING].check, true);
+
+    return why_first(reboots, "host", jpath_text(member, "name")) != NULL;
+}
+
+/* A host that `kpeer reboot` restarts has its own condition, and is not lost. */
 static void add_absent(struct why *w, const char *kind, const json_t *member)
 {
+    if (is_rebooting(w, member))
+        return;
     char text[WHY_TEXT_BYTES];
     char names[ERR_TEXT_BYTES];
     const char *name = jpath_text(member, "name");

@@ -606,6 +606,18 @@ static void test_a_master_that_is_off_beats_its_ports(void **state)
     is(&f, "master", "node2", "was last seen", "sudo kpeer up");
 }
 
+#define REBOOTING                                                                                            \
+    "'conditions': [{'name': 'rebooting', 'host': 'node2', 'cause': 'it is restarting', 'next': 'wait'}],"
+#define GONE_MASTER "{'id': 'id-node2', 'name': 'node2', 'state': 'failed', 'role': 'master'},"
+
+static void test_a_master_that_kpeer_reboots_is_not_lost(void **state)
+{
+    struct found f = look(NULL, STATUS(REBOOTING) CLUSTER("node2", SELF("joining") GONE_MASTER));
+
+    alone(&f);
+    is(&f, "absent", "node2", "it is restarting", "wait");
+}
+
 /* Two hosts at one address are heard by turns: that one of them seems deaf follows. */
 static void test_a_clash_beats_what_is_not_heard(void **state)
 {
@@ -924,6 +936,7 @@ int main(void)
         TEST(test_a_rehearsal_does_without),
         TEST(test_neighbours),
         TEST(test_a_master_that_is_off_beats_its_ports),
+        TEST(test_a_master_that_kpeer_reboots_is_not_lost),
         TEST(test_a_clash_beats_what_is_not_heard),
         TEST(test_a_dead_runtime_beats_the_step_that_fails),
         TEST(test_absence_beats_what_was_said),
