@@ -229,6 +229,18 @@ static void store_record(const struct exec_ctx *ctx, const json_t *programs)
     (void)file_put_text(PROGRAMS_RECORD(ctx), text, S_IRUSR | S_IWUSR, NULL);
 }
 
+time_t programs_last_change(const struct exec_ctx *ctx)
+{
+    json_auto_t *programs = load_record(ctx);
+    time_t last = 0;
+    struct stat st;
+
+    json_each_member (name, entry, programs)
+        if (stat(jpath_text(entry, "path"), &st) == 0 && st.st_ctime > last)
+            last = st.st_ctime;
+    return last;
+}
+
 json_t *programs_inspect(struct exec_ctx *ctx, const char *only)
 {
     json_t *programs = load_record(ctx);

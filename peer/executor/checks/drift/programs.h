@@ -23,4 +23,7 @@ json_t *programs_inspect(struct exec_ctx *ctx, const char *only);
  * `programs`, and stores it. */
 void programs_accept(struct exec_ctx *ctx, json_t *programs);
 
+/* When one of the recorded programs was last changed; 0: none exists. */
+time_t programs_last_change(const struct exec_ctx *ctx);
+
 #endif

@@ -6,6 +6,7 @@
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/executor/kube/api/api.h"
+#include "peer/executor/checks/drift/programs.h"
 #include "peer/executor/checks/drift/state.h"
 #include "peer/executor/checks/health/cause.h"
 #include "peer/executor/checks/health/probes.h"
@@ -144,8 +145,8 @@ static void note_pod_change(struct health *h, const json_t *pod)
 void health_new_pods(struct health *h)
 {
     const json_t *pods = json_object_get(h->pods, "items");
-    cleanup_glob glob_t files = state_list(
-        h->ctx, TEXTF("{" WATCHED ",%s/executor/{programs,system-objects}.json}", h->ctx->cfg->state_dir));
+    cleanup_glob glob_t files =
+        state_list(h->ctx, TEXTF("{" WATCHED ",%s/executor/system-objects.json}", h->ctx->cfg->state_dir));
     struct stat file;
 
     if (pods && !h->pods_partial && addresses_have_leaked(h->ctx, json_array_size(pods)))
@@ -153,6 +154,7 @@ void health_new_pods(struct health *h)
                     "new pods cannot start: leftover files in " POD_ADDRESSES " take all free addresses");
     for (size_t i = 0; i < files.gl_pathc; i++)
         note_change(h, stat(files.gl_pathv[i], &file) == 0 ? file.st_ctime : 0);
+    note_change(h, programs_last_change(h->ctx));
     json_each (pod, pods)
         note_pod_change(h, pod);
 }
