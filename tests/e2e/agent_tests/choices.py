@@ -52,7 +52,7 @@ def test_set_aside_files_are_a_note_until_they_are_deleted(trial: Trial) -> None
 
     note = set_key_aside()
     host.kpeer("status").expect(0, r"note .*set aside \d")
-    host.sh(re.findall("sudo (rm .*')", note["next"])[0]).expect(0)
+    host.sh(re.findall("sudo (rm .*)", note["next"])[0]).expect(0)
     wait_until("the note ends", lambda: not listed(host, "set-aside"), MINUTE)
     set_key_aside()
     host.kpeer("leave", "--force", seconds=2 * MINUTE).expect(0)

@@ -196,9 +196,12 @@ def test_an_idle_cluster_starts_no_pod(trial: Trial) -> None:
                                  "jsonpath={.spec.ports[0].port}").expect(0).out)
         return len(ports) > changes
 
-    wait_until("the formation has settled", lambda: has_waited(2), 2 * MINUTE)
+    copies = ("-n", "kube-system", "get", "pods", "-l", "app=coredns-local")
+    wait_until("each host has CoreDNS",
+               lambda: master.kubectl(*copies).out.count(" Running ") == len(lab.hosts), 2 * MINUTE)
+    wait_until("the test that follows their start has ended", lambda: has_waited(3), 2 * MINUTE)
     stamps = [host.sh("stat -c %Y /var/lib/kubelet/pods").expect(0).out for host in lab.hosts]
     seen.clear()
-    wait_until("several health checks have run", lambda: has_waited(5), 2 * MINUTE)
+    wait_until("several health checks have run", lambda: has_waited(6), 2 * MINUTE)
     assert not seen
     assert stamps == [host.sh("stat -c %Y /var/lib/kubelet/pods").expect(0).out for host in lab.hosts]
