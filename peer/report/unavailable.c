@@ -82,7 +82,7 @@ static bool append_claim(char out[static ERR_TEXT_BYTES], const json_t *claim)
 
     writer_duration(age, sizeof age, jpath_number(claim, "age_s") * MS_PER_S);
     const char *text = TEXTF("%s (%s)", jpath_text(claim, "claim"),
-                             *jpath_text(claim, "made") ? TEXTF("backed up %s ago", age) : "no backup");
+                             *jpath_text(claim, "made") ? TEXTF("backed up %s ago", age) : "no known backup");
 
     if (out[0] && strlen(out) + strlen(text) > NAMES_BYTES)
         return false;

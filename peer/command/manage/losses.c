@@ -168,7 +168,7 @@ static void add_claims(const struct call *call, const char *host, json_t *losses
             add_loss(losses, TEXTF("the data of claim %s on %s since its last backup (%s)%s", claim, host,
                                    backup_repository_age((char[64]){0}, backup), advice));
         else
-            add_loss(losses, TEXTF("the data of claim %s on %s, which has no backup", claim, host));
+            add_loss(losses, TEXTF("the data of claim %s on %s, which has no known backup", claim, host));
     }
 }
 

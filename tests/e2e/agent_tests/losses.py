@@ -143,7 +143,7 @@ def test_evict_names_claims_and_shares(trial: Trial) -> None:
     back_up(master, [empty, full, other])
     switch_off(empty, master)
     switch_off(full, master)
-    told = decline(other, f"kpeer evict {full.name}", f"claim default/db on {full.name}, which has no backup",
+    told = decline(other, f"kpeer evict {full.name}", f"claim default/db on {full.name}, which has no known backup",
                    f"{full.name}'s share")
     assert "default/logs" not in told
     assert full.name in nodes_of(master, may_be_away=True)

@@ -51,7 +51,7 @@ def interrupt_eviction(bed: Bed, command: str) -> None:
 def assert_fault_stays(bed: Bed, asked: Host, claim: str) -> None:
     wait_until("only the claim without a backup is lost",
                lambda: (lost_claims(asked) or {}).get("cause", "").startswith("1 claim has no data"), SECONDS)
-    asked.kpeer("status").expect(0, rf"{claim} \(no backup\)")
+    asked.kpeer("status").expect(0, rf"{claim} \(no known backup\)")
     asked.kpeer("why", seconds=SECONDS).expect(1, claim, "delete pvc")
     asked.kpeer("verify", seconds=3 * SECONDS).expect(1, "lost-claims", claim)
 

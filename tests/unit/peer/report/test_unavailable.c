@@ -73,7 +73,7 @@ static void test_claims_are_lost_once_their_host_is_no_member(void **state)
     assert_string_equal(
         judge_volumes("{name: dead, state: left, cluster: c}"),
         "2 claims have no data, because dead is no longer a member: shop/db (backed up 2 min 5 s "
-        "ago), shop/cache (no backup)");
+        "ago), shop/cache (no known backup)");
     assert_int_equal(conditions.item[0].severity, SEVERITY_ERROR);
     assert_non_null(strstr(conditions.item[0].next, "`sudo kpeer volumes restore --missing`"));
 }
@@ -83,7 +83,7 @@ static void test_a_wiped_host_lacks_its_claims(void **state)
     add_volume("up", "web", PRESENT);
     add_volume("up", "cache", MISSING);
     assert_string_equal(judge_volumes("{name: up, state: failed, cluster: c}"),
-                        "1 claim has no data, because it is missing on up: shop/cache (no backup)");
+                        "1 claim has no data, because it is missing on up: shop/cache (no known backup)");
     assert_non_null(strstr(conditions.item[0].next, "and apply it again"));
 }
 

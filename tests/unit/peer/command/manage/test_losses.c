@@ -73,7 +73,7 @@ static void test_claims_are_named_with_their_last_backup(void **state)
     assert_int_equal(json_array_size(losses), 2);
     assert_loss(losses, 0, "claim shop/db on node2 since its last backup (10 min ago)");
     assert_loss(losses, 0, "sudo kpeer volumes restore shop/db");
-    assert_loss(losses, 1, "claim shop/logs on node2, which has no backup");
+    assert_loss(losses, 1, "claim shop/logs on node2, which has no known backup");
 }
 
 static void test_claims_are_unknown_without_the_api(void **state)

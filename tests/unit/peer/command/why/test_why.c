@@ -500,7 +500,7 @@ static void test_the_claims_of_a_dead_host(void **state)
     f = look(NULL, WITH_CLAIM("'made': 'then'") CLUSTER("node3", SELF("ready") GONE2 NODE3));
     is(&f, "absent", "node2", "shop/db", "gone, on node3: `sudo kpeer evict");
     f = look(NULL, WITH_CLAIM("'made': null") CLUSTER("node1", SELF("ready") GONE2));
-    is(&f, "absent", "node2", "shop/db (no backup)", "`sudo kpeer evict --keep-key node2`");
+    is(&f, "absent", "node2", "shop/db (no known backup)", "`sudo kpeer evict --keep-key node2`");
     f = look(
         NULL,
         "'status': {'healthy': true, 'phase': 'ready', 'conditions': [{'name': 'lost-claims', 'host': "
