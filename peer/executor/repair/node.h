@@ -13,7 +13,8 @@ repair_part repair_find_programs, repair_programs;
  * configuration or its unit is at fault. */
 repair_part repair_find_runtime, repair_runtime;
 
-/* Sets checkpoints aside that are unreadable, or that the kubelet has named in an error. */
+/* Sets checkpoints aside that are unreadable, or that the kubelet has named in an error, and containerd's ID
+ * if it is damaged. */
 repair_part repair_find_checkpoints, repair_checkpoints;
 
 /* Sets all of them aside, for a kubelet that does not start although its files are sound. */

@@ -72,6 +72,8 @@ int repair_find_checkpoints(struct repair *r, struct err *err)
 {
     (void)err;
     find_files(r, STATE_CHECKPOINTS, is_rejected);
+    if (state_runtime_id_is_garbled(r->ctx) && !repair_ignores(r, PROBE_FILES))
+        repair_propose(r, REPAIR_SET_ASIDE, STATE_RUNTIME_ID, STATE_RUNTIME_ID " is damaged");
     return 0;
 }
 

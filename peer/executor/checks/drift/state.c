@@ -1,5 +1,6 @@
 #include "peer/executor/checks/drift/state.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
 #include "peer/base/file.h"
@@ -8,6 +9,10 @@
 #include "peer/executor/host/node/services.h"
 #include "protocol/base/mem.h"
 #include "protocol/check/probe.h"
+
+#define HEX4         "[[:xdigit:]][[:xdigit:]][[:xdigit:]][[:xdigit:]]"
+#define UUID_PATTERN HEX4 HEX4 "-" HEX4 "-" HEX4 "-" HEX4 "-" HEX4 HEX4 HEX4
+#define UUID_BYTES   36
 
 glob_t state_list(const struct exec_ctx *ctx, const char *pattern)
 {
@@ -33,6 +38,17 @@ bool state_is_garbled(const char *path)
     json_auto_t *content = json_load_file(path, JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL, &why);
 
     return !content && json_error_code(&why) != json_error_cannot_open_file;
+}
+
+bool state_runtime_id_is_garbled(const struct exec_ctx *ctx)
+{
+    cleanup_free char *id = NULL;
+    size_t bytes = 0;
+    int code = file_read(exec_at(ctx, STATE_RUNTIME_ID), UUID_BYTES, &id, &bytes, NULL);
+
+    if (code)
+        return code == KPEER_ELIMIT;
+    return bytes > 0 && fnmatch(UUID_PATTERN, id, 0) != 0;
 }
 
 bool state_database_is_lost(const struct exec_ctx *ctx)
@@ -74,6 +90,8 @@ void drift_check_state(struct exec_ctx *ctx, struct step_result *result)
     for (size_t i = 0; i < files.gl_pathc; i++)
         if (state_is_garbled(files.gl_pathv[i]))
             text_print(fault, "the kubelet's checkpoint %s is damaged", files.gl_pathv[i]);
+    if (state_runtime_id_is_garbled(ctx))
+        text_print(fault, "containerd's ID in " STATE_RUNTIME_ID " is damaged");
     if (snapshots_are_lost(ctx))
         text_print(fault, SNAPSHOTS_LOST ", so new containers cannot start");
     if (state_database_is_lost(ctx))

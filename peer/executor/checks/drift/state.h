@@ -8,6 +8,7 @@
 #include "peer/executor/base/context.h"
 
 #define STATE_CHECKPOINTS "/var/lib/kubelet/{*_state,device-plugins/kubelet_internal_checkpoint}"
+#define STATE_RUNTIME_ID  "/var/lib/containerd/io.containerd.grpc.v1.introspection/uuid"
 
 void drift_check_state(struct exec_ctx *ctx, struct step_result *result);
 
@@ -20,6 +21,10 @@ void state_store(const char *path, json_t *value);
 
 /* Whether a file exists and is not JSON. */
 bool state_is_garbled(const char *path);
+
+/* Whether containerd's ID is not a UUID. containerd then fails the kubelet's status requests, so the Node is
+ * not Ready. It replaces a missing or empty file by itself, without a restart. */
+bool state_runtime_id_is_garbled(const struct exec_ctx *ctx);
 
 /* Whether containerd runs with a database that was deleted or replaced. */
 bool state_database_is_lost(const struct exec_ctx *ctx);

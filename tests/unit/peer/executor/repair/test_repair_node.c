@@ -237,6 +237,27 @@ static void test_rejected_checkpoint_goes(void **state)
     assert_true(files_exists(&ctx, "/var/lib/kubelet/memory_manager_state"));
 }
 
+static void test_only_a_garbled_runtime_id_goes(void **state)
+{
+    static const char *const sound[] = {"", "6f1c0b52-9d0e-4a57-b3c4-0a8e5d2f7719"};
+    static const char *const garbled[] = {"6f1c0b52-9d0e", "6f1c0b52-9d0e-4a57-b3c4-0a8e5d2f77\xff\x01",
+                                          "6f1c0b52-9d0e-4a57-b3c4-0a8e5d2f7719\n"};
+
+    for (size_t i = 0; i < COUNT_OF(sound); i++) {
+        put_file(STATE_RUNTIME_ID, sound[i], 0600);
+        assert_string_equal(find_drift(), "");
+        assert_int_equal(repair_checkpoints(&repair, &err), 0);
+        assert_true(files_exists(&ctx, STATE_RUNTIME_ID));
+    }
+    for (size_t i = 0; i < COUNT_OF(garbled); i++) {
+        put_file(STATE_RUNTIME_ID, garbled[i], 0600);
+        assert_non_null(strstr(find_drift(), "uuid is damaged"));
+    }
+    assert_int_equal(repair_checkpoints(&repair, &err), 0);
+    assert_false(files_exists(&ctx, STATE_RUNTIME_ID));
+    assert_string_equal(find_drift(), "");
+}
+
 static void test_harmless_causes_keep_the_state(void **state)
 {
     const int codes[] = {[FULL_DISK] = KPEER_ENOSPC,
@@ -396,6 +417,7 @@ int main(void)
         TEST(test_kubelet_version_skew),
         TEST(test_only_bad_checkpoints_go),
         TEST(test_rejected_checkpoint_goes),
+        TEST(test_only_a_garbled_runtime_id_goes),
         TEST(test_harmless_causes_keep_the_state),
         TEST(test_dockers_data_stays),
         TEST(test_damaged_state_is_set_aside),
