@@ -12,6 +12,10 @@ add_test(NAME unit.fuzz_replay COMMAND fuzz_replay ${CMAKE_CURRENT_SOURCE_DIR}/c
 set_tests_properties(unit.fuzz_replay PROPERTIES LABELS "unit;fuzz;long" TIMEOUT 120)
 
 if(KPEER_FUZZ)
+  # Optimizing instrumented code more than doubles its build time, so only the libraries that compute get it.
+  foreach(library kpeer_protocol kpeer_base)
+    target_compile_options(${library} PRIVATE -O2)
+  endforeach()
   add_executable(fuzz fuzz.c)
   target_link_libraries(fuzz PRIVATE fuzz_targets)
   target_link_options(fuzz PRIVATE -fsanitize=fuzzer)
