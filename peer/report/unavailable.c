@@ -90,14 +90,26 @@ static bool append_claim(char out[static ERR_TEXT_BYTES], const json_t *claim)
     return true;
 }
 
+/* Returns how many fit. */
+static json_int_t append_claims(char out[static ERR_TEXT_BYTES], const json_t *entries, bool with_backup)
+{
+    json_int_t count = 0;
+
+    json_each (entry, entries)
+        json_each (claim, json_object_get(entry, "claims"))
+            if ((*jpath_text(claim, "made") != '\0') == with_backup)
+                count += append_claim(out, claim);
+    return count;
+}
+
+/* The claims without a backup come first: a long list is cut, and only their data would be lost. */
 const char *unavailable_name_claims(const json_t *entries, char out[static ERR_TEXT_BYTES])
 {
     json_int_t unnamed = count_claims(entries);
 
     out[0] = '\0';
-    json_each (entry, entries)
-        json_each (claim, json_object_get(entry, "claims"))
-            unnamed -= append_claim(out, claim);
+    unnamed -= append_claims(out, entries, false);
+    unnamed -= append_claims(out, entries, true);
     if (unnamed > 0)
         text_append(out, ERR_TEXT_BYTES, " and ", "%lld more", unnamed);
     return out;

@@ -22,7 +22,7 @@ json_t *unavailable_report(const json_t *listed, const json_t *members, const js
 /* Adds the condition lost-claims if any of these entries is `gone` or `missing`. */
 void unavailable_add_condition(const json_t *entries, struct conditions *list);
 
-/* "a/b (backed up 3 min 2 s ago), a/c (no known backup) and 4 more", for the claims of such entries. A
+/* "a/c (no known backup), a/b (backed up 3 min 2 s ago) and 4 more", for the claims of such entries. A
  * restored master knows no backup of a claim until the next one, although the repository may have some. */
 const char *unavailable_name_claims(const json_t *entries, char out[static ERR_TEXT_BYTES]);
 

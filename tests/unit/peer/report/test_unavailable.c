@@ -72,8 +72,8 @@ static void test_claims_are_lost_once_their_host_is_no_member(void **state)
                         "");
     assert_string_equal(
         judge_volumes("{name: dead, state: left, cluster: c}"),
-        "2 claims have no data, because dead is no longer a member: shop/db (backed up 2 min 5 s "
-        "ago), shop/cache (no known backup)");
+        "2 claims have no data, because dead is no longer a member: shop/cache (no known backup), "
+        "shop/db (backed up 2 min 5 s ago)");
     assert_int_equal(conditions.item[0].severity, SEVERITY_ERROR);
     assert_non_null(strstr(conditions.item[0].next, "`sudo kpeer volumes restore --missing`"));
 }
