@@ -59,10 +59,15 @@ json_t *upgrade_notices_list(const struct config *cfg, const json_t *status, con
     if (cfg->executor.backup_builtin && !has_own_repository(cfg, status))
         json_array_append_new(
             notices,
-            json_sprintf("All claims will be backed up every hour, to /var/lib/kpeer-backups on %s. That "
-                         "can fill their disks to three quarters. To turn it off: sudo kpeer config set "
-                         "backup.builtin=false",
-                         hosts.count > 2 ? "three hosts" : "both hosts"));
+            json_sprintf(
+                "All claims will be backed up every hour, to /var/lib/kpeer-backups on %s. That "
+                "can fill their disks to three quarters, and pauses a pod that writes for up to 5 s. "
+                "To turn it off: sudo kpeer config set backup.builtin=false",
+                hosts.count > 2 ? "three hosts" : "both hosts"));
+    if (!config_given(cfg, console))
+        json_array_append_new(
+            notices, json_string("Each member will be able to decrypt the cluster's backups on its own. "
+                                 "To keep their key split among the members, first set roles.console."));
     if (hosts.has_public_address)
         json_array_append_new(
             notices,
@@ -77,6 +82,9 @@ json_t *upgrade_notices_list(const struct config *cfg, const json_t *status, con
     json_array_append_new(notices,
                           json_string("kpeer.yaml and key files must be saved as UTF-8. A host with a file "
                                       "in GBK or Latin-1 keeps its old kpeer, and stops the upgrade."));
+    json_array_append_new(
+        notices, json_string("The hosts reserve memory for the system only after the next sudo kpeer "
+                             "upgrade, which can also keep the present version of Kubernetes."));
     return notices;
 }
 

@@ -54,12 +54,23 @@ static void test_the_api_closes_only_on_a_public_address(void **state)
     assert_false(has_notice(PRIVATE, "{}", "6443"));
 }
 
+static void test_the_backup_key_stays_split_with_consoles(void **state)
+{
+    struct config defaults = cfg;
+
+    assert_true(has_notice(PRIVATE, "{}", "decrypt"));
+    config_origin_of(&cfg, "roles.console") = CONFIG_FROM_CLUSTER;
+    assert_false(has_notice(PRIVATE, "{}", "decrypt"));
+    cfg = defaults;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_an_upgrade_from_the_previous_release_has_notices),
         cmocka_unit_test(test_backups_start_only_without_a_repository),
         cmocka_unit_test(test_the_api_closes_only_on_a_public_address),
+        cmocka_unit_test(test_the_backup_key_stays_split_with_consoles),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
