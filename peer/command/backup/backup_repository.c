@@ -292,6 +292,10 @@ int backup_repository_save(struct call *call, uint32_t plan, json_t **out, struc
 
     json_auto_t *after = backup_repository_status(call);
     json_object_update(*out, after);
+    if (!code && jpath_flag(after, "builtin.alone")) {
+        operate_say(&op, "no claim was backed up: " BACKUP_NEEDS_SECOND_HOST);
+        return 0;
+    }
     if (jpath_number(op.plan, "id") == op.order.id &&
         backup_stage_of(data, operate_data(&op, data)) == BACKUP_REPORTED)
         show_claims(&op, json_object_get(*out, "claims"));

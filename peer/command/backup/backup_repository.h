@@ -5,6 +5,10 @@
 #include "peer/base/backup_name.h"
 #include "peer/command/base/command.h"
 
+/* For the built-in repository of a cluster that has shrunk to one host. */
+#define BACKUP_NEEDS_SECOND_HOST                                                                             \
+    "the built-in repository needs a second host, and until then only keeps the earlier backups"
+
 /* The field `repository` of the agent's status (report_backups); NULL if the cluster has none. */
 json_t *backup_repository_status(const struct call *call);
 

@@ -87,9 +87,9 @@ static void show_backup(struct call *call, const json_t *b)
     long long copies = jpath_number(b, "copies");
 
     if (*jpath_text(b, "made")) {
-        text_format(text, sizeof text,
-                    "%.19sZ, Kubernetes objects only, stored here and on %lld other host%s",
-                    jpath_text(b, "made"), copies, copies == 1 ? "" : "s");
+        text_format(text, sizeof text, "%.19sZ, Kubernetes objects only, stored %s", jpath_text(b, "made"),
+                    copies ? TEXTF("here and on %lld other host%s", copies, copies == 1 ? "" : "s")
+                           : "only here");
         print_line(call, "backup", TINT_NONE, text);
     }
 }
@@ -121,7 +121,9 @@ static void show_repository(struct call *call, const json_t *r)
     const json_t *claims = json_object_get(r, "claims");
     char age[64];
 
-    if (*jpath_text(r, "made"))
+    if (jpath_flag(r, "builtin.alone"))
+        print_line(call, "repository", TINT_NONE, BACKUP_NEEDS_SECOND_HOST);
+    else if (*jpath_text(r, "made"))
         print_line(call, "repository", TINT_NONE,
                    TEXTF("%s: last backup %s (%s); claims: %zu",
                          backup_repository_place((char[ERR_TEXT_BYTES]){0}, r), backup_repository_age(age, r),

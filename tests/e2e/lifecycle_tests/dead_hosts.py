@@ -139,6 +139,11 @@ class Site:
         kubeconfig = self.running_hosts()[-1].kpeer("kubeconfig").expect(0).out
         Outside(self.lab).kubectl(kubeconfig, "get", "--raw", "/api/v1/nodes").expect(0)
 
+    def assert_backups_need_a_second_host(self) -> None:
+        done = self.master().kpeer("backup", seconds=SECONDS).expect(0, "no claim was backed up: .* second host")
+        assert "stored backup" not in done.text, done
+        self.master().kpeer("status").expect(0, "repository +the built-in repository needs a second host")
+
     def lose(self, victim: Host) -> None:
         self.give_database(victim)
         claims = self.claims_on(victim)
@@ -154,6 +159,8 @@ class Site:
         assert not self.claims_on(victim), done
         self.assert_pods_run(claims)
         self.assert_reachable_from_outside()
+        if len(self.hosts) == 2 and not is_only_master:
+            self.assert_backups_need_a_second_host()
         self.add_again(victim)
         self.assert_writes(claims, backup_time)
         wait_until("no host reports an error", lambda: not any(
