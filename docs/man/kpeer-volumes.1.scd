@@ -130,7 +130,8 @@ whose claims do not exist.
 Otherwise kpeer uses the newest backup. It refuses, and shows the other backups, if the newest one is doubtful
 for one of these reasons:
 
-- It is a backup of a claim that was deleted and recreated.
+- It is a backup of a claim that was deleted and recreated. This does not apply to *--missing*, *kpeer evict --restore*
+  or *kpeer restore*, if that claim still exists and has only lost its data.
 - It is less than half as large as an earlier backup.
 - It is inconsistent.
 - It is not signed by a master, but an earlier backup is.

@@ -308,10 +308,10 @@ static int restore_many(struct restoring *r, const char *made, struct err *err)
         restore_kept_select_all(r, volumes, rows);
     if (json_array_size(rows) || r->doubt.code)
         return restore_kept_run(r, rows, err) ? err->code : first_problem(r, err);
-    if (backup_repository_ask(
-            r->call,
-            json_pack("{s:s,s:s,s:b}", "query", "claims", "made", made, "or_earlier", r->follows_cluster),
-            &answer, err))
+    if (backup_repository_ask(r->call,
+                              json_pack("{s:s,s:s,s:b,s:b}", "query", "claims", "made", made, "or_earlier",
+                                        r->follows_cluster, "missing", r->request.missing),
+                              &answer, err))
         return err->code;
     if (!r->hosts_are_lost)
         restore_kept_mention_others(r, volumes, answer);

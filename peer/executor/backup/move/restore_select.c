@@ -147,7 +147,7 @@ static int check_default(const struct history *h, const json_t *catalog, const j
     json_auto_t *versions = history_versions(h);
 
     json_each (item, chosen)
-        if (history_check_choice(versions, catalog, jpath_text(item, "claim"), err))
+        if (history_check_choice(versions, catalog, jpath_text(item, "claim"), HISTORY_SAME_NAME, err))
             return err->code;
     return 0;
 }

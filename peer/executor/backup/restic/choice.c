@@ -85,7 +85,7 @@ json_t *history_versions(const struct history *h)
 }
 
 /* Why the user may want `other` instead; NULL if there is no reason. */
-static const char *compare_versions(const json_t *newest, const json_t *other)
+static const char *compare_versions(const json_t *newest, const json_t *other, enum history_scope scope)
 {
     bool is_past = jpath_flag(other, "past"),
          is_same = jpath_is(other, "uid", jpath_text(newest, "uid")) ||
@@ -94,6 +94,8 @@ static const char *compare_versions(const json_t *newest, const json_t *other)
     int64_t age_s =
         backup_name_time(jpath_text(newest, "backup")) - backup_name_time(jpath_text(other, "backup"));
 
+    if (!is_same && scope == HISTORY_SAME_CLAIM)
+        return NULL;
     if (!is_same && bytes > (age_s < RECENT_S ? 0 : (uint64_t)jpath_number(newest, "bytes")))
         return is_past ? "the claim was recreated" : "another cluster has a claim of that name";
     if (!is_past || !is_same)
@@ -108,14 +110,15 @@ static const char *compare_versions(const json_t *newest, const json_t *other)
 #define CANDIDATE(version)                                                                                   \
     TEXTF("%s (%s)", jpath_text(version, "backup"), TEXT_SIZE(jpath_number(version, "bytes")))
 
-int history_check_choice(const json_t *versions, const json_t *catalog, const char *claim, struct err *err)
+int history_check_choice(const json_t *versions, const json_t *catalog, const char *claim,
+                         enum history_scope scope, struct err *err)
 {
     json_auto_t *newest = catalog_describe(catalog, catalog_data(catalog, "claim", claim));
     const char *reason = jpath_flag(catalog, "past") ? NULL : "it is from another cluster";
     const json_t *other = NULL;
 
     for (size_t i = 0; !reason && (other = json_array_get(json_object_get(versions, claim), i)) != NULL; i++)
-        reason = compare_versions(newest, other);
+        reason = compare_versions(newest, other, scope);
     if (!reason)
         return 0;
     err_set(err, KPEER_EREFUSED, "%s: the newest backup may be the wrong one: %s. Candidates: %s%s%s", claim,

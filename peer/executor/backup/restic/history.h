@@ -46,8 +46,15 @@ json_t *history_last_snapshots(struct exec_ctx *ctx, const json_t *settings);
  * out. The caller releases it. */
 json_t *history_versions(const struct history *h);
 
+/* Which backups the user may want in place of the newest one. */
+enum history_scope {
+    HISTORY_SAME_NAME,  /* also those of earlier claims with this name */
+    HISTORY_SAME_CLAIM, /* the claim exists, and has only lost its data */
+};
+
 /* KPEER_EREFUSED, with the candidates, if the claim's data in `catalog` is probably not what the user wants.
  */
-int history_check_choice(const json_t *versions, const json_t *catalog, const char *claim, struct err *err);
+int history_check_choice(const json_t *versions, const json_t *catalog, const char *claim,
+                         enum history_scope scope, struct err *err);
 
 #endif

@@ -162,7 +162,8 @@ static int add_deleted(struct exec_ctx *ctx, const json_t *catalog, json_t *clai
 }
 
 /* `claims`: those of the cluster and of the backup. If no backup is named, they may have a `doubt`, and
- * `older` has the last backup of each claim that was deleted before the newest one. */
+ * `older` has the last backup of each claim that was deleted before the newest one. With `missing`, the
+ * caller restores only the claims that have no data. */
 static int query_claims(struct query *q, struct err *err)
 {
     const struct history_query query = {jpath_text(q->request, "made"),
@@ -179,13 +180,16 @@ static int query_claims(struct query *q, struct err *err)
         return err->code;
     for (size_t i = 0; (each = json_array_get(claims, i)) != NULL; i++) {
         const json_t *saved = catalog_data(catalog, "claim", name = jpath_text(each, "claim"));
+        bool is_recreated = saved && !jpath_is(saved, "uid", jpath_text(each, "uid")) &&
+                            strcmp(catalog_origin(saved), catalog_origin(each)) != 0;
+        bool has_lost_data =
+            jpath_flag(q->request, "missing") && !jpath_flag(each, "deleted") && !is_recreated;
         struct err doubt = {0};
         if (saved && versions)
-            (void)history_check_choice(versions, catalog, name, &doubt);
+            (void)history_check_choice(versions, catalog, name,
+                                       has_lost_data ? HISTORY_SAME_CLAIM : HISTORY_SAME_NAME, &doubt);
         json_object_update_new(each, json_pack("{s:b,s:b,s:s,s:s}", "saved", saved != NULL, "recreated",
-                                               saved && !jpath_is(saved, "uid", jpath_text(each, "uid")) &&
-                                                   strcmp(catalog_origin(saved), catalog_origin(each)) != 0,
-                                               "doubt", doubt.text, "hint", doubt.hint));
+                                               is_recreated, "doubt", doubt.text, "hint", doubt.hint));
         json_object_set(each, "group", json_object_get(saved, "group"));
     }
     inventory_find_applications(claims, pods);

@@ -188,7 +188,7 @@ static void expect_part(const char *text, const char *part)
 }
 
 /* `part` is in the name of the default backup, or in the refusal. */
-static void expect_default(const char *part)
+static void expect_choice(enum history_scope scope, const char *part)
 {
     cleanup_history struct history h = {0};
     json_auto_t *catalog = NULL;
@@ -196,8 +196,13 @@ static void expect_default(const char *part)
     MUST(history_open(&h, &ctx, settings, &err));
     json_auto_t *versions = history_versions(&h);
     bool refused = history_find(&h, &(struct history_query){"", .claim = CLAIM}, &catalog, &err) ||
-                   history_check_choice(versions, catalog, CLAIM, &err);
+                   history_check_choice(versions, catalog, CLAIM, scope, &err);
     expect_part(refused ? err.text : TEXTF("uses %s", jpath_text(catalog, "made")), part);
+}
+
+static void expect_default(const char *part)
+{
+    expect_choice(HISTORY_SAME_NAME, part);
 }
 
 static void test_the_policy_is_stored_with_the_backups(void **state)
@@ -241,6 +246,7 @@ static void test_a_claim_keeps_its_last_good_data(void **state)
     expect_default("inconsistent. Candidates: 2026-01-04T00:00:00Z (9 KiB), 2026-01-03T00:00:00Z");
     back_up(5, "a", 10, "");
     expect_default("much smaller");
+    expect_choice(HISTORY_SAME_CLAIM, "much smaller");
     back_up(6, "b", 0, "");
     expect_default("recreated");
     complete(7, NULL, "");
@@ -252,6 +258,7 @@ static void test_a_recreated_claim_becomes_the_default(void **state)
     back_up(1, "a", 10, "");
     back_up(2, "b", 20, "");
     expect_default("recreated");
+    expect_choice(HISTORY_SAME_CLAIM, "uses 2026-01-02");
     back_up(30, "b", 20, "");
     expect_default("uses 2026-01-30");
     back_up(31, "b, error: the command failed", 20, "");
