@@ -41,6 +41,7 @@ MANUAL = re.compile(BLOCK + r"|(?<!\\)\*[^*]+\*|(?<![\w\\])_[^\n]+?_(?!\w)", re.
 QUOTED = re.compile(r'"[^"]+"')
 
 
+@functools.cache
 def without(code, text):
     """The text with a placeholder for each match; line numbers stay the same."""
     return code.sub(lambda found: "…" + "\n" * found.group().count("\n"), text)
