@@ -28,6 +28,7 @@ cmake_options=()
 use_ccache() {
     command -v ccache > /dev/null || return 0
     export CMAKE_C_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$top CCACHE_NOHASHDIR=1 CCACHE_MAXSIZE=${CCACHE_MAXSIZE:-1G}
+    export CCACHE_DEPEND=1 # A miss then needs no extra run of the preprocessor.
     [ "$(id -u)" != 0 ] || export CCACHE_DIR=/var/cache/kpeer-ccache
 }
 

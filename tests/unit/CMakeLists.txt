@@ -295,5 +295,7 @@ set_tests_properties(unit.test_install unit.test_images_steps PROPERTIES COST 90
 # What takes long and hangs on little of the source runs with the slow checks.
 set_tests_properties(unit.test_taken_over unit.test_passphrase unit.test_backup_lock unit.test_patience
   unit.test_node_masters unit.test_share unit.test_retention unit.test_manifest_check PROPERTIES LABELS "unit;long")
+# The sanitizers make these four to seven times slower.
+set_tests_properties(unit.test_fix unit.test_install unit.test_node_health PROPERTIES LABELS "unit;long")
 # kpeer runs restic at a low priority, so other tests would starve it.
 set_tests_properties(unit.test_backup_history unit.test_repository_access unit.test_save PROPERTIES LABELS "unit;long" RUN_SERIAL ON)
